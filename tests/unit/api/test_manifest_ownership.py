@@ -158,6 +158,37 @@ async def test_deleting_files_releases_what_they_only_configured(api):
     assert (await api.call("GET", "/api/v1/nodes/found")).status == 404
 
 
+async def deleted(api, *documents, query=APP):
+    answer = await send(api, *documents, query=query, method="DELETE")
+    assert answer.status == 200, answer.json
+    return {result["name"]: result["action"] for result in answer.json["results"]}
+
+
+@pytest.mark.parametrize("others", [APP, "applySet=other"])
+async def test_deleting_files_keeps_what_others_created(api, others):
+    await submit(api, web("other"), config_map("common"), query=others)
+    await submit(api, web(), config_map("common"), query=APP)
+    await api.ok("POST", MAPS, json.loads(old_map("manual")))
+    await submit(api, old_map("unrecorded"), query="")
+    files = (web(), config_map("common"), old_map("manual"), old_map("unrecorded"))
+    expected = {"web": "deleted", "common": "kept", "manual": "kept", "unrecorded": "deleted"}
+    assert await deleted(api, *files, query=f"{APP}&dryRun=All") == expected
+    assert set((await deleted(api, *files, query=f"{APP}&dryRun=All&takeOver=true")).values()) == {"deleted"}
+    assert set((await deleted(api, *files, query="applySet=elsewhere&dryRun=All")).values()) == {"deleted"}
+    assert await deleted(api, *files) == expected
+    assert await exists(api, "common")
+
+
+@pytest.mark.parametrize("others", [APP, "applySet=other"])
+async def test_deleting_files_keeps_a_namespace_that_they_share(api, others):
+    ours, theirs = web(namespace="shop"), web("other", namespace="shop")
+    await submit(api, NAMESPACE, ours, query=APP)
+    assert (await deleted(api, NAMESPACE, ours, query="applySet=elsewhere&dryRun=All"))["shop"] == "deleted"
+    await submit(api, NAMESPACE, theirs, query=others)
+    assert await deleted(api, NAMESPACE, query="applySet=namespace&dryRun=All") == {"shop": "deleted"}
+    assert await deleted(api, NAMESPACE, ours) == {"shop": "kept", "web": "deleted"}
+
+
 async def test_deleting_files_needs_no_permission_to_read(api):
     await submit(api, ANCHOR, query=APP)
     await allow(api, "eve", ["delete"], "configmaps")

@@ -2,9 +2,10 @@
 
 import asyncio
 import re
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 
 import orjson
 
@@ -96,11 +97,11 @@ class Batch:
         self._ownership = ownership
         return await self._each(sorted(manifests, key=_rank), self._apply)
 
-    async def delete(self, manifests: Sequence[Manifest]) -> list[Result]:
-        """Delete the objects in the reverse of the order in which they are applied."""
+    async def delete(self, manifests: Sequence[Manifest], kept: Mapping[Identity, str]) -> list[Result]:
+        """Delete the objects in the reverse of the order in which they are applied. `kept` says why some must stay."""
         for manifest in manifests:
             self._note_definition(manifest, manifest.obj)
-        return await self._each(sorted(manifests, key=_rank)[::-1], self._delete)
+        return await self._each(sorted(manifests, key=_rank)[::-1], partial(self._delete, kept))
 
     async def _each(self, manifests: Sequence[Manifest], process: Callable[[Result], Awaitable[None]]) -> list[Result]:
         for manifest in manifests:
@@ -242,12 +243,15 @@ class Batch:
             params.append(("force", "true"))
         return HttpRequest("PATCH", path, params, {"Content-Type": APPLY_PATCH}, body)
 
-    async def _delete(self, result: Result) -> None:
+    async def _delete(self, kept: Mapping[Identity, str], result: Result) -> None:
         manifest = result.manifest
         try:
             resource = await self._resolve(manifest)
             path = self._place(result, resource)
             if await self._release_if_configured(result, resource, path):
+                return
+            if reason := kept.get(result.identity):
+                result.action, result.hint = "kept", f"{reason}; --take-over deletes it"
                 return
             params = [*self._params, ("propagationPolicy", "Background")]
             response = await self._subrequests.send(HttpRequest("DELETE", path, params))

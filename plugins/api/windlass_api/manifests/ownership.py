@@ -85,6 +85,19 @@ class Ownership:
         is_known = self._is_in_set(stored) and is_configured(identity, stored)
         return Membership(self.labels(identity, configured=True), warning="" if is_known else EXISTED_BEFORE)
 
+    def foreign_objects(self, field_manager: str) -> dict[Identity, str]:
+        """Return which of the files' objects a deletion keeps, and why.
+
+        Files that were never applied from this place delete all that they list, as with kubectl.
+        """
+        foreign = {}
+        for identity, obj in self._stored.items() if self.is_recognized else ():
+            if self.membership(identity, obj, field_manager).warning == OF_OTHER_FILES:
+                foreign[identity] = "other files created it"
+            elif PART_OF not in labels_of(obj) and all(entry["manager"] != field_manager for entry in applies_to(obj)):
+                foreign[identity] = "these files never applied it"
+        return foreign
+
     def select(self, members: Mapping[Identity, Obj], namespaces: set[str]) -> set[Identity]:
         """Return which members of the set belong to these files. `namespaces` are those that the files have had."""
         if self.apply_set.take_over:

@@ -79,6 +79,21 @@ class Pruner:
                 )
         return results
 
+    async def shared_namespaces(self) -> dict[Identity, str]:
+        """Return the Namespaces that the files share with other files, and with what. Raises ApiError.
+
+        Files with nothing in a Namespace that they list are about that Namespace itself, so it does not count.
+        """
+        wanted = self._ownership.wanted
+        used = {identity.namespace for identity in wanted}
+        namespaces = [identity for identity in wanted if identity.group_kind == "Namespace" and identity.name in used]
+        if not namespaces:
+            return {}
+        search = self._search(wanted)
+        _, others = await self._removed(search, wanted)
+        reasons = {identity: await self._why_shared(search, identity.name, others) for identity in namespaces}
+        return {identity: reason for identity, reason in reasons.items() if reason}
+
     async def remove_parent(self) -> None:
         """Delete the parent of deleted files, if there is one that the caller may delete. Members keep their labels."""
         try:
@@ -142,7 +157,8 @@ class Pruner:
 
     async def _why_shared(self, search: MemberSearch, namespace: str, others: Sequence[Member]) -> str:
         of_other_sets = filter(_is_member, await search.find(f"{PART_OF},{PART_OF}!={self._set.id}"))
-        inside = [member.identity for member in (*others, *of_other_sets) if member.identity.namespace == namespace]
+        strangers = (member.identity for member in (*others, *of_other_sets))
+        inside = [found for found in strangers if found.namespace == namespace and found not in self._ownership.wanted]
         return f"other files have objects in it: {listed(inside)}" if inside else ""
 
     async def _release(self, result: Result, member: Member) -> Result:

@@ -78,15 +78,17 @@ class Submission:
         return status, summary | ({"applySet": apply_set.id} if apply_set else {})
 
     async def _process(self, batch: Batch, deadline: float) -> list[Result]:
-        apply_set, ownership, pruner = self._apply_set, None, None
+        apply_set, ownership, pruner, kept = self._apply_set, None, None, {}
         if apply_set is not None:
             try:
                 async with asyncio.timeout_at(deadline):
                     ownership, pruner = await self._check(batch, apply_set)
+                    if self._is_deletion and not apply_set.take_over:
+                        kept = ownership.foreign_objects(self._options.field_manager) | await pruner.shared_namespaces()
             except TimeoutError:
                 raise RequestTimeoutError("nothing was changed, because the request ran out of time") from None
         results = await (
-            batch.delete(self._manifests) if self._is_deletion else batch.apply(self._manifests, ownership)
+            batch.delete(self._manifests, kept) if self._is_deletion else batch.apply(self._manifests, ownership)
         )
         if apply_set and pruner and apply_set.prune and _succeeded(results):
             results += await pruner.prune(results, deadline)
@@ -97,8 +99,8 @@ class Submission:
     async def _check(self, batch: Batch, apply_set: ApplySet) -> tuple[Ownership, Pruner]:
         """Raise ApiError, before anything is written, if the request would harm another application."""
         options = self._options
-        wanted = () if self._is_deletion else self._manifests
-        ownership = Ownership(apply_set, self._origin, await batch.read(wanted, is_strict=bool(self._origin.record)))
+        stored = await batch.read(self._manifests, is_strict=bool(self._origin.record))
+        ownership = Ownership(apply_set, self._origin, stored)
         ownership.check()
         pruner = Pruner(self._subrequests, ownership, dry_run=options.dry_run, include_object=options.include_object)
         if apply_set.prune:

@@ -75,7 +75,8 @@ class Pruner:
         else:
             if others and (applied or results):
                 [*applied, *results][0].warnings.append(
-                    f"not pruned, because they may be another application's: {listed(others)}; --take-over prunes them"
+                    "other objects were not pruned, because they may be another application's: "
+                    f"{listed(others)}; --take-over prunes them"
                 )
         return results
 

@@ -108,6 +108,15 @@ async def test_backup_waits_until_the_cluster_s_backup_has_its_claim(capsys, mon
     assert [line.endswith(printed) for line in capsys.readouterr().err.splitlines()] == [True] * bool(printed)
 
 
+async def test_backup_that_a_fast_clock_has_dated_does_not_wait_for_that_time():
+    status = {"repository": "copy", "startTime": "2999-01-01T00:00:00Z"}
+    finished = CLAIM | {"spec": {"claimName": "data"}, "status": status}
+    repository = CLAIM | {"status": {"lastClusterBackupTime": "2026-01-01T00:00:00Z"}}
+    client = client_with(repository, repository, items=[finished])
+    await backup._wait_for_cluster_backup(client, finished, None)
+    assert client.get.await_count == 2
+
+
 async def test_claims_of_two_namespaces_never_move_together():
     caches = Caches()
     data = caches.cluster.claims.get("default", "data")

@@ -1,13 +1,14 @@
 """`windlass volumes backup`."""
 
 from contextlib import suppress
+from datetime import UTC, datetime
 
 import click
 
 from windlass import ForbiddenError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.client import Client
-from windlass.clock import parse_rfc3339
+from windlass.clock import is_future, parse_rfc3339
 from windlass.commands import Connection
 from windlass_backups.cluster.timing import CONDITION, is_due
 from windlass_backups.commands import session
@@ -62,8 +63,10 @@ async def _wait_for_cluster_backup(client: Client, finished: Obj, timeout_second
     follower = session.Follower(client, REPOSITORIES, repository, timeout_seconds)
 
     async def is_settled(current: Obj) -> bool:
-        # The manager has written both times, and its clock may differ from this machine's.
-        now = parse_rfc3339(max(finished["status"]["startTime"], current["status"].get("lastClusterBackupTime", "")))
+        # The manager has written both times. Its clock may differ from this machine's, or have been set back since.
+        now, last = datetime.now(UTC), current["status"].get("lastClusterBackupTime")
+        written = map(parse_rfc3339, filter(None, (finished["status"]["startTime"], last)))
+        now = max((time for time in written if not is_future(time, now)), default=now)
         if not current["spec"].get("includeCluster", True) or not is_due(current, backups, now):
             return True
         for condition in current["status"].get("conditions") or ():

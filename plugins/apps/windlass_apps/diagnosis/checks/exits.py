@@ -83,7 +83,7 @@ async def explain(container: Container, cluster: ClusterReader) -> Problem:
 def tiny_limit(container: Container) -> Problem | None:
     """Report a memory limit that lacks its unit. Runtimes fail on it in many ways, none of which names it. Pure."""
     limit = container.memory_limit
-    if not limit or int_value(limit) >= MIN_MEMORY_BYTES:
+    if not limit or not 0 < int_value(limit) < MIN_MEMORY_BYTES:  # 0 means no limit
         return None
     meaning = "m means thousandths of a byte" if limit.endswith("m") else f"that is {int_value(limit)} bytes"
     cause = f"{container.title} cannot run with its memory limit of {limit}: {meaning}."

@@ -3,7 +3,7 @@
 import base64
 
 from windlass import ObjView
-from windlass.objects import get_controller_of, is_condition_true, labels_of
+from windlass.objects import find_condition, get_controller_of, is_condition_true, labels_of
 from windlass_backups.names import TEMPORARY
 
 
@@ -15,6 +15,12 @@ def is_ready(obj: ObjView | None) -> bool:
 def has_ended(pod: ObjView) -> bool:
     """Return whether a pod's containers have terminated for good."""
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
+
+
+def lacks_storage(pod: ObjView) -> bool:
+    """Return whether the scheduler has reported a node that has no space for a pod's volume."""
+    scheduled = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
+    return "did not have enough free storage" in scheduled.get("message", "")
 
 
 def is_short_lived(claim: ObjView) -> bool:

@@ -7,9 +7,10 @@ from types import SimpleNamespace
 import pytest
 
 from windlass_backups.moves.model import OLD_COPY
-from windlass_backups.reports.diagnosis import examine_claim, examine_repository
+from windlass_backups.reports.diagnosis import examine_claim, examine_pod, examine_repository
 from windlass_backups.writers.identity import EXPLANATIONS
 from windlass_cluster.doctor.volume_backups import check_backups, describe_backups
+from windlass_scheduler.volumes.binding import NO_SPACE
 
 CREATED = {"creationTimestamp": "2026-01-01T00:00:00Z"}
 CLAIM = {
@@ -84,6 +85,13 @@ async def test_claim_without_a_volume_is_pointed_to_old_copies(annotations, fixe
     assert [(found.reason, "volumes discard" in found.fix) for found in problems] == [
         ("ProvisioningFailed", True)
     ] * fixes
+
+
+@pytest.mark.parametrize(("message", "fixes"), [("1 Insufficient cpu", 0), (f"1 {NO_SPACE}", 1)])
+async def test_pod_without_space_for_its_volume_is_pointed_to_old_copies(message, fixes):
+    volume = {"metadata": {"annotations": {OLD_COPY: "node1"}}, "status": {"phase": "Released"}}
+    pod = {"status": {"conditions": [{"type": "PodScheduled", "status": "False", "message": message}]}}
+    assert [problem.reason async for problem in examine_pod(pod, reader(1, [volume]))] == ["Unschedulable"] * fixes
 
 
 def test_repository_reports_a_failed_or_overdue_check():

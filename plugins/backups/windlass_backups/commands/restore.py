@@ -18,6 +18,7 @@ from windlass_backups.state import backups_of
 from windlass_backups.wording import describe_backup, describe_task
 
 ADVICE = "`windlass volumes list -n {}` shows the backups"
+FORMER_NAMESPACE = "If the namespace was created again, see `kubectl explain backuprepository.spec.formerNamespaces`"
 
 
 @click.command()
@@ -75,7 +76,7 @@ async def _last_good_backup(client: Client, namespace: str, claim: str) -> Obj:
     backups = backups_of(claim, await items(client, BACKUPS, namespace))
     chosen = last_good(backups, await find(client, PERSISTENTVOLUMECLAIMS, claim, namespace), datetime.now(UTC))
     if chosen is None:
-        raise WindlassError(f"claim {claim} has no good backup; {ADVICE.format(namespace)}")
+        raise WindlassError(f"claim {claim} has no good backup; {ADVICE.format(namespace)}. {FORMER_NAMESPACE}")
     if chosen.objection:
         raise WindlassError(f"{chosen.objection}; choose one with --backup")
     for warning in chosen.warnings:

@@ -9,11 +9,12 @@ from windlass.errors import ForbiddenError, InvalidError
 from windlass.objects import annotations_of, find_condition, get_controller_of, is_being_deleted, new_controller_ref
 from windlass.objects.volumes import SELECTED_NODE, is_bound, storage_class_of
 from windlass.plugin.node_workers import holder_pod_spec
-from windlass_backups.builtin_objects import has_ended, is_ready
+from windlass_backups.builtin_objects import has_ended, is_ready, lacks_storage
 from windlass_backups.controllers.cluster import BY_SERVED_CLAIM, Cluster, status_of
 from windlass_backups.controllers.obstacles import FailedError, NotYetError
 from windlass_backups.controllers.placement import node_for
 from windlass_backups.names import FOR_CLAIM, TEMPORARY, temporary_name
+from windlass_backups.wording import FREE_SPACE_ADVICE
 
 NOTHING = {"cpu": "0", "memory": "0"}
 PULL_FAILURES = ("ErrImagePull", "ImagePullBackOff")
@@ -110,7 +111,8 @@ def _check_holder(cluster: Cluster, pod: Obj) -> None:
             raise FailedError("NodeUnsupported", f"node {node} runs a release without volume backups. Upgrade it")
     scheduled = find_condition(status.get("conditions"), "PodScheduled") or {}
     if scheduled.get("status") == "False":
-        raise NotYetError("Unschedulable", f"pod {name} cannot be scheduled: {scheduled.get('message', '')}")
+        advice = f" Each claim reserves its whole size. {FREE_SPACE_ADVICE}" if lacks_storage(pod) else ""
+        raise NotYetError("Unschedulable", f"pod {name} cannot be scheduled: {scheduled.get('message', '')}{advice}")
 
 
 async def remove(cluster: Cluster, claim_key: str, kind: str, needed: Container[tuple[Resource, str]]) -> None:

@@ -6,13 +6,13 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from windlass import Obj
-from windlass.apis.resources import NAMESPACES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
+from windlass.apis.resources import NAMESPACES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.clock import is_future, parse_rfc3339
 from windlass.objects import annotations_of, find_condition
 from windlass.objects.schedules import Schedule
 from windlass.objects.volumes import claim_ref, is_bound
 from windlass_apps.diagnosis import Check, Problem
-from windlass_backups.builtin_objects import is_short_lived
+from windlass_backups.builtin_objects import is_short_lived, lacks_storage
 from windlass_backups.moves.model import OLD_COPY, is_old_copy
 from windlass_backups.names import BACKUPS, REPOSITORIES, Phase, phase_of
 from windlass_backups.ordering import time_of
@@ -36,7 +36,7 @@ MANAGER = "Check with `windlass status` that a manager runs, and read its log."
 async def examine_claim(claim: Obj, cluster: Any) -> AsyncIterator[Problem]:
     """Yield the age of a claim's last good backup, and what keeps it from getting a newer one."""
     if not is_bound(claim):
-        async for problem in _old_copies_in_the_way(cluster):
+        async for problem in _old_copies_in_the_way("ProvisioningFailed", cluster):
             yield problem
     if not is_bound(claim) or is_short_lived(claim):
         return
@@ -62,11 +62,18 @@ async def examine_claim(claim: Obj, cluster: Any) -> AsyncIterator[Problem]:
                 yield problem
 
 
-async def _old_copies_in_the_way(cluster: Any) -> AsyncIterator[Problem]:
-    """Add to the advice for a claim that gets no volume. An old copy reserves its whole capacity on its node."""
+async def examine_pod(pod: Obj, cluster: Any) -> AsyncIterator[Problem]:
+    """Add to the advice for a pod whose volume fits on no node."""
+    if lacks_storage(pod):
+        async for problem in _old_copies_in_the_way("Unschedulable", cluster):
+            yield problem
+
+
+async def _old_copies_in_the_way(reason: str, cluster: Any) -> AsyncIterator[Problem]:
+    """Add to the advice for a lack of space. An old copy reserves its whole capacity on its node."""
     with cluster.optional():  # tenants cannot read volumes
         if any(map(is_old_copy, await cluster.find(PERSISTENTVOLUMES))):
-            yield Problem("ProvisioningFailed", "", f"{FREE_SPACE_ADVICE}.", extends=True)
+            yield Problem(reason, "", f"{FREE_SPACE_ADVICE}.", extends=True)
 
 
 async def _backups_by_claim(namespace: str, cluster: Any) -> Mapping[str, list[Obj]]:
@@ -180,4 +187,5 @@ CHECKS = [
     Check("backups", PERSISTENTVOLUMECLAIMS, examine_claim),
     Check("backup repositories", REPOSITORIES, examine_repository),
     Check("old copies", PERSISTENTVOLUMES, examine_volume),
+    Check("old copies in the way", PODS, examine_pod),
 ]

@@ -1,4 +1,4 @@
-"""Tell the applications apart that have one set's name, such as two repositories that CI checks out at one path.
+"""Distinguish the applications that have one set's name, such as two repositories that CI checks out at one path.
 
 Each apply records its application's ID on its objects, with an outline of its files. Files continue an application if
 they have one of its objects, and that object is significant for both: two applications may well share a Namespace, and

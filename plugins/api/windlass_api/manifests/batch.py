@@ -181,7 +181,7 @@ class Batch:
         applied: Obj = orjson.loads(response.body)
         if self._options.dry_run or not membership.is_owned:
             return applied
-        if not before and response.status != 201:  # somebody else created it between the read and the write
+        if not before and response.status != 201:  # another client created it between the read and the write
             assert self._ownership is not None
             result.membership = self._ownership.labels(result.identity, configured=True)
             return dict(orjson.loads((await self._write(path, result, is_new=False)).body))

@@ -21,7 +21,7 @@ Params = Sequence[tuple[str, str]]
 
 
 async def release(subrequests: Subrequests, member: Member, params: Params, *, stays_member: bool) -> tuple[Obj, str]:
-    """Return the released object, and what to tell the user. Raises ApiError.
+    """Return the released object, and the hint for the user. Raises ApiError.
 
     With `stays_member`, the object keeps the labels that show that it was only configured.
     """

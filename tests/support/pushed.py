@@ -75,5 +75,7 @@ async def control_plane(cluster_dir, name, **config):
 
     async with served(app, listener, data_dir / "pki"):
         await eventually(is_ready)
-        shutil.copytree(data_dir / "pki", authority.directory, dirs_exist_ok=True)  # the first has created a token key
+        # The first server has created a token key. Each writes its own home file, perhaps at this moment.
+        own_files = shutil.ignore_patterns("*backup-home*")
+        shutil.copytree(data_dir / "pki", authority.directory, dirs_exist_ok=True, ignore=own_files)
         yield plane

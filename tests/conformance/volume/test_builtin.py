@@ -168,5 +168,5 @@ class TestNfs(Persistent):
 
 
 def test_every_driver_is_here():
-    tested = {test.name for kind in (Builtin, Persistent, Made) for test in kind.__subclasses__()}
+    tested = {test.name for kind in (Builtin, Inline, Persistent, Made) for test in kind.__subclasses__()}
     assert tested - {""} == set(DRIVERS)

@@ -41,7 +41,7 @@ def test_workloads_are_listed_with_the_cause_of_each_failure(windlass_cluster, c
     *lines, failure, total = capsys.readouterr().out.splitlines()
     assert (lines, total) == (running, "2 of 3 workloads run")
     assert failure.startswith("statefulset default/db: does not run, 0 of 1 pods are ready.")
-    assert "selector" in failure
+    assert "`nodeSelector` disk=ssd" in failure
 
 
 async def test_only_replaceable_pods_that_wait_for_a_restored_image_are_deleted(monkeypatch):

@@ -3,6 +3,7 @@
 It imports Windlass only when a test requests a cluster, so other tests are not slowed down. See docs/testing.md.
 """
 
+import logging
 import sys
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -45,6 +46,14 @@ class _Unrewritten:
         return PathFinder.find_spec(name, path) if is_product else None
 
 
+class _Loggers(dict[str, Any]):
+    """pytest iterates over all loggers before each step of a test, while a cluster's thread may be creating one."""
+
+    def values(self) -> Any:
+        """Return a copy."""
+        return list(super().values())
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """Have Windlass imported as it was compiled when it was installed."""
@@ -84,6 +93,7 @@ def _marked_options(request: pytest.FixtureRequest) -> dict[str, Any]:
 def _windlass_client_defaults() -> "ClientDefaults":
     from windlass_pytest.client_defaults import ClientDefaults  # noqa: PLC0415 - see the module's docstring
 
+    logging.root.manager.loggerDict = _Loggers(logging.root.manager.loggerDict)
     return ClientDefaults()
 
 

@@ -141,6 +141,16 @@ def test_the_restarted_manager_leads_before_it_settles_and_is_probed(machine):
     assert (machine.is_switched, machine.reports[-1].message) == (True, "")
 
 
+def test_an_exit_is_named_instead_of_the_probe_that_it_fails(machine):
+    def probe(name):
+        if machine.is_switched and name == "lead":
+            machine.processes.get("apiserver").restarts += 1
+            raise RolloutError("connection refused")
+
+    machine.probe = probe
+    assert "apiserver exited after its restart" in machine.run().message
+
+
 @pytest.mark.parametrize("probe", GOALS)
 def test_what_stops_working_is_named_and_rolled_back(machine, probe):
     machine.errors[True][probe] = RolloutError("the reason")

@@ -135,9 +135,13 @@ class Helper:
             STEPS[self._journal.kind].apply(self._host, plan)
             health.restart(self._host, plan.processes)
             exits = health.read_exits(processes, plan.processes) | stable
-            probes.begin(baseline)
-            health.settle(processes, exits, rollout.change.settle_seconds)
-            unchecked = probes.verify(baseline)
+            try:
+                probes.begin(baseline)
+                health.settle(processes, exits, rollout.change.settle_seconds)
+                unchecked = probes.verify(baseline)
+            except RolloutError:
+                health.check_exits(processes, exits)  # a process that exits makes the probes of the others fail
+                raise
             if "apiserver" in plan.processes:
                 self._reporter.write_through_own_server()
             health.check_exits(processes, exits)

@@ -1,13 +1,31 @@
-"""Record the commit in the distributions that are built from a checkout. Everything else is in pyproject.toml."""
+"""Derive the metadata of the whole from its parts, and record the commit. Everything else is in pyproject.toml."""
 
 import runpy
+import tomllib
+from collections import defaultdict
 from pathlib import Path
+from typing import Any
 
 from setuptools import setup
 from setuptools.command.build_py import build_py
 from setuptools.command.sdist import sdist
 
 VERSION = runpy.run_path("core/windlass/version.py")
+PARTS = [Path("core/pyproject.toml"), *sorted(Path("plugins/addons").glob("*/pyproject.toml"))]
+
+
+def _read(path: Path) -> dict[str, Any]:
+    return tomllib.loads(path.read_text(encoding="utf-8"))
+
+
+def _metadata() -> dict[str, Any]:
+    tables = [_read(Path("pyproject.toml"))["tool"]["windlass"], *(_read(path)["project"] for path in PARTS)]
+    requirements, entry_points = set(), defaultdict(list)
+    for table in tables:
+        requirements.update(table["dependencies"])
+        for group, entries in {"console_scripts": table.get("scripts", {}), **table["entry-points"]}.items():
+            entry_points[group] += [f"{name} = {target}" for name, target in entries.items()]
+    return {"install_requires": sorted(requirements, key=str.lower), "entry_points": dict(entry_points)}
 
 
 def _write_commit(package: Path) -> None:
@@ -23,8 +41,8 @@ class _BuildPy(build_py):
 
 class _Sdist(sdist):
     def make_release_tree(self, base_dir: str, files: list[str]) -> None:
-        super().make_release_tree(base_dir, files)
+        super().make_release_tree(base_dir, [*files, *map(str, PARTS)])
         _write_commit(Path(base_dir, "core", "windlass"))
 
 
-setup(cmdclass={"build_py": _BuildPy, "sdist": _Sdist})
+setup(cmdclass={"build_py": _BuildPy, "sdist": _Sdist}, **_metadata())

@@ -11,7 +11,7 @@ from marshmallow import EXCLUDE, Schema, fields
 
 from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, ObjectSchema, Str
-from windlass.apis.core.v1.pods.pod import Pod
+from windlass_kinds.core.v1.pods.pod import Pod
 
 POD = {
     "apiVersion": "v1",

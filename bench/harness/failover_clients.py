@@ -12,7 +12,7 @@ from pathlib import Path
 
 import aiohttp
 
-from windlass.plugin.hostnet.namespaces import entered
+from windlass_hostlib.hostnet.namespaces import entered
 
 SPACE, NODE_PORT, API_SERVICE = "/api/v1/namespaces/default", 30080, ("10.96.0.1", 443)
 PROBES = ("Service", "Ingress", "Service kubernetes")

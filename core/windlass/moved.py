@@ -6,13 +6,13 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 MOVED = {
-    "windlass.admission.authorizer": "windlass_extensions.admission.authorizer",
-    "windlass.admission.matching": "windlass_extensions.admission.matching",
+    "windlass.admission.authorizer": "windlass_api.dynamic_admission.authorizer",
+    "windlass.admission.matching": "windlass_api.dynamic_admission.matching",
     "windlass.admission.plugin": "windlass_admission.plugin",
-    "windlass.admission.policy": "windlass_extensions.policies.enforcement",
+    "windlass.admission.policy": "windlass_api.policies.enforcement",
     "windlass.admission.service_address": "windlass_api.service_address",
-    "windlass.admission.webhooks": "windlass_extensions.webhooks",
-    "windlass.api.aggregator": "windlass_extensions.aggregation",
+    "windlass.admission.webhooks": "windlass_api.webhooks",
+    "windlass.api.aggregator": "windlass_api.aggregation",
     "windlass.api.filters.flow_control": "windlass_api.flowcontrol.middleware",
     "windlass.api.flowcontrol": "windlass_api.flowcontrol",
     "windlass.api.manifests": "windlass_api.manifests",
@@ -27,20 +27,20 @@ MOVED = {
     "windlass.api.virtual.pod_bindings": "windlass_api.binding.pod_bindings",
     "windlass.api.virtual.reviews": "windlass_auth.reviews.reviews",
     "windlass.api.virtual.service_account_tokens": "windlass_auth.service_accounts.service_account_tokens",
-    "windlass.apimachinery.cel": "windlass_extensions.cel",
-    "windlass.apimachinery.structural.defaults": "windlass_extensions.structural.defaults",
-    "windlass.apimachinery.structural.formats": "windlass_extensions.structural.formats",
-    "windlass.apimachinery.structural.patterns": "windlass_extensions.structural.patterns",
-    "windlass.apimachinery.structural.validation": "windlass_extensions.structural.validation",
-    "windlass.apis.admissionregistration": "windlass_extensions.apis.admissionregistration",
-    "windlass.apis.apiextensions": "windlass_extensions.apis.apiextensions",
-    "windlass.apis.apiregistration": "windlass_extensions.apis.apiregistration",
+    "windlass.apimachinery.cel": "windlass_kinds.cel",
+    "windlass.apimachinery.structural.defaults": "windlass_kinds.structural.defaults",
+    "windlass.apimachinery.structural.formats": "windlass_kinds.structural.formats",
+    "windlass.apimachinery.structural.patterns": "windlass_kinds.structural.patterns",
+    "windlass.apimachinery.structural.validation": "windlass_kinds.structural.validation",
+    "windlass.apis.admissionregistration": "windlass_kinds.admissionregistration",
+    "windlass.apis.apiextensions": "windlass_kinds.apiextensions",
+    "windlass.apis.apiregistration": "windlass_kinds.apiregistration",
     "windlass.apis.apps": "windlass_kinds.apps",
-    "windlass.apis.authentication": "windlass_auth.authentication",
-    "windlass.apis.authorization": "windlass_auth.authorization",
+    "windlass.apis.authentication": "windlass_kinds.authentication",
+    "windlass.apis.authorization": "windlass_kinds.authorization",
     "windlass.apis.autoscaling": "windlass_kinds.autoscaling",
     "windlass.apis.batch": "windlass_kinds.batch",
-    "windlass.apis.batch.v1.schedule": "windlass.rules.cron_schedule",
+    "windlass.apis.batch.v1.schedule": "windlass_kinds.rules.cron_schedule",
     "windlass.apis.certificates": "windlass_kinds.certificates",
     "windlass.apis.discovery": "windlass_kinds.discovery",
     "windlass.apis.events": "windlass_kinds.events",
@@ -55,9 +55,9 @@ MOVED = {
     "windlass.apis.scheme": "windlass.testing.kinds",
     "windlass.apis.snapshot": "windlass_kinds.snapshot",
     "windlass.apis.storage": "windlass_kinds.storage",
-    "windlass.apiserver.controllers.api_services": "windlass_extensions.aggregation.api_services",
+    "windlass.apiserver.controllers.api_services": "windlass_api.aggregation.api_services",
     "windlass.apiserver.controllers.certificate_signer": "windlass_api.certificates.certificate_signer",
-    "windlass.apiserver.controllers.crds": "windlass_extensions.crds.controller",
+    "windlass.apiserver.controllers.crds": "windlass_api.crds.controller",
     "windlass.apiserver.controllers.dns_service": "windlass_api.services.dns_service",
     "windlass.apiserver.controllers.flow_control": "windlass_api.flowcontrol.controller",
     "windlass.apiserver.controllers.kubernetes_service": "windlass_api.services.kubernetes_service",
@@ -67,8 +67,8 @@ MOVED = {
     "windlass.apiserver.controllers.server_probes": "windlass_api.services.server_probes",
     "windlass.apiserver.controllers.service_cidr": "windlass_api.services.service_cidr",
     "windlass.apiserver.controllers.service_repair": "windlass_api.services.service_repair",
-    "windlass.auth.authn": "windlass_auth.authn",
-    "windlass.auth.authz": "windlass_auth.authz",
+    "windlass.auth.authn": "windlass_auth.authenticators",
+    "windlass.auth.authz": "windlass_auth.authorizers",
     "windlass.auth.authz.chain": "windlass.auth.chain",
     "windlass.auth.ingress": "windlass_auth.ingress",
     "windlass.auth.plugin": "windlass_auth.plugin",
@@ -76,7 +76,15 @@ MOVED = {
     "windlass.auth.revocation": "windlass_auth.revocation",
     "windlass.auth.service_accounts.authenticator": "windlass_auth.service_accounts.authenticator",
     "windlass.auth.service_accounts.tokens": "windlass_auth.service_accounts.tokens",
-    "windlass.registry.crd": "windlass_extensions.crds",
+    "windlass.objects.access": "windlass_kinds.objects.access",
+    "windlass.objects.devices": "windlass_kinds.objects.devices",
+    "windlass.objects.pods": "windlass_kinds.objects.pods",
+    "windlass.objects.quota": "windlass_kinds.objects.quota",
+    "windlass.objects.schedules": "windlass_kinds.objects.schedules",
+    "windlass.objects.volumes": "windlass_kinds.objects.volumes",
+    "windlass.objects.workloads": "windlass_kinds.objects.workloads",
+    "windlass.plugin.hostnet": "windlass_hostlib.hostnet",
+    "windlass.registry.crd": "windlass_api.crds",
     "windlass.registry.pods": "windlass_api",
     "windlass.registry.pods.binding": "windlass_api.binding.binding",
     "windlass.registry.pods.body": "windlass_api.pod_request_body",
@@ -99,7 +107,7 @@ def current_name(name: str) -> str | None:
 
 
 class MovedModules:
-    """A finder and loader for `sys.meta_path`. It must come first, or a moved package's modules would load twice."""
+    """A finder and loader at the end of `sys.meta_path`, where Python calls it only for a name that does not exist."""
 
     def find_spec(self, name: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
         """Return a spec for a former name."""
@@ -112,9 +120,12 @@ class MovedModules:
     def exec_module(self, placeholder: ModuleType) -> None:
         """Import the module under its current name."""
         assert placeholder.__spec__ is not None
-        sys.modules[placeholder.__name__] = import_module(placeholder.__spec__.loader_state)
+        module = sys.modules[placeholder.__name__] = import_module(placeholder.__spec__.loader_state)
+        # Python would find a moved package's modules by itself, and load each again under its former name.
+        if hasattr(module, "__path__") and sys.meta_path[0] is not self:
+            sys.meta_path.insert(0, self)
 
 
 def install() -> None:
     """Make the former names importable."""
-    sys.meta_path.insert(0, MovedModules())
+    sys.meta_path.append(MovedModules())

@@ -8,6 +8,8 @@ from functools import cache
 from pathlib import Path
 
 __version__ = "0.4.0"
+CORE_VERSION = f"{__version__}+core"
+"""The version of the distribution that has only `core/`."""
 
 KUBERNETES_RELEASE = "1.34.3"
 """The release whose API Windlass serves. `.ci/setup` reads this line, and installs the release as the tests' reference."""

@@ -24,8 +24,9 @@ CLUSTER_FIXTURES = frozenset({"windlass_cluster_factory", "windlass_module_clust
 PACKAGES = frozenset({
     "windlass", "windlass_hostagent", "windlass_scheduler", "windlass_runtime", "windlass_network", "windlass_storage",
     "windlass_controllers", "windlass_admission", "windlass_audit", "windlass_oidc", "windlass_dashboard", "windlass_cluster",
-    "windlass_apps", "windlass_api", "windlass_kinds", "windlass_auth", "windlass_extensions", "windlass_compose", "windlass_images",
-    "windlass_devices", "windlass_oci", "windlass_queues", "windlass_backups",
+    "windlass_cli", "windlass_api", "windlass_kinds", "windlass_auth", "windlass_compose", "windlass_images",
+    "windlass_devices", "windlass_oci", "windlass_queues", "windlass_backups", "windlass_hostlib", "windlass_diagnosis",
+    "windlass_replay",
 })  # fmt: skip
 _SHARED = pytest.StashKey[dict[str | None, Callable[[], None]]]()
 """For each running module or session fixture, a function that points the clients' defaults at its cluster."""

@@ -27,8 +27,6 @@ from windlass.plugin.interfaces.pulls import ImageProvider
 from windlass.plugin.interfaces.runtime import CpuWeighting, HostChecking, RuntimeDriver, RuntimeStatus
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, VolumeProvisioner
 from windlass.plugin.node_workers import NodeWorker
-from windlass.reachability.monitor import ReachabilityMonitor
-from windlass.reachability.verdicts import write_verdicts
 from windlass.serving.listener import bind
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.devices.manager import DeviceManager
@@ -79,6 +77,8 @@ from windlass_hostagent.static.directory import StaticPodDirectory
 from windlass_hostagent.static.mirror import MirrorKeeper
 from windlass_hostagent.stats.exposition import KubeletMetrics
 from windlass_hostagent.workers.runner import WorkerRunner
+from windlass_hostlib.reachability.monitor import ReachabilityMonitor
+from windlass_hostlib.reachability.verdicts import write_verdicts
 
 RUNTIME_TIMEOUT_SECONDS = 5.0
 START_RETRY_SECONDS = 2.0

@@ -7,7 +7,7 @@ from typing import Any
 from marshmallow import Schema, ValidationError, fields, validate, validates_schema
 
 from windlass import CommandRegistration, DriverRegistration, hookimpl
-from windlass.apis.core.v1.containers.resource_validation import is_extended
+from windlass.objects import is_extended
 from windlass_hostagent.command_table import COMMANDS
 from windlass_hostagent.registries import RegistriesSchema
 

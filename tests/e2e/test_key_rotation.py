@@ -10,7 +10,7 @@ from tests.support.cluster import Cluster
 from windlass.auth.pki import CertificateAuthority, signing_request
 from windlass.cli.local.datadir import DataDir
 from windlass.testing.ports import free_port
-from windlass_auth.authn.bootstrap_tokens import new_token, token_secret
+from windlass_auth.authenticators.bootstrap_tokens import new_token, token_secret
 from windlass_cluster.api import admin_context, fetch
 
 ACCOUNT_TOKEN = {

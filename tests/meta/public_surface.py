@@ -19,7 +19,8 @@ import marshmallow
 import pluggy
 
 RECORD = Path(__file__).with_suffix(".json")
-PACKAGES = ["plugin.interfaces", "plugin.hostfs", "plugin.hostnet", "testing.conformance", "objects"]
+PACKAGES = [f"windlass.{name}" for name in ("plugin.interfaces", "plugin.hostfs", "testing.conformance", "objects")]
+PACKAGES += ["windlass_kinds.objects", "windlass_hostlib.hostnet"]
 MODULES = ["kinds", "client", "apis.resources", "commands", "operators", "plugin.reports"]
 MODULES += [f"plugin.{name}" for name in ("apiserver", "formats", "node_workers", "traces")]
 MODULES += [
@@ -37,9 +38,10 @@ MODULES += [
 MODULES += [
     f"testing.{name}" for name in ("cluster", "simulation", "clock", "proxy", "policy", "dockerd", "zookeeper", "netns")
 ]
+REEXPORTING = ("windlass.objects", "windlass_kinds.objects")
 INTERNAL = {
     ("windlass.aio", "heartbeat"),
-    ("windlass.objects.volumes", "PROVISIONER_FINALIZER"),
+    ("windlass_kinds.objects.volumes", "PROVISIONER_FINALIZER"),
     ("windlass.plugin.hostfs.cgroup_files", "CGROUPS"),
     ("windlass.plugin.hostfs.cgroup_files", "PROC"),
     ("windlass.plugin.hostfs.cgroup_files", "container_groups"),
@@ -48,7 +50,7 @@ INTERNAL = {
     ("windlass.plugin.hostfs.cgroup_files", "read_text"),
     ("windlass.plugin.hostfs.log_rotation", "BACKUPS"),
     ("windlass.plugin.hostfs.log_rotation", "MAX_BYTES"),
-    ("windlass.plugin.hostnet.firewall", "nftables_port_advice"),
+    ("windlass_hostlib.hostnet.firewall", "nftables_port_advice"),
     ("windlass.plugin.interfaces.proxy", "BALANCER_RECORDS"),
     ("windlass.plugin.interfaces.proxy", "COPIED_TO_ANNOTATION"),
     ("windlass.plugin.interfaces.proxy", "STANDBY_NODES"),
@@ -57,7 +59,7 @@ INTERNAL = {
 }
 """Names in public modules that only built-in code uses. They are neither documented nor frozen."""
 SHOWN_IMPORT = re.compile(
-    r"^\s*from (windlass(?:\.[\w.]+|_dashboard|_apps\.diagnosis)?) import (\([^)]*\)|.*)", re.MULTILINE
+    r"^\s*from (windlass(?:(?:_kinds|_hostlib)?\.[\w.]+|_dashboard|_diagnosis)?) import (\([^)]*\)|.*)", re.MULTILINE
 )
 
 
@@ -99,10 +101,10 @@ def describe(module, name):
 
 
 def exported(module):
-    """Return `__all__`, or else the public names that the module defines or, in `windlass.objects`, re-exports."""
+    """Return `__all__`, or else the public names that the module defines or, in `REEXPORTING`, imports."""
     if hasattr(module, "__all__"):
         return module.__all__
-    if module.__name__.startswith("windlass.objects"):
+    if module.__name__.startswith(REEXPORTING):
         return [name for name, value in vars(module).items() if name[0] != "_" and not inspect.ismodule(value)]
     names = []
     for node in ast.parse(inspect.getsource(module)).body:
@@ -112,9 +114,9 @@ def exported(module):
 
 
 def importable_names():
-    modules = ["windlass", "windlass_dashboard", "windlass_apps.diagnosis"]
-    modules += [f"windlass.{name}" for name in (*MODULES, *PACKAGES)]
-    for package in (f"windlass.{name}" for name in PACKAGES):
+    modules = ["windlass", "windlass_dashboard", "windlass_diagnosis"]
+    modules += [*(f"windlass.{name}" for name in MODULES), *PACKAGES]
+    for package in PACKAGES:
         modules += [found.name for found in pkgutil.iter_modules(import_module(package).__path__, f"{package}.")]
     return {(module, name) for module in modules for name in exported(import_module(module))} - INTERNAL
 

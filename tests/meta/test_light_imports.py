@@ -30,7 +30,7 @@ CASES = {
     ),
     "apiserver": (
         "import windlass.apiserver.worker",
-        "docker requests pyroute2 aiohttp numpy kazoo cryptography rich re2 wsproto windlass_extensions.cel",
+        "docker requests pyroute2 aiohttp numpy kazoo cryptography rich re2 wsproto windlass_kinds.cel",
     ),
     "in-process client": (
         "from windlass.client import Client, InProcessTransport; import windlass_api.manifests.handler",
@@ -48,10 +48,10 @@ CASES = {
         f"{HEAVY} yaml structlog prometheus_client marshmallow windlass.cli.commands.apply",
     ),
     "get": (
-        "import windlass_apps.commands.get, windlass.client.kubeconfig",
+        "import windlass_cli.commands.get, windlass.client.kubeconfig",
         f"{HEAVY} structlog prometheus_client marshmallow windlass.plugin.loading.manager",
     ),
-    "describe": ("import windlass_apps.commands.describe", f"{HEAVY} asyncio marshmallow"),
+    "describe": ("import windlass_cli.commands.describe", f"{HEAVY} asyncio marshmallow"),
     "command": ("import windlass.cli.main", HEAVY),
 }
 

@@ -86,8 +86,8 @@ def public_modules():
     return {one.removesuffix(".*") for one in for_all} | {
         "windlass.testing",
         "windlass_dashboard",
-        "windlass_apps.diagnosis",
-        "windlass_extensions.cel.devices",
+        "windlass_diagnosis",
+        "windlass_kinds.cel.devices",
     }
 
 

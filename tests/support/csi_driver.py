@@ -19,7 +19,7 @@ from google.protobuf.json_format import MessageToDict
 
 from windlass.files import short_path
 from windlass.plugin.hostfs import mounts
-from windlass.plugin.kubelet import messages as registration
+from windlass_hostlib.kubelet import messages as registration
 from windlass_storage.csi import messages
 
 METHODS = {**registration.METHODS, **messages.METHODS}

@@ -11,6 +11,7 @@ import zipfile
 from importlib import metadata
 from pathlib import Path
 
+from tests.support.repository import declared_dependencies
 from windlass.version import __version__
 
 REPOSITORY = Path(__file__).parents[2]
@@ -50,7 +51,7 @@ def windlass_wheel(directory, version=__version__, appended=None, requires=()):
     files[f"windlass-{version}.dist-info/entry_points.txt"] = metadata.distribution("windlass").read_text(
         "entry_points.txt"
     )
-    requirements = "".join(f"Requires-Dist: {line}\n" for line in [*project["project"]["dependencies"], *requires])
+    requirements = "".join(f"Requires-Dist: {line}\n" for line in [*declared_dependencies(), *requires])
     headers = f"Metadata-Version: 2.1\nName: windlass\nVersion: {version}\n{requirements}"
     return write_wheel(directory, "windlass", version, files, headers)
 

@@ -11,10 +11,10 @@ import grpc
 from google.protobuf.json_format import MessageToDict
 
 from windlass.files import short_path
-from windlass.plugin.kubelet.messages import METHODS as REGISTRATION
 from windlass_devices.kubelet.device_plugins.messages import METHODS as DEVICE_PLUGIN
 from windlass_devices.kubelet.dra.messages import methods_of
 from windlass_devices.kubelet.pod_resources.messages import METHODS as POD_RESOURCES
+from windlass_hostlib.kubelet.messages import METHODS as REGISTRATION
 
 CALL_SECONDS = 60
 

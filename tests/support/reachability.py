@@ -1,4 +1,4 @@
-"""A simulated network for the probes of `windlass.reachability`, and the objects of a cluster in it."""
+"""A simulated network for the probes of `windlass_hostlib.reachability`, and the objects of a cluster in it."""
 
 import itertools
 

@@ -10,7 +10,7 @@ from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass.store.cache.watchcache import WatchCache
 from windlass.testing.kinds import builtin_scheme
 
-PACKAGES = ("windlass", "windlass_api", "windlass_kinds", "windlass_auth", "windlass_extensions", "windlass_admission")
+PACKAGES = ("windlass", "windlass_api", "windlass_kinds", "windlass_auth", "windlass_admission")
 
 
 @cache

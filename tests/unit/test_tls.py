@@ -15,8 +15,8 @@ from windlass.errors import WindlassError
 from windlass.store.zookeeper.settings import ZooKeeperSettings
 from windlass.store.zookeeper.tls import TlsHandler, tls_context
 from windlass.tls import client_context, unverified_context
-from windlass_extensions.aggregation import front_proxy
-from windlass_extensions.webhooks import caller
+from windlass_api.aggregation import front_proxy
+from windlass_api.webhooks import caller
 from windlass_network.acme import authority
 from windlass_oci.registries import transport
 

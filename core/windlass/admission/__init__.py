@@ -1,1 +1,1 @@
-"""The chain of admission plugins. The built-in ones are in `windlass_admission` and `windlass_extensions`."""
+"""The chain of admission plugins. The built-in ones are in `windlass_admission` and `windlass_api`."""

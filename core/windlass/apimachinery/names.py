@@ -1,6 +1,6 @@
 """Validate DNS labels, qualified names, label values and port names, with Kubernetes' messages.
 
-Each function returns a list of messages, which is empty for valid input. All are pure and run in linear time.
+Each validator returns a list of messages, which is empty for valid input. All are pure and run in linear time.
 """
 
 import ipaddress
@@ -14,6 +14,7 @@ DNS1123_SUBDOMAIN_MAX = 253
 QUALIFIED_NAME_MAX = 63
 LABEL_VALUE_MAX = 63
 PORT_NAME_MAX = 15
+NATIVE_DOMAIN = "kubernetes.io/"
 
 _LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
 _SUBDOMAIN = _LABEL + r"(\." + _LABEL + ")*"
@@ -256,3 +257,9 @@ def validate_cidr(text: str) -> list[str]:
     except ValueError:
         pass
     return ["must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"]
+
+
+def is_extended(name: str) -> bool:
+    """Return whether a resource is an extended resource: its domain is not Kubernetes'."""
+    domain, slash, _ = name.rpartition("/")
+    return bool(slash) and not f"{domain}/".endswith(NATIVE_DOMAIN) and not name.startswith("requests.")

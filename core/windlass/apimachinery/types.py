@@ -9,5 +9,5 @@ Obj = dict[str, Any]
 ObjView = Mapping[str, Any]
 """An API object that the function only reads."""
 
-BUILT_IN_MODULES = ("windlass.", "windlass_api.", "windlass_auth.", "windlass_extensions.", "windlass_kinds.")
+BUILT_IN_MODULES = ("windlass.", "windlass_api.", "windlass_auth.", "windlass_kinds.")
 """The prefixes of the modules that define built-in schemas."""

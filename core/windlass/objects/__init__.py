@@ -1,7 +1,6 @@
 """Public helpers for API objects: metadata, conditions, label selectors, quantities, durations and addresses.
 
-The submodules have the rules of particular kinds, which the API server and plugins must apply in the same way.
-Everything that these modules import is public.
+Everything that this module imports is public. `windlass_kinds.objects` has the rules of particular kinds.
 """
 
 from windlass.apimachinery.decoding.normal import normal_status
@@ -20,7 +19,13 @@ from windlass.apimachinery.meta import (
     remove_condition,
     set_condition,
 )
-from windlass.apimachinery.names import canonical_ip, validate_cidr, validate_ip_address, validate_qualified_name
+from windlass.apimachinery.names import (
+    canonical_ip,
+    is_extended,
+    validate_cidr,
+    validate_ip_address,
+    validate_qualified_name,
+)
 from windlass.apimachinery.quantity import compare as compare_quantities
 from windlass.apimachinery.quantity import cpu_millis, from_bytes, from_decimal, int_value
 from windlass.apimachinery.selectors import (

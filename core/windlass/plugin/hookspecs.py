@@ -160,7 +160,7 @@ def register_kind_sources() -> Sequence[ServerRegistration[KindSource]]:
 
     See docs/server_plugins.md.
 
-    Built-in: `windlass_extensions.crds.plugin`.
+    Built-in: `windlass_api.crds.plugin`.
     """
 
 
@@ -200,7 +200,7 @@ def register_manifest_formats() -> Sequence[DriverRegistration]:
 def register_trace_formats() -> Sequence[DriverRegistration]:
     """Return `TraceFormat` builders. Runs in `windlass replay`, which gives each file to the first that claims it.
 
-    Built-in: `windlass_scheduler.traces.plugin`. Example: `examples/plugins/sacct_traces.py`.
+    Built-in: `windlass_replay.plugin`. Example: `examples/plugins/sacct_traces.py`.
     """
 
 

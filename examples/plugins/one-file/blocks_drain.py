@@ -3,7 +3,7 @@
 import windlass
 from windlass.apis.resources import DEPLOYMENTS, PODDISRUPTIONBUDGETS
 from windlass.objects import from_label_selector
-from windlass_apps.diagnosis import Check, Problem
+from windlass_diagnosis import Check, Problem
 
 
 async def blocks_drain(deployment, cluster):

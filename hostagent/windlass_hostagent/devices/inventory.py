@@ -6,7 +6,7 @@ from typing import Any
 
 from windlass import RuntimeDriverError
 from windlass.apimachinery.names import validate_label_value, validate_qualified_name
-from windlass.apis.core.v1.containers.resource_validation import is_extended
+from windlass.objects import is_extended
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.devices import DeviceDriver, DeviceInfo, FallbackOffering, NodeLabeling
 from windlass_hostagent.devices.calls import CallError, call

@@ -6,9 +6,9 @@ from itertools import islice
 
 import orjson
 
-from windlass.apis.core.v1.nodes.devices import WHOLE_DEVICE, NodeDevice
 from windlass.plugin.interfaces.devices import DeviceInfo
 from windlass_hostagent.devices.checkpoint import Assignments
+from windlass_kinds.core.v1.nodes.devices import WHOLE_DEVICE, NodeDevice
 
 MAX_DEVICES = 128
 MAX_TEXT = 200

@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from windlass import Obj, RuntimeDriverError
-from windlass.apis.core.v1.nodes.devices import WHOLE_DEVICE
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.devices import (
@@ -33,6 +32,7 @@ from windlass_hostagent.devices.listing import device_listing
 from windlass_hostagent.devices.plan import container_slots, device_ids, free_units, pick, requested
 from windlass_hostagent.devices.shares import Share, share_of
 from windlass_hostagent.extensions import Extension
+from windlass_kinds.core.v1.nodes.devices import WHOLE_DEVICE
 
 T = TypeVar("T")
 WAITING_REASON = "CreateContainerConfigError"

@@ -5,8 +5,8 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from windlass import Obj
-from windlass.apis.core.v1.nodes.devices import device_number, device_share
-from windlass.rules.pod_resources import pod_requests
+from windlass_kinds.core.v1.nodes.devices import device_number, device_share
+from windlass_kinds.rules.pod_resources import pod_requests
 
 
 class Share(NamedTuple):

@@ -14,7 +14,6 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from windlass import ObjView
 from windlass.apimachinery.meta import annotations_of, labels_of
-from windlass.apis.core.v1.services.host_names import service_name_for
 from windlass.plugin.interfaces.dns import ServiceView
 from windlass_hostagent.dns_server.endpoints import Endpoint, Port, endpoints_of, ports_of
 from windlass_hostagent.dns_server.records import (
@@ -32,6 +31,7 @@ from windlass_hostagent.dns_server.records import (
     undashed,
 )
 from windlass_hostagent.dns_server.view import ADDRESS_FROM, SERVICE_NAME, ServiceKey, cluster_ips
+from windlass_kinds.core.v1.services.host_names import service_name_for
 
 SRV_PRIORITY = 0
 NO_PORT = Port("", "", 0)

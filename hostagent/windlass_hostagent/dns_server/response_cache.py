@@ -4,8 +4,8 @@ import random
 from collections import deque
 from collections.abc import Iterable
 
-from windlass.apis.core.v1.services.host_names import is_encoded
 from windlass_hostagent.dns_server.view import ServiceKey
+from windlass_kinds.core.v1.services.host_names import is_encoded
 
 CACHED = 20_000
 

@@ -8,9 +8,9 @@ from typing import Any
 
 from windlass import Clock, Obj
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess, VolumeUsage
-from windlass.rules.claimed_volumes import claim_of
 from windlass_hostagent.pods.volumes.manager import VolumeManager, VolumeNode
 from windlass_hostagent.pods.volumes.records import PodVolume, PodVolumes
+from windlass_kinds.rules.claimed_volumes import claim_of
 
 FALLBACK = "windlass-simulated"
 REAL_WORK_SECONDS = 5.0

@@ -6,7 +6,6 @@ from collections.abc import Callable, Sequence
 from windlass import ApiError, Obj
 from windlass.aio import wait_event
 from windlass.apimachinery.meta import annotations_of
-from windlass.apis.core.v1.nodes.devices import DEVICES_ANNOTATION
 from windlass.apis.resources import NODES
 from windlass.clock import housekeeping
 from windlass.logs import get_logger
@@ -15,6 +14,7 @@ from windlass_hostagent.devices.labels import DeviceLabels
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.context import AgentContext
+from windlass_kinds.core.v1.nodes.devices import DEVICES_ANNOTATION
 
 POLL_SECONDS = 5.0
 RETRY_SECONDS = 30.0

@@ -12,8 +12,8 @@ from windlass.client import Informer
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.network import NodePeer, PeerRouting
-from windlass.reachability.topology import internal_ips
 from windlass_hostagent.driver_calls import call_network
+from windlass_hostlib.reachability.topology import internal_ips
 
 MEMORY = "pod-cidrs"
 RETRY_SECONDS = 2.0

@@ -9,8 +9,8 @@ from windlass.apis.resources import NODES
 from windlass.clock import housekeeping
 from windlass.errors import UnauthorizedError
 from windlass.logs import get_logger
-from windlass.rules.claimed_volumes import PROVISIONER_NODE
 from windlass_hostagent.node.peers import pod_cidrs
+from windlass_kinds.rules.claimed_volumes import PROVISIONER_NODE
 
 RETRY_SECONDS = 1.0
 CHECK_SECONDS = 20.0

@@ -7,10 +7,10 @@ from typing import Any
 
 from windlass import ApiError, Clock, Obj, RuntimeDriverError
 from windlass.aio import wait_event
-from windlass.apis.core.v1.containers.resource_validation import is_extended
 from windlass.apis.resources import NODES
 from windlass.clock import housekeeping, rfc3339
 from windlass.logs import get_logger
+from windlass.objects import is_extended
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.runtime import Image
 from windlass_hostagent.pods.context import AgentContext

@@ -9,9 +9,9 @@ from windlass.apimachinery.meta import labels_of
 from windlass.apis.resources import NODES
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.volume import BrokerAccess, NodeVolumeDriver, RegisteredDriver, VolumeBroker
-from windlass.rules.volume_attaching import NODE_IDS, node_ids
 from windlass_hostagent.node.csi_node import edit_csi_node, registered_entry, write_csi_node
 from windlass_hostagent.pods.context import AgentContext
+from windlass_kinds.rules.volume_attaching import NODE_IDS, node_ids
 
 RESTART_SECONDS = 5.0
 log = get_logger(__name__)

@@ -8,11 +8,9 @@ from typing import Protocol
 
 from windlass import Obj
 from windlass.apimachinery.meta import is_sidecar, labels_of
-from windlass.apis.core.v1.containers.resource_validation import is_extended
+from windlass.objects import is_extended
 from windlass.plugin.interfaces.cluster_view import HostPort, Taint, Toleration
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
-from windlass.rules.node_selection import matches_node
-from windlass.rules.pod_resources import pod_requests, resource_amount
 from windlass_hostagent.devices.shares import saved_by_sharing
 from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.pods.config.security import UNCONFINED, apparmor_of, effective, has_strict_groups
@@ -21,6 +19,8 @@ from windlass_hostagent.pods.features import UNREPORTED
 from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.static.manifest import is_static
+from windlass_kinds.rules.node_selection import matches_node
+from windlass_kinds.rules.pod_resources import pod_requests, resource_amount
 
 NODE_AFFINITY = "NodeAffinity"
 TAINT_TOLERATION = "TaintToleration"

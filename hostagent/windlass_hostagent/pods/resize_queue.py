@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from windlass import Obj
-from windlass.apis.core.v1.pods.qos import pod_qos_class
-from windlass.rules.pod_resources import pod_requests, resource_amount
+from windlass_kinds.core.v1.pods.qos import pod_qos_class
+from windlass_kinds.rules.pod_resources import pod_requests, resource_amount
 
 RESIZABLE = ("cpu", "memory")
 DEFERRED, INFEASIBLE = "Deferred", "Infeasible"

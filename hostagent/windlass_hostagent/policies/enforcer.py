@@ -15,11 +15,11 @@ from windlass.logs import get_logger
 from windlass.objects import Selection, from_label_selector
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.policy import PolicyDriver, PolicyKey, PolicyState
-from windlass.rules.policy_peers import PEER_LABEL, POLICY_LABEL
 from windlass_hostagent.damage import follow_damage
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.pod_fields import is_terminal, pod_ips
 from windlass_hostagent.policies.plan import LocalPod, plan_policy
+from windlass_kinds.rules.policy_peers import PEER_LABEL, POLICY_LABEL
 
 if TYPE_CHECKING:
     from windlass.client import Informer

@@ -8,8 +8,8 @@ from windlass import ObjView
 from windlass.apimachinery.names import canonical_ip
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.plugin.interfaces.policy import LAST_PORT, Place, PolicyRule, PolicyState, PortRange
-from windlass.rules.policy_peers import named_ports, pod_peers
 from windlass_hostagent.pod_fields import declared_containers
+from windlass_kinds.rules.policy_peers import named_ports, pod_peers
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 Slices = Callable[[str], Sequence[ObjView]]

@@ -5,7 +5,7 @@ from pathlib import Path
 from windlass import Obj
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
-from windlass.rules.volume_matching import claim_ref
+from windlass_kinds.rules.volume_matching import claim_ref
 
 FOLDER = "claim-names"
 log = get_logger(__name__)

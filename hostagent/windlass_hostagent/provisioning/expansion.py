@@ -15,9 +15,9 @@ from windlass.apimachinery.quantity import from_bytes
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.clock import rfc3339
 from windlass.plugin.interfaces.volume import NodeVolumeExpander, VolumeExpander
-from windlass.rules.claimed_volumes import is_bound, is_claimed_by, storage_of
-from windlass.rules.volume_matching import capacity, requested
 from windlass_hostagent.driver_calls import PROVISION_SECONDS, call_driver
+from windlass_kinds.rules.claimed_volumes import is_bound, is_claimed_by, storage_of
+from windlass_kinds.rules.volume_matching import capacity, requested
 
 PENDING = "FileSystemResizePending"
 PENDING_MESSAGE = "Waiting for user to (re-)start a pod to finish file system resize of volume on node."

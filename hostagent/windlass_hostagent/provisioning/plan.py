@@ -8,12 +8,12 @@ from typing import Any
 from windlass import Obj, VolumeDriverError
 from windlass.apimachinery.meta import annotations_of, is_being_deleted
 from windlass.apimachinery.quantity import from_bytes
-from windlass.apis.core.v1.volumes.access_modes import storage_class_of
-from windlass.apis.core.v1.volumes.annotations import MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE, STORAGE_PROVISIONER
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest
-from windlass.rules.claimed_volumes import PROVISIONER_FINALIZER, WAIT_FOR_FIRST_CONSUMER
-from windlass.rules.snapshots import RESTORED_CONTENT
-from windlass.rules.volume_matching import capacity, claim_ref, content_to_restore, requested
+from windlass_kinds.core.v1.volumes.access_modes import storage_class_of
+from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE, STORAGE_PROVISIONER
+from windlass_kinds.rules.claimed_volumes import PROVISIONER_FINALIZER, WAIT_FOR_FIRST_CONSUMER
+from windlass_kinds.rules.snapshots import RESTORED_CONTENT
+from windlass_kinds.rules.volume_matching import capacity, claim_ref, content_to_restore, requested
 
 OWN_SOURCES = (("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot"))
 

@@ -10,14 +10,10 @@ from typing import Any
 
 from windlass import AlreadyExistsError, NotFoundError, Obj, VolumeDriverError
 from windlass.apimachinery.meta import annotations_of, key_of
-from windlass.apis.core.v1.volumes.access_modes import storage_class_of
-from windlass.apis.core.v1.volumes.annotations import MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, STORAGECLASSES, VOLUMESNAPSHOTCONTENTS
 from windlass.client import Informer, WorkQueue, reconcile_loop
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest, VolumeProvisioner
-from windlass.rules.claimed_volumes import PROVISIONER_FINALIZER, PROVISIONER_NODE
-from windlass.rules.volume_matching import claim_ref
 from windlass_hostagent.driver_calls import PROVISION_SECONDS, UnknownOutcomeError, call_driver
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.provisioning.claim_names import ClaimNames
@@ -35,6 +31,10 @@ from windlass_hostagent.provisioning.plan import (
     volume_request,
 )
 from windlass_hostagent.provisioning.snapshots import NodeSnapshots
+from windlass_kinds.core.v1.volumes.access_modes import storage_class_of
+from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE
+from windlass_kinds.rules.claimed_volumes import PROVISIONER_FINALIZER, PROVISIONER_NODE
+from windlass_kinds.rules.volume_matching import claim_ref
 
 CLAIM, VOLUME, SNAPSHOT = "claim:", "volume:", "snapshot:"
 MAKING = "making"

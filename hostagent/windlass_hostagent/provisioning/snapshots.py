@@ -8,8 +8,8 @@ from windlass.apimachinery.meta import annotations_of, is_being_deleted
 from windlass.apis.resources import VOLUMESNAPSHOTCONTENTS
 from windlass.clock import rfc3339
 from windlass.plugin.interfaces.volume import VolumeSnapshotter
-from windlass.rules.snapshots import BEING_DELETED, CONTENT_FINALIZER
 from windlass_hostagent.driver_calls import PROVISION_SECONDS, call_driver
+from windlass_kinds.rules.snapshots import BEING_DELETED, CONTENT_FINALIZER
 
 NANOSECONDS = 1_000_000_000
 

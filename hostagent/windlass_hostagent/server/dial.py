@@ -4,8 +4,8 @@ import asyncio
 import socket
 
 from windlass import RuntimeDriverError
-from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.runtime import SandboxStatus
+from windlass_hostlib.hostnet.namespaces import entered
 
 CONNECT_SECONDS = 10.0
 BUFFER_BYTES = 64 * 1024

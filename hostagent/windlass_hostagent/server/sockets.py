@@ -16,8 +16,8 @@ import falcon.asgi
 import orjson
 
 from windlass import ApiError, Obj, RuntimeDriverError
-from windlass.plugin.hostnet.namespaces import entered
 from windlass_hostagent.server.lookup import Lookup
+from windlass_hostlib.hostnet.namespaces import entered
 
 LISTEN = "0A"
 MAX_SOCKETS = 1000

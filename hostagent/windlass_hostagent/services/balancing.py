@@ -5,13 +5,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from windlass.plugin.interfaces.proxy import AddressAnnouncing, AddressQuerying, ProxyDriver
-from windlass.reachability.monitor import ReachabilityMonitor
 from windlass_hostagent.node.lease import NodeLease
 from windlass_hostagent.pods.context import AgentContext, object_reference
 from windlass_hostagent.services.announcer import AddressAnnouncer
 from windlass_hostagent.services.health_checks import HealthChecks
 from windlass_hostagent.services.proxier import ServiceProxier
 from windlass_hostagent.services.takeover import Takeover
+from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 
 
 def start_balancing(

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 from windlass import Clock, NetworkDriverError, Obj, ObjView
 from windlass.aio import first, wait_event
 from windlass.apimachinery.meta import annotations_of, labels_of, namespaced_name
-from windlass.apis.core.v1.services.node_dns import local_slices
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.proxy import (
@@ -32,10 +31,11 @@ from windlass_hostagent.damage import follow_damage
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.pods.context import object_reference
 from windlass_hostagent.services.host_ports import has_host_ports, pod_key, serves_host_ports
+from windlass_kinds.core.v1.services.node_dns import local_slices
 
 if TYPE_CHECKING:
     from windlass.client import EventRecorder, Informer
-    from windlass.reachability.monitor import ReachabilityMonitor
+    from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 
 SERVICE_LABEL = "kubernetes.io/service-name"
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"

@@ -19,7 +19,7 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.proxy import AddressQuerying
 
 if TYPE_CHECKING:
-    from windlass.reachability.monitor import ReachabilityMonitor
+    from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 
 STANDBY_SECONDS = 2.0
 """How long the first standby waits, during which a node that is cut off notices that. The second waits twice as long."""

@@ -8,7 +8,7 @@ from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.meta import annotations_of, deep_copy_json
 from windlass.apimachinery.parsing.manifests import Manifest, split_manifests
 from windlass.apimachinery.parsing.yamlparse import Budget
-from windlass.apis.core.v1.pods.pod import KINDS as POD_KINDS
+from windlass_kinds.core.v1.pods.pod import KINDS as POD_KINDS
 
 SOURCE = "kubernetes.io/config.source"
 HASH = "kubernetes.io/config.hash"

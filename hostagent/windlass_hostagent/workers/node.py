@@ -9,7 +9,6 @@ from windlass.client import Informer
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, ExecResult
 from windlass.plugin.node_workers import ClaimMount
-from windlass.rules.claimed_volumes import claim_of
 from windlass_hostagent.eviction.thresholds import Threshold, disk_floors
 from windlass_hostagent.pausing.pauses import freezer_file
 from windlass_hostagent.pods.context import AgentContext
@@ -17,6 +16,7 @@ from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.pods.observer import resolve_unknown
 from windlass_hostagent.pods.plan import spec_containers
 from windlass_hostagent.pods.steps.node_files import SIMULATED
+from windlass_kinds.rules.claimed_volumes import claim_of
 
 
 def containers_mounting(pod: Obj, volume: str, *, only_writers: bool = False) -> list[str]:

@@ -3,7 +3,7 @@
 import base64
 
 from windlass import AdmissionRequest, ForbiddenError
-from windlass.objects.access import CERTIFICATES_GROUP, subject_of
+from windlass_kinds.objects.access import CERTIFICATES_GROUP, subject_of
 
 CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client"
 ADMIN_GROUP = "system:masters"

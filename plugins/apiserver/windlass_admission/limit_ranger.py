@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass import AdmissionRequest
 from windlass.errors import ErrorDetails, ForbiddenError
-from windlass.objects.quota import apply_defaults, claim_problems, pod_problems
+from windlass_kinds.objects.quota import apply_defaults, claim_problems, pod_problems
 
 RANGES = "limitranges"
 PODS, CLAIMS = "pods", "persistentvolumeclaims"

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from windlass import AdmissionRequest, Attributes, ForbiddenError, ObjView
-from windlass.objects.volumes import claims_of
+from windlass_kinds.objects.volumes import claims_of
 
 VERB = "request-serviceaccounts-token-audience"
 

@@ -4,7 +4,7 @@ from typing import Any
 
 from windlass import AdmissionRequest, ForbiddenError, ObjView
 from windlass.objects import annotations_of
-from windlass.objects.volumes import MADE_BY_NODE, SELECTED_NODE, claims_of
+from windlass_kinds.objects.volumes import MADE_BY_NODE, SELECTED_NODE, claims_of
 
 HOSTNAME = "kubernetes.io/hostname"
 RESIZE_FIELDS = frozenset({"capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"})

@@ -5,8 +5,8 @@ from typing import Any
 
 from windlass import AdmissionRequest, ForbiddenError, Obj
 from windlass.objects import annotations_of
-from windlass.objects.pods import TOKEN_MOUNT_PATH
 from windlass_admission.node_restriction import MIRROR
+from windlass_kinds.objects.pods import TOKEN_MOUNT_PATH
 
 DEFAULT = "default"
 VOLUME_PREFIX = "kube-api-access-"

@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass import AdmissionRequest, ForbiddenError
 from windlass.objects import annotations_of, compare_quantities
-from windlass.objects.volumes import BETA_CLASS, is_default_class, requested_storage, storage_class_of
+from windlass_kinds.objects.volumes import BETA_CLASS, is_default_class, requested_storage, storage_class_of
 
 CLASSES = "storageclasses.storage.k8s.io"
 FINALIZERS = {

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 def writer_checks() -> Mapping[str, "WriterCheck"]:
     """Return the checks of groups whose objects are trusted even if a CRD or a third party serves them."""
-    from windlass_auth.authz.machines_group import CHECKS  # noqa: PLC0415 - only the API server needs these
+    from windlass_auth.authorizers.machines_group import CHECKS  # noqa: PLC0415 - only the API server needs these
 
     return {**rbac.writer_checks(), **CHECKS}
 

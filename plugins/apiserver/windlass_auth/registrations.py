@@ -5,10 +5,10 @@ from pathlib import Path
 from typing import Any
 
 from windlass.plugin.registration import DriverRegistration
-from windlass_auth.authn.authenticators import CertificateAuthenticator, TokenFileAuthenticator
-from windlass_auth.authn.bootstrap_tokens import BootstrapAuthorizer, BootstrapTokenAuthenticator
-from windlass_auth.authz.authorizers import AdminAuthorizer, HealthAuthorizer
-from windlass_auth.authz.node_authorizer import NodeAuthorizer
+from windlass_auth.authenticators.authenticators import CertificateAuthenticator, TokenFileAuthenticator
+from windlass_auth.authenticators.bootstrap_tokens import BootstrapAuthorizer, BootstrapTokenAuthenticator
+from windlass_auth.authorizers.authorizers import AdminAuthorizer, HealthAuthorizer
+from windlass_auth.authorizers.node_authorizer import NodeAuthorizer
 from windlass_auth.rbac.authorizer import RbacAuthorizer
 from windlass_auth.service_accounts.authenticator import ServiceAccountAuthenticator
 from windlass_auth.service_accounts.tokens import ServiceAccountTokens

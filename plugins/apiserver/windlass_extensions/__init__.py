@@ -1,1 +1,1 @@
-"""What users add to the API at run time: custom resources, aggregated APIs, webhooks and admission policies."""
+"""Only the released import path `windlass_extensions.cel.devices`."""

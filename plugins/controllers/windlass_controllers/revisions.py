@@ -12,7 +12,7 @@ import orjson
 
 from windlass import Obj
 from windlass.objects import SUFFIX_ALPHABET, annotations_of, labels_of, new_controller_ref
-from windlass.objects.workloads import comparable_template
+from windlass_kinds.objects.workloads import comparable_template
 
 HASH_LABEL = "controller-revision-hash"
 NAME_HASH_LABEL = "controller.kubernetes.io/hash"

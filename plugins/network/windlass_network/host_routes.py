@@ -6,8 +6,8 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from windlass.plugin.hostnet.ipam import Network
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
+from windlass_hostlib.hostnet.ipam import Network
 
 SERVICE_ROUTES, PEER_ROUTES = 87, 88
 """The protocol numbers that mark Windlass' own routes."""

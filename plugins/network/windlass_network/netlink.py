@@ -11,7 +11,7 @@ from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
 
 from windlass import NetworkDriverError
-from windlass.plugin.hostnet.namespaces import entered
+from windlass_hostlib.hostnet.namespaces import entered
 
 T = TypeVar("T")
 MISSING = (errno.ENODEV, errno.ENOENT, errno.EADDRNOTAVAIL, errno.ESRCH)

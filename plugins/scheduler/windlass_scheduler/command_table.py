@@ -11,7 +11,7 @@ COMMANDS = [
     ),
     CommandRegistration(
         "replay",
-        "windlass_scheduler.replay.command:replay",
+        "windlass_replay.command:replay",
         "Compare scheduling policies on a trace.",
         "applications",
     ),

@@ -6,9 +6,8 @@ from typing import Any
 
 import numpy as np
 
-from windlass.apis.core.v1.nodes.devices import DeviceShare
 from windlass.plugin.interfaces.arrays import Scores
-from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
+from windlass.plugin.interfaces.cluster_view import DeviceShare, NodeColumns, PodInfo
 from windlass.plugin.interfaces.scheduler import MAX_SCORE, Rejection
 from windlass_scheduler.shapes import Sharing
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from windlass import ObjView, VolumeDriverError
-from windlass.objects.pods import field_value, resource_value
 from windlass.plugin.interfaces.volume import PublishRequest
+from windlass_kinds.objects.pods import field_value, resource_value
 from windlass_storage.atomic_writer import FileContent
 
 DEFAULT_MODE = 0o644

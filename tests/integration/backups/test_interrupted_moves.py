@@ -10,12 +10,12 @@ from tests.support.volume_moves import CONTROLLERS, FakeTasks, claim, workload
 from windlass import NotFoundError
 from windlass.apis.resources import DEPLOYMENTS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STATEFULSETS
 from windlass.client import InformerFactory
-from windlass.objects.volumes import MADE_BY_NODE
 from windlass.testing.clock import FakeClock
 from windlass_backups.lookups import by_name, find, items
 from windlass_backups.moves.controller import MoveController
 from windlass_backups.moves.model import claim_names, is_old_copy
 from windlass_backups.names import BACKUPS, MOVES, RESTORES
+from windlass_kinds.objects.volumes import MADE_BY_NODE
 
 pytestmark = pytest.mark.windlass(
     nodes=3, virtual_clock=True, controllers=CONTROLLERS, disabled=["admission_plugins/VolumeBackupAdmission"]

@@ -6,8 +6,8 @@ from tests.support.backup_cluster import backup_manifest, manifest, restoring
 from tests.support.volume_moves import CLAIM_SPEC
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.errors import ForbiddenError
-from windlass.objects.volumes import SELECTED_NODE
 from windlass_backups import names
+from windlass_kinds.objects.volumes import SELECTED_NODE
 
 
 @pytest.fixture

@@ -21,7 +21,7 @@ def workload(kind, name, *, pod=None, **spec):
 
 
 def test_workloads_are_listed_with_the_cause_of_each_failure(windlass_cluster, capsys, monkeypatch):
-    monkeypatch.setattr("windlass_apps.diagnosis.checks.scheduling.ATTEMPT_SECONDS", -1)  # report a new pod too
+    monkeypatch.setattr("windlass_diagnosis.checks.scheduling.ATTEMPT_SECONDS", -1)  # report a new pod too
     cluster = windlass_cluster
     cluster.apply(
         workload("Deployment", "web", replicas=2),

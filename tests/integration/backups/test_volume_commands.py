@@ -13,9 +13,9 @@ from tests.unit.apps.commands.conftest import user  # noqa: F401
 from windlass import ApiError
 from windlass.apis import resources
 from windlass.objects import annotations_of
-from windlass.objects.volumes import SELECTED_NODE, is_bound
 from windlass_backups.commands.moving import move_request
 from windlass_backups.names import REPOSITORIES
+from windlass_kinds.objects.volumes import SELECTED_NODE, is_bound
 
 NODES = [
     {"name": "node1"},

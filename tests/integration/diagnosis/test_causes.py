@@ -4,7 +4,7 @@ import pytest
 
 from tests.support.misconfigured_applications import policy
 from tests.support.workloads import claim, core, ingress, mounting, service, workload
-from windlass_apps.diagnosis.checks import pods, probes
+from windlass_diagnosis.checks import pods, probes
 
 pytestmark = pytest.mark.windlass(
     virtual_clock=True, config={"windlass-runtime-hollow": {"missing_images": ["missing:1"]}}

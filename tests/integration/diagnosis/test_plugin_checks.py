@@ -12,7 +12,7 @@ import windlass
 from tests.support.workloads import core, workload
 from windlass.apis.resources import DEPLOYMENTS, SERVICEACCOUNTS
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
-from windlass_apps.diagnosis import Check, Problem, examination
+from windlass_diagnosis import Check, Problem, examination
 
 EXAMPLES = Path(__file__).parents[3] / "examples/plugins/one-file"
 plugin = ModuleType("more_checks")

@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.workloads import claim, core, ingress, mounting, service, workload
 from windlass.errors import BadRequestError, NotFoundError
-from windlass_apps.diagnosis import reader
+from windlass_diagnosis import reader
 
 pytestmark = pytest.mark.windlass(virtual_clock=True)
 CRASH = {"run-seconds": "1", "exit-code": "3"}
@@ -145,6 +145,6 @@ def test_requests_to_nodes_are_limited(case, monkeypatch):
 
 
 def test_loading_the_plugin_imports_neither_the_checks_nor_the_client():
-    code = "import sys, windlass_apps.diagnosis.plugin; print(*sys.modules)"
+    code = "import sys, windlass_diagnosis.plugin; print(*sys.modules)"
     modules = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()
-    assert not {"aiohttp", "click", "windlass_apps.diagnosis.checks", "windlass_apps.diagnosis.reader"} & set(modules)
+    assert not {"aiohttp", "click", "windlass_diagnosis.checks", "windlass_diagnosis.reader"} & set(modules)

@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from windlass.errors import NetworkDriverError, NetworkInUseError
-from windlass.plugin.hostnet.traffic import NODE_LINK
 from windlass.plugin.interfaces.network import NetworkPod, NodeNetworkConfig, NodePeer, PortMapping
 from windlass.testing.conformance.network import NetworkConformance
 from windlass.testing.netns import NetworkNamespaces, private_network
+from windlass_hostlib.hostnet.traffic import NODE_LINK
 from windlass_network.cni.driver import THREADS, CniDriver
 
 pytestmark = pytest.mark.cni

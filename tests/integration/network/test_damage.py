@@ -10,12 +10,12 @@ import pytest
 from tests.support.nftables import node_config
 from tests.support.waiting import eventually
 from windlass.clock import SystemClock
-from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.network import NodeNetworkConfig
 from windlass.testing.netns import NetworkNamespaces
 from windlass_hostagent.node.network import NodeNetwork
 from windlass_hostagent.policies.enforcer import PolicyEnforcer, PolicySources
 from windlass_hostagent.services.proxier import ServiceProxier
+from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.bridge.driver import BridgeDriver
 from windlass_network.nftables import notifications
 from windlass_network.nftables.driver import NftablesProxy

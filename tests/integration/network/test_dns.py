@@ -11,11 +11,11 @@ from dnslib import DNSRecord
 from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, SERVICES
 from windlass.client.informer import Informer
 from windlass.clock import SystemClock
-from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.dns import NodeDnsConfig
 from windlass.plugin.interfaces.network import NodeNetworkConfig
 from windlass_hostagent.dns_server.driver import BuiltinDns
 from windlass_hostagent.dns_server.view import InformerView
+from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.bridge.driver import BridgeDriver
 
 pytestmark = pytest.mark.root

@@ -8,9 +8,9 @@ from dbus_fast import Message
 from dbus_fast.aio import MessageBus
 
 from windlass.errors import NetworkDriverError
-from windlass.plugin.hostnet import firewalld
-from windlass.plugin.hostnet.traffic import ClusterTraffic, HostPorts, Tunnel
 from windlass.testing.netns import private_network
+from windlass_hostlib.hostnet import firewalld
+from windlass_hostlib.hostnet.traffic import ClusterTraffic, HostPorts, Tunnel
 
 pytestmark = pytest.mark.dbus
 TRAFFIC = ClusterTraffic("wl0", tunnel=Tunnel("wl0-vx", 8472, "eth0", ["192.0.2.2"]))

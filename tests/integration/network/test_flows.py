@@ -8,9 +8,9 @@ import pytest
 from pyroute2 import NFCTSocket
 
 from tests.support.nftables import running_proxy
-from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.proxy import ServiceState
 from windlass.testing.conformance import proxy as objects
+from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.nftables.flows import FlowTable, UdpFrontends
 from windlass_network.services.frontends import Endpoint, Frontend
 

@@ -10,14 +10,14 @@ from dataclasses import dataclass
 import pytest
 
 from windlass.errors import NetworkDriverError
-from windlass.plugin.hostnet.namespaces import entered
-from windlass.plugin.hostnet.tools import find_tool
 from windlass.plugin.interfaces.network import NodeNetworkConfig, NodePeer
 from windlass.plugin.interfaces.policy import PolicyState
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ServiceState
 from windlass.testing.conformance.proxy import endpoint, endpoint_slice, keyed, service
 from windlass.testing.netns import NetworkNamespaces
 from windlass_cluster.hosts.simulated import Underlay, create_hosts, remove_hosts
+from windlass_hostlib.hostnet.namespaces import entered
+from windlass_hostlib.hostnet.tools import find_tool
 from windlass_network.bridge.driver import BridgeDriver
 from windlass_network.nftables.driver import NftablesProxy
 from windlass_network.nftables.nft import Nft
@@ -314,7 +314,7 @@ async def test_an_offline_host_reaches_services_after_its_bridge_was_recreated(l
 
 async def test_without_nft_the_bridge_works_and_reports_what_is_missing(lab, monkeypatch):
     monkeypatch.setattr(
-        "windlass.plugin.hostnet.tools.find_tool", lambda name: None if name == "nft" else find_tool(name)
+        "windlass_hostlib.hostnet.tools.find_tool", lambda name: None if name == "nft" else find_tool(name)
     )
     bridge = BridgeDriver(namespace=lab.host)
     await bridge.setup(NodeNetworkConfig("n1", "192.0.2.1", ["10.244.1.0/24"], PODS, SERVICES, str(lab.directory)))

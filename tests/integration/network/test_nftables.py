@@ -14,7 +14,6 @@ import pytest
 from tests.support.nftables import InNamespace, node_config, running_proxy
 from tests.support.waiting import eventually
 from windlass.errors import NetworkDriverError
-from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.proxy import NODE_ADDRESSES, ServiceState
 from windlass.testing.conformance.proxy import (
     NODE,
@@ -32,6 +31,7 @@ from windlass.testing.conformance.proxy import (
     service,
     state,
 )  # fmt: skip
+from windlass_hostlib.hostnet.namespaces import entered
 
 pytestmark = pytest.mark.root
 VIP, CLIENT_IP = "10.96.0.20", "192.0.2.2"

@@ -9,7 +9,6 @@ from dataclasses import replace
 import pytest
 
 from windlass.errors import NetworkDriverError
-from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ServiceState
 from windlass.testing.conformance.proxy import (
     NODE,
@@ -26,6 +25,7 @@ from windlass.testing.conformance.proxy import (
     service,
     state,
 )
+from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.services import kernel
 from windlass_network.userspace.driver import UserspaceProxy
 

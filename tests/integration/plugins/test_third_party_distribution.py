@@ -6,7 +6,6 @@ import shutil
 import ssl
 import subprocess
 import sys
-import tomllib
 import urllib.error
 import urllib.request
 from importlib import metadata
@@ -15,6 +14,7 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 
+from tests.support.repository import declared_dependencies
 from windlass.testing.ports import free_port
 
 ROOT = Path(__file__).parents[3]
@@ -50,10 +50,9 @@ class Fresh:
         self.environment = {key: value for key, value in os.environ.items() if not key.startswith("PYTHON")}
         run(sys.executable, "-m", "venv", "--without-pip", root)
         (packages,) = root.glob("lib/python*/site-packages")
-        declared = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
         links = {
             file.parts[0]: distribution.locate_file(file.parts[0])
-            for distribution in dependencies([*declared, "pip"], {}).values()
+            for distribution in dependencies([*declared_dependencies(), "pip"], {}).values()
             for file in distribution.files
             if file.parts[0] not in ("..", "__pycache__")
         }

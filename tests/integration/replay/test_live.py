@@ -4,11 +4,11 @@ import random
 
 import pytest
 
-from windlass.objects.devices import NUMBER_ANNOTATION
 from windlass.plugin.traces import TraceNode, TraceTask, Workload
 from windlass.testing.cluster import NodeOptions
 from windlass.testing.replay import compare_policies
-from windlass_scheduler.traces.objects import GPU, MODEL_LABEL, pod_object
+from windlass_kinds.objects.devices import NUMBER_ANNOTATION
+from windlass_replay.traces.objects import GPU, MODEL_LABEL, pod_object
 
 GIB = 2**30
 NODES = [

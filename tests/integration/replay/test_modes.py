@@ -7,9 +7,9 @@ import pytest
 from windlass.errors import ConfigError
 from windlass.plugin.traces import TraceNode, TraceTask, Workload
 from windlass.testing.replay import compare_policies
-from windlass_scheduler.replay.modes import packing_order
-from windlass_scheduler.replay.usage import Demand
-from windlass_scheduler.traces.objects import pod_object
+from windlass_replay.modes import packing_order
+from windlass_replay.traces.objects import pod_object
+from windlass_replay.usage import Demand
 
 NODE = TraceNode("node", cpu_millis=8000, gpus=2)
 YEAR = 365 * 86400

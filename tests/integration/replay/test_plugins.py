@@ -148,6 +148,6 @@ def test_endless_preemption_is_an_error(install, monkeypatch):
             await self.client.evict(pod.namespace, pod.name)
             return SUCCESS
 
-    monkeypatch.setattr("windlass_scheduler.replay.tasks.MAX_RESTARTS", 5)
+    monkeypatch.setattr("windlass_replay.tasks.MAX_RESTARTS", 5)
     with pytest.raises(PluginError, match="'small' was preempted 5 times"):
         compare_policies(WORKLOAD, ["Mine"], plugins=install(Evicts))

@@ -9,9 +9,9 @@ import pytest
 
 from windlass import hookimpl
 from windlass.errors import InvalidError
-from windlass.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, node_devices
 from windlass.plugin.interfaces.scheduler import SUCCESS, SchedulerPluginRegistration
 from windlass.testing.cluster import NodeOptions
+from windlass_kinds.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, node_devices
 
 GPU = "nvidia.com/gpu"
 NODES = [NodeOptions("gpus", devices={GPU: 2})]

@@ -8,10 +8,10 @@ from contextlib import contextmanager
 import pytest
 
 from tests.support.pods import pod_manifest
-from windlass.objects.devices import SHARE_ANNOTATION
 from windlass.testing.cluster import NodeOptions
 from windlass.testing.replay import compare_policies
-from windlass_scheduler.traces import recording
+from windlass_kinds.objects.devices import SHARE_ANNOTATION
+from windlass_replay.traces import recording
 
 SECRET = "hunter2"
 GPU = "nvidia.com/gpu"

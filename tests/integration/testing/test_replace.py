@@ -7,12 +7,12 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from windlass.apis.core.v1.nodes.annotations import JOIN_KEY
 from windlass.apis.resources import PERSISTENTVOLUMES, SECRETS
 from windlass.client.discovery import discover
 from windlass.errors import InvalidError
 from windlass_cluster.rollouts import wire
 from windlass_images.references import PUSHED_IMAGES
+from windlass_kinds.core.v1.nodes.annotations import JOIN_KEY
 
 FILES = yaml.safe_load(Path(__file__).with_name("own_files.yaml").read_text())
 REJECTED = {

@@ -15,7 +15,7 @@ SECTIONS = {
         "plugins/apiserver/windlass_audit/",
     ),
     "Manager": ("core/windlass/manager/", "plugins/scheduler/", "plugins/addons/backups/"),
-    "Host agent": ("hostagent/", "core/windlass/reachability/"),
+    "Host agent": ("hostagent/",),
     "API client": ("core/windlass/client/",),
     "Certificates": ("core/windlass/serving/",),
     "Plugins": ("core/windlass/plugin/",),

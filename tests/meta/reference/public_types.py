@@ -5,8 +5,10 @@ import re
 import textwrap
 from collections import Counter, defaultdict
 from functools import cache
+from importlib.util import find_spec
+from pathlib import Path
 
-from tests.meta.public_surface import INTERNAL
+from tests.meta.public_surface import INTERNAL, REEXPORTING
 from tests.meta.reference import usage
 from tests.meta.reference.markdown import anchor, code, prose, table
 from windlass.moved import current_name
@@ -15,10 +17,10 @@ from windlass.plugin.introspection import SPECS
 ROOT = usage.ROOT
 DASHBOARD = "windlass_dashboard"
 MODULES = (
-    "plugin.interfaces.* client client.manifests client.rollout apis.resources kinds objects objects.* errors clock "
+    "plugin.interfaces.* client client.manifests client.rollout apis.resources kinds objects windlass_kinds.objects.* errors clock "
     "logs aio tls commands operators plugin.apiserver plugin.formats plugin.reports plugin.traces "
     "plugin.node_workers admission.policy "
-    "plugin.hostfs.* plugin.hostnet.* testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
+    "plugin.hostfs.* windlass_hostlib.hostnet.* testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
     "testing.proxy testing.policy testing.netns testing.dockerd testing.zookeeper testing.replay"
 )
 DESCRIBED_WHOLE = ("windlass.plugin.apiserver",)
@@ -28,10 +30,16 @@ FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 SHOWN_SPECIAL_METHODS = ("__init__", "__call__", "__len__", "__iter__", "__contains__", "__getitem__")
 
 
+def location(module):
+    """Return the folder of a package, or the file of a module without its suffix."""
+    package, *inner = module.split(".")
+    return Path(find_spec(package).origin).parent.joinpath(*inner)
+
+
 def modules():
-    for pattern in (f"windlass.{one}" for one in MODULES.split()):
+    for pattern in (one if one.startswith("windlass") else f"windlass.{one}" for one in MODULES.split()):
         if pattern.endswith("*"):
-            files = (ROOT / "core" / pattern[:-2].replace(".", "/")).glob("[!_]*.py")
+            files = location(pattern[:-2]).glob("[!_]*.py")
             yield from sorted(pattern[:-1] + path.stem for path in files)
         else:
             yield pattern
@@ -40,9 +48,7 @@ def modules():
 
 @cache
 def parse(module):
-    module = current_name(module) or module
-    family = module.partition(".")[0].partition("_")[2]
-    path = ROOT / (f"plugins/{family}" if family else "core") / module.replace(".", "/")
+    path = location(current_name(module) or module)
     source = (path / "__init__.py" if path.is_dir() else path.with_suffix(".py")).read_text(encoding="utf-8")
     return ast.parse(source), source.split("\n")
 
@@ -77,7 +83,7 @@ def _exported(module):
     own = definitions(parse(module)[0])
     if "__all__" in own:
         return ast.literal_eval(own["__all__"][0].value)
-    if module.startswith("windlass.objects"):
+    if module.startswith(REEXPORTING):
         return list(imports(module))
     return [name for name in own if name[0] != "_" and name not in ("log", "logger") and len(name) > 1]
 
@@ -146,7 +152,7 @@ def api():
     hooks = {classes().get(name) for spec in SPECS.values() for name in re.findall(r"`(\w+)`", spec.__doc__)}
     uses = defaultdict(list)
     for (module, name), found in usage.examples().items():
-        if module.partition(".")[0] in ("windlass", DASHBOARD):
+        if module.partition(".")[0] in ("windlass", "windlass_kinds", "windlass_hostlib", DASHBOARD):
             uses[origin(module, name)] += found
     for key, home in homes().items():
         if guide := usage.linked_anchors().get(anchor(title(*home))):

@@ -4,14 +4,14 @@ from typing import NamedTuple
 
 from tests.reference.cel.cases import SAMPLE
 from tests.reference.cel.documents import SHOW, batches, carrier, first_problem, verdicts_of
-from windlass_extensions.apis.admissionregistration.v1.policy import PolicyStrategy
-from windlass_extensions.apis.admissionregistration.v1.webhook import WebhookStrategy
-from windlass_extensions.apis.apiextensions.v1.structural import validate_schema
-from windlass_extensions.cel import Budget, CompileError, EvaluationError, check_expression, compile_expression
-from windlass_extensions.cel.cost import estimate_cost
-from windlass_extensions.cel.devices import validate_device_selector
-from windlass_extensions.cel.rule_validation import MAX_COST
-from windlass_extensions.cel.schemas import type_of_schema
+from windlass_kinds.admissionregistration.v1.policy import PolicyStrategy
+from windlass_kinds.admissionregistration.v1.webhook import WebhookStrategy
+from windlass_kinds.apiextensions.v1.structural import validate_schema
+from windlass_kinds.cel import Budget, CompileError, EvaluationError, check_expression, compile_expression
+from windlass_kinds.cel.cost import estimate_cost
+from windlass_kinds.cel.devices import validate_device_selector
+from windlass_kinds.cel.rule_validation import MAX_COST
+from windlass_kinds.cel.schemas import type_of_schema
 
 SELF = type_of_schema(SAMPLE["schema"])
 VALUE = SELF.read(SAMPLE["value"])

@@ -5,8 +5,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from windlass.plugin.interfaces.authn import Credentials
-from windlass.rules.certificate_subject import subject_of
-from windlass_auth.authn.authenticators import CertificateAuthenticator
+from windlass_auth.authenticators.authenticators import CertificateAuthenticator
+from windlass_kinds.rules.certificate_subject import subject_of
 
 
 def test_the_effective_one_of_two_common_names_is_checked():

@@ -5,10 +5,10 @@ import itertools
 import pytest
 
 from windlass.errors import ForbiddenError
-from windlass.objects.pods import TOKEN_MOUNT_PATH
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.plugin.interfaces.authn import UserInfo
 from windlass_admission.service_account import ServiceAccount
+from windlass_kinds.objects.pods import TOKEN_MOUNT_PATH
 
 
 class Accounts:

@@ -26,8 +26,8 @@ from windlass.store.cache.watchcache import WatchCache
 from windlass.store.memory import MemoryStore
 from windlass.testing.clock import FakeClock
 from windlass.testing.kinds import builtin_scheme
+from windlass_api.crds.controller import CrdController
 from windlass_auth.plugin import register_authenticators, register_authorizers
-from windlass_extensions.crds.controller import CrdController
 
 SECONDS = 30
 

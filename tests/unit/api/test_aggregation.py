@@ -10,11 +10,11 @@ from windlass.auth.pki import CertificateAuthority, issue_front_proxy
 from windlass.plugin.interfaces.authn import UserInfo
 from windlass.registry.backend import Backend, CacheReader
 from windlass.testing.kinds import builtin_scheme
+from windlass_api.aggregation.aggregation import Aggregation, Availability
+from windlass_api.aggregation.api_services import ApiServiceController
+from windlass_api.aggregation.front_proxy import identity_headers, merged_settings, own_settings
+from windlass_api.aggregation.remote import read_resources
 from windlass_api.resource_metrics.v1beta1 import NODE_METRICS
-from windlass_extensions.aggregation.aggregation import Aggregation, Availability
-from windlass_extensions.aggregation.api_services import ApiServiceController
-from windlass_extensions.aggregation.front_proxy import identity_headers, merged_settings, own_settings
-from windlass_extensions.aggregation.remote import read_resources
 
 SERVICES = "/apis/apiregistration.k8s.io/v1/apiservices"
 

@@ -4,9 +4,9 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from windlass.apis.core.v1.pods import pod
 from windlass.errors import UnavailableError
 from windlass_api.connections.agents import agent_url
+from windlass_kinds.core.v1.pods import pod
 
 PODS = "/api/v1/namespaces/default/pods"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"

@@ -6,9 +6,9 @@ import pytest
 
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.plugin.interfaces.authn import UserInfo
-from windlass_extensions.cel.admission import Environment
-from windlass_extensions.policies.enforcement.compiled_policy import CompiledPolicy
-from windlass_extensions.policies.enforcement.policies import ValidatingAdmissionPolicies
+from windlass_api.policies.enforcement.compiled_policy import CompiledPolicy
+from windlass_api.policies.enforcement.policies import ValidatingAdmissionPolicies
+from windlass_kinds.cel.admission import Environment
 
 ROOT = "/apis/admissionregistration.k8s.io/v1"
 POLICIES, BINDINGS = f"{ROOT}/validatingadmissionpolicies", f"{ROOT}/validatingadmissionpolicybindings"

@@ -61,7 +61,7 @@ def _no_definition_controller(monkeypatch):
     async def idle(_self):
         return
 
-    monkeypatch.setattr("windlass_extensions.crds.controller.CrdController.run", idle)
+    monkeypatch.setattr("windlass_api.crds.controller.CrdController.run", idle)
 
 
 @pytest.mark.parametrize("name", KINDS)

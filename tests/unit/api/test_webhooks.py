@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from windlass.objects.pods import TOKEN_MOUNT_PATH
-from windlass_extensions.webhooks.caller import webhook_url
-from windlass_extensions.webhooks.review import WebhookError
+from windlass_api.webhooks.caller import webhook_url
+from windlass_api.webhooks.review import WebhookError
+from windlass_kinds.objects.pods import TOKEN_MOUNT_PATH
 
 ROOT = "/apis/admissionregistration.k8s.io/v1"
 MUTATING, VALIDATING = f"{ROOT}/mutatingwebhookconfigurations", f"{ROOT}/validatingwebhookconfigurations"

@@ -5,11 +5,11 @@ import pytest
 from windlass.apimachinery.decoding.decode import decode, decode_as_sent, struct_of
 from windlass.apimachinery.decoding.gotypes import json_fields, object_struct
 from windlass.apimachinery.schema import Either, ListOf, MapOf, Nested
-from windlass.apis.core.v1.containers.container import Container
-from windlass.apis.core.v1.pods.spec import PodSpec
 from windlass.kinds import ApiObject, Bool, Condition, Int, Str
 from windlass.objects import normal_status
 from windlass.testing.kinds import builtin_scheme
+from windlass_kinds.core.v1.containers.container import Container
+from windlass_kinds.core.v1.pods.spec import PodSpec
 
 BUILT_IN = [kind for kind in builtin_scheme() if struct_of(kind.schema)]
 CONTAINER = {"name": "a", "image": "b"}

@@ -4,7 +4,7 @@ import marshmallow
 from marshmallow.schema import SchemaMeta
 
 from windlass.apimachinery.schema import ObjectSchema, Str
-from windlass.apis.core.v1.pods.pod import Pod
+from windlass_kinds.core.v1.pods.pod import Pod
 
 
 class Plain(ObjectSchema):

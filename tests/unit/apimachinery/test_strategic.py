@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from windlass.apimachinery.patches.strategic import apply_strategic_patch
-from windlass.apis.core.v1.containers.container import Container
 from windlass.errors import BadRequestError
+from windlass_kinds.core.v1.containers.container import Container
 
 
 @pytest.fixture

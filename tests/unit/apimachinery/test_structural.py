@@ -1,6 +1,6 @@
 """Validation by structural schemas."""
 
-from windlass_extensions.structural.validation import MAX_ERRORS, validate_value
+from windlass_kinds.structural.validation import MAX_ERRORS, validate_value
 
 
 def test_validation_stops_at_the_maximum_number_of_errors():

@@ -2,7 +2,7 @@ import pytest
 
 from windlass.errors import ConfigError, UnauthorizedError
 from windlass.plugin.interfaces.authn import Credentials
-from windlass_auth.authn.authenticators import CertificateAuthenticator, TokenFileAuthenticator
+from windlass_auth.authenticators.authenticators import CertificateAuthenticator, TokenFileAuthenticator
 
 
 def certificate(*pairs):

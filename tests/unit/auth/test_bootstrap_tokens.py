@@ -5,7 +5,7 @@ import pytest
 from windlass.errors import UnauthorizedError
 from windlass.plugin.interfaces.authn import Credentials
 from windlass.testing.clock import FakeClock
-from windlass_auth.authn.bootstrap_tokens import BootstrapTokenAuthenticator, new_token, token_secret
+from windlass_auth.authenticators.bootstrap_tokens import BootstrapTokenAuthenticator, new_token, token_secret
 
 CLOCK = FakeClock()
 TOKEN = "abcdef.0123456789abcdef"

@@ -5,7 +5,7 @@ import pytest
 from windlass.auth.chain import AuthorizerChain
 from windlass.errors import UnavailableError
 from windlass.plugin.interfaces.authn import Attributes, Decision, Rules, UserInfo
-from windlass_auth.authz.authorizers import AdminAuthorizer
+from windlass_auth.authorizers.authorizers import AdminAuthorizer
 
 ASKED = Attributes(UserInfo("ann"), "get", resource="pods")
 YES, NO, NOTHING = Decision(True, "yes"), Decision(False, "no"), Decision(None)

@@ -11,7 +11,7 @@ from windlass.clock import SystemClock
 from windlass.testing.conformance.auth import AuthenticatorConformance, AuthorizerConformance
 from windlass.testing.reader import FakeReader
 from windlass_auth import plugin
-from windlass_auth.authn.bootstrap_tokens import token_secret
+from windlass_auth.authenticators.bootstrap_tokens import token_secret
 from windlass_auth.service_accounts.tokens import ServiceAccountTokens
 
 TOKEN = "abcdef.0123456789abcdef"

@@ -5,7 +5,7 @@ import pytest
 from tests.support.pods import build_pod
 from windlass.plugin.interfaces.authn import Attributes, UserInfo
 from windlass.testing.reader import FakeReader
-from windlass_auth.authz.node_authorizer import NodeAuthorizer
+from windlass_auth.authorizers.node_authorizer import NodeAuthorizer
 
 NODE = UserInfo("system:node:n1", ("system:nodes",))
 SELECTED, MADE_BY = "volume.kubernetes.io/selected-node", "volume.windlass.dev/node"

@@ -17,7 +17,7 @@ from windlass.auth.service_accounts.keys import KEY_FILE, key_id_of, load_or_cre
 from windlass.errors import ConfigError, UnauthorizedError, UnavailableError
 from windlass.plugin.interfaces.authn import Attributes, Credentials, UserInfo
 from windlass.testing.clock import FakeClock
-from windlass_auth.authz.node_authorizer import NodeAuthorizer
+from windlass_auth.authorizers.node_authorizer import NodeAuthorizer
 from windlass_auth.service_accounts.authenticator import MAX_CACHED, ServiceAccountAuthenticator
 from windlass_auth.service_accounts.tokens import ServiceAccountTokens
 

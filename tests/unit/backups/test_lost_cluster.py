@@ -21,7 +21,6 @@ from windlass.apis.resources import (
     SERVICES,
 )
 from windlass.clock import parse_rfc3339
-from windlass.objects.volumes import SELECTED_NODE, fits_node
 from windlass.store.backup.format import DELETE, OBJECT, BackupWriter, Record
 from windlass_backups.cluster import drill
 from windlass_backups.cluster.claims import replace_volumes
@@ -43,6 +42,7 @@ from windlass_backups.names import (
 )
 from windlass_backups.restic.repository import Snapshot
 from windlass_backups.tags import CLUSTER, NAME, STATUS, backup_of, tags_of
+from windlass_kinds.objects.volumes import SELECTED_NODE, fits_node
 
 EARLIEST, EARLIER, MADE, LATER = (f"2026-01-01T0{hour}:00:00Z" for hour in range(4))
 TOMORROW = "2026-01-02T05:00:00Z"

@@ -6,9 +6,9 @@ import pytest
 
 from tests.support.move_states import NOW, Namespace, outcome, verbs
 from windlass.clock import rfc3339
-from windlass.objects.volumes import SELECTED_NODE
 from windlass_backups.moves import objects, plan
 from windlass_backups.moves.model import GATE, MovePhase
+from windlass_kinds.objects.volumes import SELECTED_NODE
 
 DELETED = {"deletionTimestamp": rfc3339(NOW)}
 

@@ -7,12 +7,12 @@ import pytest
 from tests.support.move_states import NOW, Namespace, outcome, verbs
 from tests.support.volume_moves import mounting
 from windlass.clock import rfc3339
-from windlass.objects.volumes import BIND_COMPLETED, MADE_BY_NODE, SELECTED_NODE
 from windlass.plugin.node_workers import holder_pod_spec
 from windlass_backups.moves import objects
 from windlass_backups.moves.model import OLD_COPY, claim_names
 from windlass_backups.moves.switch import CLAIM_PROTECTION
 from windlass_backups.names import MOVED_FROM, TEMPORARY
+from windlass_kinds.objects.volumes import BIND_COMPLETED, MADE_BY_NODE, SELECTED_NODE
 
 DELETED = {"deletionTimestamp": rfc3339(NOW)}
 

@@ -3,10 +3,10 @@
 import pytest
 
 from tests.support.backup_caches import DELETING, READY, Caches, mounting
-from windlass.objects.volumes import SELECTED_NODE
 from windlass_backups import names
 from windlass_backups.controllers.restores import IDLE_RECHECK_SECONDS, Restores
 from windlass_backups.controllers.tasks import RECHECK_SECONDS
+from windlass_kinds.objects.volumes import SELECTED_NODE
 
 KEY = "default/copy"
 TEMPORARY = "restore-task"

@@ -9,7 +9,7 @@ from windlass import ConfigError, UserInfo
 from windlass.cli.local.datadir import DataDir
 from windlass.plugin.interfaces.authn import Attributes
 from windlass.store.backup import encryption
-from windlass_auth.authn.bootstrap_tokens import BootstrapAuthorizer
+from windlass_auth.authenticators.bootstrap_tokens import BootstrapAuthorizer
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.joining import control_plane_keys as keys
 

@@ -2,9 +2,9 @@
 
 from windlass.cli.local.datadir import DataDir
 from windlass.plugin.interfaces.prerequisites import Level
-from windlass.reachability.detector import State
-from windlass.reachability.verdicts import write_verdicts
 from windlass_cluster.doctor.peers import check_peers
+from windlass_hostlib.reachability.detector import State
+from windlass_hostlib.reachability.verdicts import write_verdicts
 
 
 def findings(root, verdicts):

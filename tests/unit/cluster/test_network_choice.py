@@ -8,7 +8,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.config import INHERITED_VARIABLE, load_config
 from windlass.errors import ConfigError, PluginError
 from windlass.plugin.interfaces.authn import Attributes, UserInfo
-from windlass_auth.authn.bootstrap_tokens import GROUP, USER_PREFIX, BootstrapAuthorizer
+from windlass_auth.authenticators.bootstrap_tokens import GROUP, USER_PREFIX, BootstrapAuthorizer
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.joining.network_choice import (
     DRIVER,

@@ -7,9 +7,9 @@ import pytest
 
 from tests.support.compose import model_of, of_kind, translated
 from windlass import WindlassError
-from windlass.objects.access import service_name_for
 from windlass_compose.translation import TranslationError, translate
 from windlass_hostagent.pods.config.env import expand
+from windlass_kinds.objects.access import service_name_for
 
 
 def web(directory=None, **keys):

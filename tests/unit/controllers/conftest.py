@@ -18,7 +18,7 @@ from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.store.cache.watchcache import WatchCache
 from windlass.store.memory import MemoryStore
 from windlass.testing.kinds import builtin_scheme
-from windlass_auth.authn.authenticators import CertificateAuthenticator
+from windlass_auth.authenticators.authenticators import CertificateAuthenticator
 from windlass_controllers.daemonset.nodes import node_of
 
 

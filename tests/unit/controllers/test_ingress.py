@@ -7,7 +7,7 @@ import pytest
 from tests.support import ingresses as objects
 from tests.support import reachability
 from windlass.apis.resources import ENDPOINTSLICES, EVENTS, INGRESSCLASSES, INGRESSES, NODES, SECRETS, SERVICES
-from windlass.reachability.verdicts import read_verdicts
+from windlass_hostlib.reachability.verdicts import read_verdicts
 from windlass_network.ingress.controller import IngressController
 from windlass_network.ingress.listen import Listen
 
@@ -96,8 +96,8 @@ async def test_endpoints_change_while_a_reload_waits_and_cause_none(cluster, ngi
 
 async def test_an_unreachable_node_gets_no_requests_unless_probing_is_off(cluster, tmp_path, monkeypatch):
     nginx, network = Nginx(), reachability.SimulatedNetwork(reachability.addresses_of(2, 3))
-    monkeypatch.setattr("windlass.reachability.monitor.Probes", network.probes)
-    monkeypatch.setattr("windlass.reachability.monitor.ROUND_SECONDS", 0.01)
+    monkeypatch.setattr("windlass_hostlib.reachability.monitor.Probes", network.probes)
+    monkeypatch.setattr("windlass_hostlib.reachability.monitor.ROUND_SECONDS", 0.01)
     for number in (2, 3):
         await cluster.client.create(NODES, reachability.node(number))
     pods = reachability.endpoint_slice("web", map(reachability.pod_on, (2, 3)))

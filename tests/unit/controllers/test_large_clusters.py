@@ -26,7 +26,6 @@ from windlass.apis.resources import (
 )
 from windlass.client import EventRecorder, InformerFactory, list_pages
 from windlass.objects import find_condition, new_controller_ref
-from windlass.objects.quota import Pending
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.testing.clock import FakeClock
 from windlass_controllers import batches
@@ -48,6 +47,7 @@ from windlass_controllers.persistentvolume.controller import PersistentVolumeBin
 from windlass_controllers.replicaset.controller import ReplicaSetController
 from windlass_controllers.resourcequota.monitors import Monitors
 from windlass_controllers.statefulset.controller import StatefulSetController
+from windlass_kinds.objects.quota import Pending
 
 
 def workload(kind, name, **spec):

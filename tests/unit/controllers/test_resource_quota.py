@@ -14,8 +14,8 @@ from windlass.apis.resources import (
     SERVICES,
 )
 from windlass.errors import ForbiddenError, NotFoundError
-from windlass.rules.quota_charges import pending_charges
 from windlass_controllers.resourcequota.controller import ResourceQuotaController
+from windlass_kinds.rules.quota_charges import pending_charges
 
 
 @pytest.fixture

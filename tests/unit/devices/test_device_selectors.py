@@ -1,6 +1,6 @@
 import pytest
 
-from windlass_extensions.cel.devices import DeviceSelector, SelectorError
+from windlass_kinds.cel.devices import DeviceSelector, SelectorError
 
 DEVICE = {
     "name": "gpu-0",

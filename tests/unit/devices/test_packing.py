@@ -9,7 +9,6 @@ import pytest
 
 from tests.unit.scheduler.conftest import Core, build_node, build_pod
 from windlass.errors import PluginError
-from windlass.objects.devices import SHARE_ANNOTATION
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass.plugin.traces import TraceNode, TraceTask, Workload
 from windlass.testing.conformance.scheduler import SchedulerConformance
@@ -19,6 +18,7 @@ from windlass_devices.packing import plugin as packing_plugin
 from windlass_devices.packing.fragmentation import Fragmentation
 from windlass_devices.packing.usable import DevicePacking, Packing
 from windlass_devices.sharing import plugin as sharing_plugin
+from windlass_kinds.objects.devices import SHARE_ANNOTATION
 from windlass_scheduler.framework.cache.view import TableView
 from windlass_scheduler.registrations import REGISTRATIONS
 

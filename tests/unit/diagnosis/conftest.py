@@ -6,9 +6,9 @@ import pytest
 from tests.support.workloads import core, service
 from windlass.clock import SystemClock
 from windlass.objects import labels_of, parse_label_selector
-from windlass_apps.diagnosis.checks import exits
-from windlass_apps.diagnosis.containers import containers_of
-from windlass_apps.diagnosis.reader import ClusterReader
+from windlass_diagnosis.checks import exits
+from windlass_diagnosis.containers import containers_of
+from windlass_diagnosis.reader import ClusterReader
 
 READY = {"conditions": [{"type": "Ready", "status": "True"}], "podIP": "10.244.0.9"}
 DATABASE = [

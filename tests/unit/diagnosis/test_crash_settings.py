@@ -7,8 +7,8 @@ import pytest
 from tests.support.misconfigured_applications import env, mount, other
 from tests.support.workloads import core, service
 from tests.unit.diagnosis.conftest import DATABASE, FixedCluster
-from windlass_apps.diagnosis.checks import running
-from windlass_apps.diagnosis.containers import containers_of
+from windlass_diagnosis.checks import running
+from windlass_diagnosis.containers import containers_of
 
 FILES = {"main.py": "import os", "util.py": "", "app.json": '{"a": 1,}', "site.conf": "proxy_pass ${BACKEND};"}
 OBJECTS = (core("ConfigMap", "files", data=FILES), service("web"))

@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from windlass_apps.diagnosis.checks import exits, images, nodes
-from windlass_apps.diagnosis.checks.backends import closed_port
-from windlass_apps.diagnosis.containers import Container
-from windlass_apps.diagnosis.reader import Socket
+from windlass_diagnosis.checks import exits, images, nodes
+from windlass_diagnosis.checks.backends import closed_port
+from windlass_diagnosis.containers import Container
+from windlass_diagnosis.reader import Socket
 
 AN_HOUR_LATER = SimpleNamespace(age=lambda _obj: 3600, seconds_since=lambda _time: 3600)
 

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from windlass_apps.diagnosis.checks.exits import tiny_limit
+from windlass_diagnosis.checks.exits import tiny_limit
 
 
 @pytest.mark.parametrize(

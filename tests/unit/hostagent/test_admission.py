@@ -7,9 +7,9 @@ import pytest
 from tests.support.agent import make_pod
 from tests.support.pods import build_pod
 from windlass.apis.resources import NODES, PODS
-from windlass.rules.pod_resources import pod_requests
 from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.admission import rejection_of
+from windlass_kinds.rules.pod_resources import pod_requests
 
 ALLOCATABLE = {"cpu": "2", "memory": "1Gi", "pods": "3"}
 NODE = {"metadata": {"name": "n1", "labels": {"zone": "a"}}}

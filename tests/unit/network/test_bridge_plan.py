@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from marshmallow import ValidationError
 
 from windlass.errors import NetworkDriverError
-from windlass.plugin.hostnet.ipam import FileIpam, choose_address
-from windlass.plugin.hostnet.ranges import check_ranges
+from windlass_hostlib.hostnet.ipam import FileIpam, choose_address
+from windlass_hostlib.hostnet.ranges import check_ranges
 from windlass_network.bridge.peers_plan import choose_mtu, overlay_interface, plan_overlay
 from windlass_network.bridge.plan import MAX_INTERFACE_NAME, host_interface, mac_address, plan_node
 from windlass_network.bridge.plugin import BridgeSchema
@@ -76,7 +76,7 @@ def test_a_full_range_names_itself(tmp_path):
 
 RESERVE = """
 import ipaddress, pathlib, sys
-from windlass.plugin.hostnet.ipam import FileIpam
+from windlass_hostlib.hostnet.ipam import FileIpam
 ipam = FileIpam(pathlib.Path(sys.argv[1]), ipaddress.ip_network("10.0.0.0/24"))
 for number in range(40):
     name = f"{sys.argv[2]}-{number}"

@@ -6,7 +6,6 @@ from dataclasses import replace
 import pytest
 from pyroute2.netlink.nfnetlink.nfctsocket import IPS_DST_NAT
 
-from windlass.plugin.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyProblem, ServiceState
 from windlass.testing.conformance.proxy import (
     NODE,
@@ -21,6 +20,7 @@ from windlass.testing.conformance.proxy import (
     service,
     state,
 )
+from windlass_hostlib.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass_network.host_routes import HostRoutes
 from windlass_network.nftables.flows import Flow, UdpFrontends, removed_routes
 from windlass_network.nftables.ruleset import first_picks, picks_for, render, rules_of, skeleton

@@ -5,8 +5,8 @@ import ipaddress
 import pytest
 
 from windlass.errors import NetworkDriverError
-from windlass.plugin.hostnet import tools
 from windlass.plugin.interfaces.network import NodePeer
+from windlass_hostlib.hostnet import tools
 from windlass_network.bridge import ruleset
 from windlass_network.bridge.modes import HOST_GATEWAY, VXLAN
 from windlass_network.bridge.peers_plan import (

@@ -5,9 +5,9 @@ import socket
 import pytest
 from pyroute2.netlink.nfnetlink.nfctsocket import IPS_DST_NAT
 
-from windlass.plugin.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass.plugin.interfaces.proxy import NodeProxyConfig
 from windlass.testing.conformance.proxy import NODE, ONE, POD_CIDR, SERVICE_CIDR, TWO, endpoint, state
+from windlass_hostlib.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass_network.nftables.flows import Flow, UdpFrontends
 from windlass_network.services import frontends as planning
 from windlass_network.services.frontends import Endpoint, plan_frontends

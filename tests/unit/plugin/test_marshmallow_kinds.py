@@ -15,7 +15,6 @@ from marshmallow import fields
 from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.plain.schemas import translate
 from windlass.apimachinery.scheme import Resource
-from windlass.apis.core.v1.pods.pod import Pod
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import ServerOptions
 from windlass.auth.pki import CertificateAuthority
@@ -26,6 +25,7 @@ from windlass.kinds import ApiObject, Int, Nested, ObjectSchema
 from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass.store.memory import MemoryStore
 from windlass.testing.cluster.parts import chosen_plugins
+from windlass_kinds.core.v1.pods.pod import Pod
 
 POOLS, NOTES = (Resource("example.org", "v1", plural, namespaced=False) for plural in ("pools", "notes"))
 PAGE = Path(__file__).parents[3] / "docs/custom_kinds.md"

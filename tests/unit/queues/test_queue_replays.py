@@ -15,9 +15,9 @@ from windlass.plugin.interfaces.scheduler import SUCCESS, Code, PluginStatus
 from windlass.plugin.traces import TraceNode, TraceTask, Workload
 from windlass.testing.replay import compare_policies
 from windlass.testing.simulation import seeds
-from windlass_scheduler.replay import cluster as replay_cluster
-from windlass_scheduler.replay.tasks import Tasks
-from windlass_scheduler.traces.objects import GPU, gpu_request
+from windlass_replay import cluster as replay_cluster
+from windlass_replay.tasks import Tasks
+from windlass_replay.traces.objects import GPU, gpu_request
 
 HOUR = 3600
 

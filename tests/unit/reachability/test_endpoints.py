@@ -3,7 +3,7 @@
 import pytest
 
 from tests.support.reachability import endpoint_slice, host_ip, pod_ip, pod_on
-from windlass.reachability.endpoints import endpoint_targets, without_unreachable
+from windlass_hostlib.reachability.endpoints import endpoint_targets, without_unreachable
 
 
 def remaining(*slices):

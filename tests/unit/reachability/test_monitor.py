@@ -16,10 +16,10 @@ from tests.support.reachability import (
     pod_ip,
     pod_on,
 )
-from windlass.reachability.detector import ROUND_SECONDS, ROUTINE_PEERS, URGENT_PEERS, State
-from windlass.reachability.monitor import ReachabilityMonitor
-from windlass.reachability.verdicts import FILE, read_verdicts
 from windlass.testing.clock import FakeClock
+from windlass_hostlib.reachability.detector import ROUND_SECONDS, ROUTINE_PEERS, URGENT_PEERS, State
+from windlass_hostlib.reachability.monitor import ReachabilityMonitor
+from windlass_hostlib.reachability.verdicts import FILE, read_verdicts
 
 DEADLINE_SECONDS = 4
 """Leaves a second of the promised five for the proxy."""
@@ -64,8 +64,8 @@ async def n1(tmp_path, monkeypatch):
         return function(*arguments)
 
     found = Node(tmp_path)
-    monkeypatch.setattr("windlass.reachability.monitor.Probes", found.network.probes)
-    monkeypatch.setattr("windlass.reachability.monitor.unanswered_addresses", lambda: found.unanswered)
+    monkeypatch.setattr("windlass_hostlib.reachability.monitor.Probes", found.network.probes)
+    monkeypatch.setattr("windlass_hostlib.reachability.monitor.unanswered_addresses", lambda: found.unanswered)
     monkeypatch.setattr(asyncio, "to_thread", inline)  # the simulated clock does not wait for threads
     yield found
     await found.stop()

@@ -8,7 +8,7 @@ from windlass.admission.chain import AdmissionChain
 from windlass.plugin.isolation.guarding import GuardedAdmission
 from windlass.registry.generic.admit import admit
 from windlass_admission.plugin import register_admission_plugins
-from windlass_extensions.webhooks.dispatcher import MutatingWebhooks
+from windlass_api.webhooks.dispatcher import MutatingWebhooks
 
 
 class Labeller:

@@ -22,13 +22,13 @@ from windlass.registry.backend import Backend, CacheReader
 from windlass.registry.generic.continuation import Snapshots
 from windlass.registry.options import Body, Patch, RequestContext, Target
 from windlass.registry.registry import Registry
-from windlass.rules.quota_charges import pending_charges
 from windlass.store.cache.watchcache import WatchCache
 from windlass.store.memory import MemoryStore
 from windlass.testing.clock import FakeClock
 from windlass.testing.kinds import builtin_scheme
 from windlass_admission.limit_ranger import LimitRanger
 from windlass_api.quota.charging import QuotaLedger
+from windlass_kinds.rules.quota_charges import pending_charges
 
 
 class Servers:

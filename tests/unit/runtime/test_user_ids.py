@@ -9,10 +9,10 @@ import pytest
 from tests.support.compose import translated
 from tests.support.pods import build_pod
 from windlass import RuntimeDriverError
-from windlass.apis.core.v1.containers import security_validation
 from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
 from windlass_compose.translation import TranslationError
 from windlass_hostagent.pods.config.security import USERS, SecurityError, container_security
+from windlass_kinds.core.v1.containers import security_validation
 from windlass_runtime.cri.translate import container_fields
 from windlass_runtime.docker.users import Users
 from windlass_runtime.linux import identity

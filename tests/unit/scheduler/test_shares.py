@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 
 from tests.support.scheduler_cluster import running, settle
-from windlass.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass_devices.sharing.plugin import register_scheduler_plugins
+from windlass_kinds.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION
 from windlass_scheduler.framework.cache.view import TableView
 from windlass_scheduler.framework.runtime import PluginFailureError
 from windlass_scheduler.registrations import REGISTRATIONS

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from windlass.errors import ForbiddenError, VolumeDriverError
 from windlass.plugin.interfaces.volume import PublishRequest, VolumeAccess
-from windlass.rules.downward_values import field_value, format_map, quote, resource_value, subscript
+from windlass_kinds.rules.downward_values import field_value, format_map, quote, resource_value, subscript
 from windlass_storage import hostpath
 from windlass_storage.api_data import ProjectedDriver, SecretDriver
 from windlass_storage.emptydir import EmptyDirDriver, memory_size, pod_memory_limit

@@ -3,8 +3,8 @@
 import pytest
 
 from tests.support.pods import build_pod
-from windlass.testing.simulation.invariants import HOST, REQUIRED, broken_rules
 from windlass.testing.simulation.workloads import unfinished
+from windlass_scheduler.invariants import HOST, REQUIRED, broken_rules
 
 NODE = {"metadata": {"name": "a", "labels": {HOST: "a"}}, "status": {"allocatable": {"cpu": "1"}}}
 

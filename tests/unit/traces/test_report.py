@@ -7,7 +7,7 @@ import pytest
 
 from windlass.plugin.traces import TraceNode, TraceTask, Workload
 from windlass.testing.replay import compare_policies
-from windlass_scheduler.traces.report import render_report
+from windlass_replay.traces.report import render_report
 
 MARKUP = '"><script>x</script>'
 TAGS = """

@@ -12,8 +12,14 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from windlass.apis.core.v1.nodes.devices import DeviceShare
     from windlass.plugin.interfaces.arrays import Counts, Mask, Scores
+
+
+class DeviceShare(NamedTuple):
+    """A part of one device of an extended resource, from 1 to 999 thousandths."""
+
+    resource: str
+    thousandths: int
 
 
 class Taint(NamedTuple):

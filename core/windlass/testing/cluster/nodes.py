@@ -6,8 +6,8 @@ from typing import Any
 
 from windlass.apimachinery.names import validate_dns1123_subdomain, validate_label_value, validate_qualified_name
 from windlass.apimachinery.quantity import parse_quantity
-from windlass.apis.core.v1.containers.resource_validation import is_extended
 from windlass.errors import ConfigError
+from windlass.objects import is_extended
 
 EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 

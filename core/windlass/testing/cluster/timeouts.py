@@ -9,13 +9,13 @@ import yaml
 
 from windlass.apimachinery.meta import key_of, labels_of
 from windlass.apimachinery.types import Obj
+from windlass.apis.job_pods import is_job_pod
 from windlass.apis.resources import EVENTS, JOBS, PODS
 from windlass.client.client import Client
 from windlass.client.discovery import discover
 from windlass.client.rollout.diagnosis import PATH, describe_problem
 from windlass.errors import WindlassError
 from windlass.logs import redact
-from windlass.rules.job_pods import is_job_pod
 from windlass.testing.cluster.objects import Expectation
 from windlass.testing.cluster.options import ClusterOptions
 

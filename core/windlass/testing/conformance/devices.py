@@ -7,7 +7,7 @@ least one healthy device.
 import os
 from collections.abc import Callable
 
-from windlass.apis.core.v1.containers.resource_validation import is_extended
+from windlass.objects import is_extended
 from windlass.plugin.interfaces.devices import DeviceAllocation, DeviceDriver, DeviceInfo
 
 Build = Callable[[], DeviceDriver]

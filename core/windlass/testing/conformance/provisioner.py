@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.volumes import persistent_volume
 from windlass.errors import VolumeDriverError
 from windlass.plugin.interfaces.volume import (
     CreatedVolume,
@@ -22,8 +21,8 @@ from windlass.plugin.interfaces.volume import (
     VolumeProvisioner,
     VolumeSnapshotter,
 )
+from windlass.testing.kinds import builtin_kinds
 
-(PERSISTENT_VOLUME,) = persistent_volume.KINDS
 SIZE = 8 << 20
 MORE = 16 << 20
 TOO_MUCH = 1 << 60
@@ -59,7 +58,8 @@ class ProvisionerConformance:
             "accessModes": ["ReadWriteOnce"],
             "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
         }
-        assert PERSISTENT_VOLUME.strategy.validate({**volume, "spec": spec}) == []
+        (kind,) = (one for one in builtin_kinds() if one.kind == "PersistentVolume")
+        assert kind.strategy.validate({**volume, "spec": spec}) == []
 
     async def test_creating_again_finds_the_same_volume(self, driver: VolumeProvisioner) -> None:
         """`create_volume` is idempotent: the name identifies the volume, also in another process."""

@@ -15,7 +15,7 @@ from typing import Any
 import marshmallow
 
 from windlass import Attachment, DriverRegistration, NetworkDriverError, NodeNetworkConfig, hookimpl
-from windlass.plugin.hostnet.ipam import FileIpam
+from windlass_hostlib.hostnet.ipam import FileIpam
 
 HOST_LINK = "wlmacvlan0"
 """The node's own macvlan link. A macvlan's parent cannot exchange traffic with its children."""

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from windlass import Obj
-from windlass.rules import downward_values
+from windlass_kinds.rules import downward_values
 
 REFERENCE = re.compile(r"\$\$|\$\(([^)]*)\)")
 MAX_CHARACTERS = 16 << 20

@@ -5,10 +5,10 @@ from collections.abc import Iterable
 from windlass import Obj
 from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.meta import is_sidecar
-from windlass.apis.core.v1.pods.qos import pod_qos_class
 from windlass.plugin.interfaces.runtime import ContainerResources
-from windlass.rules.pod_resources import container_limits, container_requests, pod_limits, pod_requests
 from windlass_hostagent.pod_fields import declared_containers, is_terminal
+from windlass_kinds.core.v1.pods.qos import pod_qos_class
+from windlass_kinds.rules.pod_resources import container_limits, container_requests, pod_limits, pod_requests
 
 OOM_GUARANTEED = -997
 """The kubelet's value: just above the sandbox's -998, so that the sandbox is killed last."""

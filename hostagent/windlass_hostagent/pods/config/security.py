@@ -8,8 +8,8 @@ from typing import Any
 
 from windlass import ObjView
 from windlass.apimachinery.meta import annotations_of
-from windlass.objects.pods import validate_user
 from windlass_hostagent.pod_fields import log_name
+from windlass_kinds.objects.pods import validate_user
 
 USERS = "windlass.dev/users"
 _USER = re.compile(r"[\w.@$-]{1,64}(:[\w.@$-]{1,64})?", re.ASCII)

@@ -6,7 +6,6 @@ from dataclasses import replace
 from windlass import Obj, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerResources, ContainerState, ContainerStatus
 from windlass.plugin.interfaces.runtime_features import Resizing
-from windlass.rules.pod_resources import container_limits, container_requests, pod_requests
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pod_fields import desired_resources
 from windlass_hostagent.pods.config.resources import container_resources, pod_resources
@@ -18,6 +17,7 @@ from windlass_hostagent.pods.resize.allocation import Allocation, with_resources
 from windlass_hostagent.pods.resize_queue import INFEASIBLE, Pending
 from windlass_hostagent.pods.status.conditions import RESIZE_IN_PROGRESS, RESIZE_PENDING, condition
 from windlass_hostagent.pods.steps.node_files import SIMULATED
+from windlass_kinds.rules.pod_resources import container_limits, container_requests, pod_requests
 
 RETRY_SECONDS, MAX_RETRY_SECONDS = 1.0, 10.0
 

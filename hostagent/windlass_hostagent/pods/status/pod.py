@@ -6,13 +6,13 @@ from functools import partial
 
 from windlass import Obj
 from windlass.apimachinery.meta import annotations_of, is_sidecar
-from windlass.apis.core.v1.pods.qos import pod_qos_class
 from windlass_hostagent.pod_fields import is_terminal, restart_policy
 from windlass_hostagent.pods.observation import NodeFacts, PodObservation, Waiting
 from windlass_hostagent.pods.plan import has_init_failed, has_succeeded, pending_init
 from windlass_hostagent.pods.status import conditions
 from windlass_hostagent.pods.status.containers import build_container_status, has_run, lost_state, sorted_by_name
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
+from windlass_kinds.core.v1.pods.qos import pod_qos_class
 
 READINESS_GATE = "windlass.dev/readiness-gate"
 """One more readiness gate. Unlike the field, it does not block the pod on a cluster that lacks its controller."""

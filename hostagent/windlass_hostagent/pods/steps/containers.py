@@ -7,8 +7,8 @@ from dataclasses import replace
 from windlass import ApiError, Obj, RuntimeDriverError
 from windlass.aio import shielded
 from windlass.apimachinery.meta import annotations_of, is_sidecar
+from windlass.apis.job_pods import is_job_pod
 from windlass.plugin.interfaces.runtime import ContainerConfig, Mount
-from windlass.rules.job_pods import is_job_pod
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pods.config.env import EnvContext, EnvError, build_env, expand_all, sources
 from windlass_hostagent.pods.config.resources import container_resources

@@ -7,7 +7,6 @@ from dataclasses import replace
 from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError
 from windlass.apimachinery.meta import annotations_of
 from windlass.plugin.interfaces.runtime import EarlyAttaching, SandboxConfig, SandboxStatus
-from windlass.rules.pod_resources import container_limits
 from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.pods.config.hostname import HostnameError, kernel_name
 from windlass_hostagent.pods.config.resources import cgroup_parent, pod_resources
@@ -17,6 +16,7 @@ from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LAB
 from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.steps import host_ids, network
 from windlass_hostagent.pods.steps.node_files import SIMULATED, remove_node_files, resolver
+from windlass_kinds.rules.pod_resources import container_limits
 
 
 class UnsupportedError(RuntimeDriverError):

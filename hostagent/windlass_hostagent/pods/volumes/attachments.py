@@ -12,7 +12,7 @@ from typing import Any
 from windlass import ApiError, Clock, Obj, VolumeDriverError
 from windlass.apis.resources import NODES
 from windlass.logs import get_logger
-from windlass.rules.volume_attaching import (
+from windlass_kinds.rules.volume_attaching import (
     METADATA,
     attachment_name,
     driver_of,

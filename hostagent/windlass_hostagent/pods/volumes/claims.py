@@ -5,8 +5,8 @@ from typing import Any
 
 from windlass import Obj, VolumeDriverError
 from windlass.apimachinery.meta import is_being_deleted
-from windlass.rules.claimed_volumes import fits_node, is_bound, is_claimed_by, is_owned
 from windlass_hostagent.pod_fields import declared_containers
+from windlass_kinds.rules.claimed_volumes import fits_node, is_bound, is_claimed_by, is_owned
 
 
 class ClaimError(VolumeDriverError):

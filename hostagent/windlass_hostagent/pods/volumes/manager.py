@@ -16,7 +16,6 @@ from windlass.plugin.hostfs import beneath, trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess, VolumeBroker
-from windlass.rules.claimed_volumes import claim_of, source_of
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
 from windlass_hostagent.fetch import Key, ObjectFetcher
 from windlass_hostagent.pod_fields import used_volumes
@@ -33,6 +32,7 @@ from windlass_hostagent.pods.volumes.translate import (
     plan_mounts,
 )
 from windlass_hostagent.pods.volumes.uses import CLAIMS, Use, VolumeUses
+from windlass_kinds.rules.claimed_volumes import claim_of, source_of
 
 VOLUMES, SUBPATHS = "volumes", "volume-subpaths"
 CSI = "csi"

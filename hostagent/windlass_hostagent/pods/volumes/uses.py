@@ -17,8 +17,8 @@ from weakref import WeakValueDictionary
 from windlass import Obj, VolumeDriverError
 from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
-from windlass.rules.claimed_volumes import READ_WRITE_ONCE_POD
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
+from windlass_kinds.rules.claimed_volumes import READ_WRITE_ONCE_POD
 
 CLAIMS, STAGING = "claims", "staging"
 ONE_POD_ONLY = "volume uses the ReadWriteOncePod access mode and is already in use by another pod"

@@ -3,12 +3,12 @@
 from windlass import ObjView
 from windlass.errors import ForbiddenError
 from windlass.objects import annotations_of, labels_of
-from windlass.objects.volumes import claims_of
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.plugin.interfaces.authn import Attributes
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_backups import names
 from windlass_backups.state import choose_repository
+from windlass_kinds.objects.volumes import claims_of
 
 MAX_OPEN_REQUESTS = 100
 COMMAND_ANNOTATIONS = (names.BEFORE_COMMAND, names.AFTER_COMMAND, names.COMMAND_CONTAINER)

@@ -4,8 +4,8 @@ from dataclasses import dataclass
 
 from windlass import ObjView
 from windlass.objects import annotations_of
-from windlass.objects.volumes import claim_of
 from windlass_backups.names import AFTER_COMMAND, BEFORE_COMMAND, COMMAND_CONTAINER
+from windlass_kinds.objects.volumes import claim_of
 
 TIMEOUT_SECONDS = 60.0
 MAX_OUTPUT_BYTES = 500

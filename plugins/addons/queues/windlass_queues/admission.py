@@ -6,8 +6,8 @@ from typing import Any
 from windlass import ObjView
 from windlass.errors import ForbiddenError
 from windlass.objects import annotations_of
-from windlass.objects.workloads import AWAITS_ADMISSION
 from windlass.plugin.interfaces.admission import AdmissionRequest
+from windlass_kinds.objects.workloads import AWAITS_ADMISSION
 from windlass_queues.gangs import admission_of
 from windlass_queues.names import LABEL, QUEUES, is_granted, queue_name
 

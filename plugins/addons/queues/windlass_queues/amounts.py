@@ -5,8 +5,8 @@ from collections.abc import Iterable, Mapping
 from decimal import Decimal
 
 from windlass.objects import cpu_millis, from_bytes, from_decimal
-from windlass.objects.pods import CPU
 from windlass.plugin.interfaces.cluster_view import PodInfo
+from windlass_kinds.objects.pods import CPU
 
 Amounts = Counter[str]
 _BYTES = ("memory", "ephemeral-storage")

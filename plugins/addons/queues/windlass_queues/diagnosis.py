@@ -7,7 +7,7 @@ from typing import Any
 from windlass import Obj
 from windlass.apis.resources import JOBS
 from windlass.errors import WindlassError
-from windlass_apps.diagnosis import Check, Problem
+from windlass_diagnosis import Check, Problem
 from windlass_queues.gangs import admission_of, is_finishing
 from windlass_queues.names import QUEUES, Reason, queue_name
 from windlass_queues.status import FAR_BACK, job_key, waiting_jobs

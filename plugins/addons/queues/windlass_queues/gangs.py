@@ -6,8 +6,8 @@ from collections.abc import Hashable, Sequence
 from windlass import ObjView
 from windlass.clock import MAX_SKEW_SECONDS, parse_rfc3339
 from windlass.objects import find_condition, is_being_deleted, is_condition_true
-from windlass.objects.workloads import ADMITTED
 from windlass.plugin.interfaces.cluster_view import Placement, PodInfo
+from windlass_kinds.objects.workloads import ADMITTED
 from windlass_queues.model import Gang, Wait
 from windlass_queues.names import Reason, is_granted, queue_name
 

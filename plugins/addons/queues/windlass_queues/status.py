@@ -11,7 +11,7 @@ from datetime import datetime
 from windlass import Obj, ObjView
 from windlass.clock import rfc3339
 from windlass.objects import set_condition
-from windlass.objects.workloads import ADMITTED
+from windlass_kinds.objects.workloads import ADMITTED
 from windlass_queues.amounts import Amounts, format_amounts, parse_amounts
 from windlass_queues.gangs import admission_of, past_seconds, seconds_of
 from windlass_queues.model import Gang, Plan, Queue

@@ -21,7 +21,6 @@ from windlass.apimachinery.schema import AnyValue, ListOf, ObjectSchema, Str
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.status import success, to_status
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.pods.binding import Binding
 from windlass.apiserver.context import Server
 from windlass.errors import BadRequestError
 from windlass.logs import get_logger
@@ -30,6 +29,7 @@ from windlass.registry.options import Body, RequestContext, Target
 from windlass.registry.registry import Registry
 from windlass_api.binding.binding import bind
 from windlass_api.pod_request_body import CREATED
+from windlass_kinds.core.v1.pods.binding import Binding
 
 MAX_BINDINGS = 1000
 """The maximum number of bindings in one request."""

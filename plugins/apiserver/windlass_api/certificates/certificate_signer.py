@@ -17,9 +17,9 @@ from windlass.plugin.interfaces.authn import UserInfo
 from windlass.registry.backend import Backend
 from windlass.registry.generic.update import modify
 from windlass.registry.options import RequestContext, Target
-from windlass.rules.certificate_subject import requested_hosts, subject_of
 from windlass_api.certificates.api_hosts import api_hosts
 from windlass_kinds.certificates.v1 import GROUP, KINDS, conditions_of
+from windlass_kinds.rules.certificate_subject import requested_hosts, subject_of
 
 INTERVAL_SECONDS = 1.0
 LIFETIME_SECONDS = 365 * 86400

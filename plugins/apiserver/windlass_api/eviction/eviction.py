@@ -39,14 +39,14 @@ from windlass.registry.generic.objectmeta import place, require_name
 from windlass.registry.generic.update import modify
 from windlass.registry.options import Body, DeleteOptions, RequestContext, Target, Written, delete_options
 from windlass.registry.registry import Registry
-from windlass.rules.disruption_budgets import (
+from windlass_api.pod_request_body import CREATED, checked_body
+from windlass_kinds.rules.disruption_budgets import (
     ALWAYS_ALLOW,
     DISRUPTION_ALLOWED,
     SYNC_FAILED,
     covers,
     disruption_condition,
 )
-from windlass_api.pod_request_body import CREATED, checked_body
 
 EVICTION_VERSIONS = ("policy/v1", "policy/v1beta1", "")
 MAX_DISRUPTED_PODS = 2000

@@ -23,7 +23,6 @@ from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.names import validate_ip_address
 from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import KindDefinition
-from windlass.apis.core.v1.nodes.annotations import JOIN_KEY
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apiserver.context import Server
 from windlass.certificates import is_rotating
@@ -43,6 +42,7 @@ from windlass_api.certificates.api_hosts import (
 )
 from windlass_api.certificates.authority import load_authority
 from windlass_auth.revocation import record_issue, revocation_time
+from windlass_kinds.core.v1.nodes.annotations import JOIN_KEY
 
 
 class NodeJoinSpec(ObjectSchema):

@@ -6,12 +6,12 @@ from dataclasses import dataclass
 
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
-from windlass.apis.pod_references import referenced_names
 from windlass.apis.resources import PODS, REPLICASETS
 from windlass.client.client import path_of
 from windlass.errors import ApiError, ForbiddenError, NotFoundError
 from windlass_api.manifests.applyset import Identity
 from windlass_api.manifests.subrequests import Subrequests
+from windlass_kinds.rules.pod_references import referenced_names
 
 DATA_KINDS = {
     "Namespace": "everything in it",

@@ -9,7 +9,6 @@ import orjson
 from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import ObjView
-from windlass.apis.core.v1.nodes.annotations import JOIN_KEY
 from windlass.apiserver.context import Server
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.errors import GuardError, KeyExistsError, RevisionMismatchError
@@ -18,6 +17,7 @@ from windlass.registry.commit import PendingWrite
 from windlass.store.interface import Guard
 from windlass_api.certificates.api_hosts import is_control_plane
 from windlass_auth.revocation import ISSUE_TIME, NODE_KEY_PREFIX, PREFIX, time_in_effect
+from windlass_kinds.core.v1.nodes.annotations import JOIN_KEY
 
 JOIN_DURATION = timedelta(minutes=1)
 """A joining machine's certificate is issued at most this long after its Node was created."""

@@ -21,8 +21,8 @@ from windlass.registry.commit import PendingWrite, commit_update, with_revision
 from windlass.registry.current import Current, load
 from windlass.registry.errors import conflict, forbidden
 from windlass.registry.options import RequestContext, Target, Written
-from windlass.rules.quota_charges import ChargeRequest, QuotaExceededError, charge, refund
-from windlass.rules.quota_usage import CLAIMS, IGNORED, PODS, SERVICES
+from windlass_kinds.rules.quota_charges import ChargeRequest, QuotaExceededError, charge, refund
+from windlass_kinds.rules.quota_usage import CLAIMS, IGNORED, PODS, SERVICES
 
 QUOTAS = "resourcequotas"
 MAX_ATTEMPTS = 64

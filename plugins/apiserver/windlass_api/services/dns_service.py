@@ -5,7 +5,6 @@ This happens once per start and only if the name is free, so an administrator ca
 
 from collections.abc import Sequence
 
-from windlass.apis.core.v1.services.node_dns import NAME, NAMESPACE, NODE_DNS, PORTS
 from windlass.apiserver.context import Server
 from windlass.errors import AlreadyExistsError, InvalidError, WindlassError
 from windlass.logs import get_logger
@@ -14,6 +13,7 @@ from windlass.registry.backend import Backend
 from windlass.registry.generic.create import create
 from windlass.registry.options import Body, RequestContext, Target
 from windlass_api.services.ranges import ServiceRanges
+from windlass_kinds.core.v1.services.node_dns import NAME, NAMESPACE, NODE_DNS, PORTS
 
 RETRY_SECONDS = 30.0
 ADDRESS_OFFSET = 10

@@ -9,7 +9,7 @@ windlass_requires = ("windlass-kinds",)
 SERVICES = ("kinds/Service",)
 
 # Without the allocator, a user could claim any address and receive its traffic.
-register_kinds = kinds_hook("windlass.apis.core.v1.services.service", requires=("commit_wrappers/service-addresses",))
+register_kinds = kinds_hook("windlass_kinds.core.v1.services.service", requires=("commit_wrappers/service-addresses",))
 register_commit_wrappers = hook(
     part("service-addresses", "windlass_api.services.allocation:build", "allocates cluster IPs and node ports")
 )

@@ -10,7 +10,6 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.apimachinery.types import Obj
-from windlass.rules.role_aggregation import aggregated_rules
 from windlass_auth.ingress import INGRESS_NODE_ROLE, INGRESS_USER
 from windlass_auth.rbac.builders import (
     AUTOUPDATE,
@@ -26,6 +25,7 @@ from windlass_auth.rbac.builders import (
 )
 from windlass_auth.rbac.rules import RuleSet, missing
 from windlass_auth.rbac.v1 import GROUP
+from windlass_kinds.rules.role_aggregation import aggregated_rules
 
 AGGREGATE = "rbac.authorization.k8s.io/aggregate-to-"
 METRICS_READER = "windlass:aggregated-metrics-reader"

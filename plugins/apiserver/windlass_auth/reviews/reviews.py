@@ -19,8 +19,8 @@ from windlass.errors import BadRequestError, FieldError
 from windlass.plugin.interfaces.authn import Attributes, UserInfo
 from windlass.registry.errors import invalid
 from windlass.registry.generic.decoding import decode_body
-from windlass_auth.authentication.v1 import SELF_SUBJECT_REVIEWS
-from windlass_auth.authorization.v1 import (
+from windlass_kinds.authentication.v1 import SELF_SUBJECT_REVIEWS
+from windlass_kinds.authorization.v1 import (
     KINDS,
     LOCAL_SUBJECT_ACCESS_REVIEWS,
     SELF_SUBJECT_ACCESS_REVIEWS,

@@ -17,9 +17,9 @@ from windlass.errors import BadRequestError, UnauthorizedError
 from windlass.plugin.interfaces.authn import Credentials
 from windlass.registry.errors import invalid
 from windlass.registry.generic.decoding import decode_body
-from windlass_auth.authentication.tokens import TOKEN_REVIEWS
 from windlass_auth.reviews.reviews import user_info
 from windlass_auth.service_accounts.tokens import DEFAULT_ISSUER
+from windlass_kinds.authentication.tokens import TOKEN_REVIEWS
 
 
 def endpoints(server: Server) -> list[RawResource]:

@@ -28,9 +28,9 @@ from windlass.registry.generic.admit import admission_request, admitted, validat
 from windlass.registry.generic.decoding import decode_body
 from windlass.registry.options import RequestContext, Target
 from windlass.registry.registry import Registry
-from windlass_auth.authentication.tokens import TOKEN_REQUESTS
-from windlass_auth.authz.node_authorizer import NODE_PREFIX, is_node
+from windlass_auth.authorizers.node_authorizer import NODE_PREFIX, is_node
 from windlass_auth.service_accounts.tokens import LEGACY_ISSUER, ServiceAccountTokens
+from windlass_kinds.authentication.tokens import TOKEN_REQUESTS
 
 MIN_SECONDS, MAX_SECONDS = 600, 1 << 32
 POD_SECONDS = 3607

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from itertools import zip_longest
 from typing import Any
 
-from windlass.rules.autoscaling import SOURCES
+from windlass_kinds.rules.autoscaling import SOURCES
 
 SHOWN = 2
 

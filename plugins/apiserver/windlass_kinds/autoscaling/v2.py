@@ -9,14 +9,14 @@ from windlass.apimachinery.scheme import ALL_STATUS_METADATA, Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.gated_fields import GATED, drop_fields
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import HORIZONTALPODAUTOSCALERS
 from windlass.errors import FieldError
-from windlass.rules.autoscaling import FASTEST
 from windlass_kinds.autoscaling.metrics import CrossVersionObjectReference, MetricSpec, MetricStatus
 from windlass_kinds.autoscaling.printer import targets
 from windlass_kinds.autoscaling.validation import validate_spec
+from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
+from windlass_kinds.rules.autoscaling import FASTEST
 
 CPU_UTILIZATION = 80
 """The target CPU utilization, in percent, of an autoscaler without metrics."""

@@ -7,9 +7,9 @@ from windlass.apimachinery.checks import dns_label
 from windlass.apimachinery.field_errors import forbidden, invalid, invalid_each, not_supported, required
 from windlass.apimachinery.names import validate_path_segment
 from windlass.apimachinery.quantity import compare
-from windlass.apis.core.v1.containers.resource_validation import validate_resource_name
 from windlass.errors import FieldError
-from windlass.rules.autoscaling import SOURCES
+from windlass_kinds.core.v1.containers.resource_validation import validate_resource_name
+from windlass_kinds.rules.autoscaling import SOURCES
 
 LONGEST_WINDOW_SECONDS, LONGEST_PERIOD_SECONDS = 3600, 1800
 Part = Mapping[str, Any]

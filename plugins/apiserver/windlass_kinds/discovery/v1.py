@@ -17,13 +17,13 @@ from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, Objec
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
-from windlass.apis.address_warnings import ambiguity
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
-from windlass.apis.core.v1.services.endpoints import endpoint_ip
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import ENDPOINTSLICES
 from windlass.errors import FieldError
+from windlass_kinds.address_warnings import ambiguity
+from windlass_kinds.core.v1.services.endpoints import endpoint_ip
 
 OPENAPI_PREFIX = "io.k8s.api.discovery.v1"
 MAX_ENDPOINTS = 1000

@@ -7,13 +7,13 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import age
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.containers.resource_validation import validate_resource_requirements
-from windlass.apis.core.v1.placement.constraints import Toleration
-from windlass.apis.core.v1.placement.validation import validate_tolerations
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.meta.validation import validate_labels
 from windlass.apis.resources import RUNTIMECLASSES
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.containers.resource_validation import validate_resource_requirements
+from windlass_kinds.core.v1.placement.constraints import Toleration
+from windlass_kinds.core.v1.placement.validation import validate_tolerations
 
 OPENAPI_PREFIX = "io.k8s.api.node.v1"
 TOLERATED = ("key", "operator", "value", "effect")

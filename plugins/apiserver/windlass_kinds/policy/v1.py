@@ -15,8 +15,8 @@ from windlass.apis.meta.v1 import ApiObject, Condition, DeleteOptions, LabelSele
 from windlass.apis.meta.validation import validate_status_conditions
 from windlass.apis.resources import PODDISRUPTIONBUDGETS
 from windlass.errors import FieldError
-from windlass.rules.disruption_budgets import ALWAYS_ALLOW
 from windlass_kinds.apps.v1.deployment import validate_bound
+from windlass_kinds.rules.disruption_budgets import ALWAYS_ALLOW
 
 OPENAPI_PREFIX = "io.k8s.api.policy.v1"
 IF_HEALTHY_BUDGET = "IfHealthyBudget"

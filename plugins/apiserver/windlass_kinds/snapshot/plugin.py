@@ -1,8 +1,8 @@
 """The plugin `windlass-kinds-snapshot`: volume snapshots, their contents and their classes."""
 
-from windlass.rules.snapshots import IS_DEFAULT
 from windlass_kinds.initial_objects import initial_objects_hook
 from windlass_kinds.registration import kinds_hook
+from windlass_kinds.rules.snapshots import IS_DEFAULT
 
 DEFAULT_CLASS = {
     "apiVersion": "snapshot.storage.k8s.io/v1",

@@ -12,10 +12,10 @@ from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
-from windlass.apis.core.v1.volumes.annotations import MADE_BY_NODE
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import VOLUMESNAPSHOTCLASSES, VOLUMESNAPSHOTCONTENTS, VOLUMESNAPSHOTS
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE
 
 POLICIES = ("Delete", "Retain")
 GROUP = "snapshot.storage.k8s.io"

@@ -1,8 +1,8 @@
 """The plugin `windlass-kinds-storage`: StorageClasses, VolumeAttachments and the CSI kinds."""
 
-from windlass.rules.storage_classes import IS_DEFAULT
 from windlass_kinds.initial_objects import initial_objects_hook
 from windlass_kinds.registration import kinds_hook
+from windlass_kinds.rules.storage_classes import IS_DEFAULT
 
 DEFAULT_CLASS = {
     "apiVersion": "storage.k8s.io/v1",

@@ -19,7 +19,7 @@ from windlass.errors import ConfigError, PluginError
 from windlass.logs import silenced
 from windlass.plugin.loading.manager import PluginManager
 from windlass.tls import client_context
-from windlass_auth.authn.bootstrap_tokens import KEYS_PREFIX, NETWORK_PREFIX
+from windlass_auth.authenticators.bootstrap_tokens import KEYS_PREFIX, NETWORK_PREFIX
 from windlass_cluster.api import fetch
 from windlass_cluster.api_access import ApiAccess
 from windlass_cluster.api_address.setting import wait_for_address

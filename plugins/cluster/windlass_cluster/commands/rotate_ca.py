@@ -13,7 +13,6 @@ from windlass.cli.connection import kubeconfig_variable
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.cli.sudo import home_directory
-from windlass.rules.certificate_subject import subject_of
 from windlass_cluster.commands.ensemble import load_control_plane
 from windlass_cluster.commands.token import with_admin_client
 from windlass_cluster.rotation import api_objects
@@ -24,6 +23,7 @@ from windlass_cluster.rotation.orders import Progress, RotationError
 from windlass_cluster.rotation.own_ca import read_own_ca
 from windlass_cluster.rotation.preflight import check_voters, check_workers, read_api_hosts
 from windlass_cluster.rotation.staging import Staging, Step, generate_keys
+from windlass_kinds.rules.certificate_subject import subject_of
 
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 NOT_STARTED = "no rotation is under way on this machine; begin one with `windlass rotate-ca start`"

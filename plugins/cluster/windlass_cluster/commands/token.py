@@ -16,7 +16,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.client import Client
 from windlass.errors import AlreadyExistsError, ConfigError
-from windlass_auth.authn.bootstrap_tokens import (
+from windlass_auth.authenticators.bootstrap_tokens import (
     NAMESPACE,
     SECRET_PREFIX,
     SECRET_TYPE,

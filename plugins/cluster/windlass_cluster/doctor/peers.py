@@ -4,8 +4,8 @@ from collections.abc import Iterator, Sequence
 
 from windlass.cli.local.datadir import DataDir
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass.reachability.detector import DISCARD_PORT, State
-from windlass.reachability.verdicts import read_verdicts
+from windlass_hostlib.reachability.detector import DISCARD_PORT, State
+from windlass_hostlib.reachability.verdicts import read_verdicts
 
 MAX_NAMES = 5
 

@@ -13,7 +13,6 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.nodes.annotations import JOIN_KEY
 from windlass.auth.pki import certificate_key_hash
 from windlass.cli.local.datadir import DataDir
 from windlass.client.failover import SELECTOR, servers_of
@@ -37,6 +36,7 @@ from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.membership import remove_member
 from windlass_cluster.zookeeper.roster import State
+from windlass_kinds.core.v1.nodes.annotations import JOIN_KEY
 
 CA_KEY = "ca.key"
 WRITE_SECONDS = 30.0

@@ -16,10 +16,10 @@ from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError, NetworkDriverError, WindlassError
-from windlass.plugin.hostnet.br_netfilter import load_br_netfilter
-from windlass.plugin.hostnet.firewall import close_firewall, open_firewall
-from windlass.plugin.hostnet.traffic import ClusterTraffic
 from windlass_cluster.hosts.host_network import link_exists
+from windlass_hostlib.hostnet.br_netfilter import load_br_netfilter
+from windlass_hostlib.hostnet.firewall import close_firewall, open_firewall
+from windlass_hostlib.hostnet.traffic import ClusterTraffic
 
 NETNS_DIR = Path("/run/netns")
 NEEDED = ("ip", "nsenter")

@@ -21,7 +21,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.errors import BackupError, ConfigError
 from windlass.store.backup import encryption
 from windlass.store.zookeeper.url import CREDENTIALS_FILE, ENVIRONMENT
-from windlass_auth.authn.bootstrap_tokens import KEYS_PREFIX, companion_secret
+from windlass_auth.authenticators.bootstrap_tokens import KEYS_PREFIX, companion_secret
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR
 from windlass_cluster.volumes import purge_command

@@ -22,7 +22,7 @@ from windlass.logs import silenced
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.runtime import HostChecking
 from windlass.plugin.loading.manager import PluginManager
-from windlass_auth.authn.bootstrap_tokens import NETWORK_PREFIX, companion_secret
+from windlass_auth.authenticators.bootstrap_tokens import NETWORK_PREFIX, companion_secret
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.plugins import load_checked_plugins

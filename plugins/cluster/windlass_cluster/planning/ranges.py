@@ -7,12 +7,12 @@ from dataclasses import replace
 
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError
-from windlass.plugin.hostnet.ranges import check_ranges
 from windlass_api.services.ranges import ServiceRanges
 from windlass_cluster.cluster import LOOPBACK, Cluster
 from windlass_cluster.hosts import addresses, host_network, simulated
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR, SERVICE_CIDR, UsedNetwork
 from windlass_cluster.output import report
+from windlass_hostlib.hostnet.ranges import check_ranges
 
 POD_RANGE_OPTION = "`cluster_cidrs` in the --config file"
 

@@ -6,16 +6,16 @@ from contextlib import suppress
 from windlass import Resource
 from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.nodes.annotations import JOIN_KEY
 from windlass.apis.resources import CERTIFICATESIGNINGREQUESTS, CONFIGMAPS, NODES, SECRETS
 from windlass.auth.pki import FRONT_PROXY, authority_hashes
 from windlass.auth.service_accounts.keys import KEY_FILE
 from windlass.client import Client, list_pages
 from windlass.errors import NotFoundError
-from windlass_auth.authn.bootstrap_tokens import NAMESPACE, SECRET_TYPE
+from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE, SECRET_TYPE
 from windlass_cluster.joining.bootstrap import INFO_NAME, INFO_NAMESPACE, REPLACED_CAS, cluster_info
 from windlass_cluster.output import report
 from windlass_cluster.rotation.staging import Staging
+from windlass_kinds.core.v1.nodes.annotations import JOIN_KEY
 
 TOKEN_SECRETS = "type=kubernetes.io/service-account-token"  # noqa: S105 - a field selector
 BOOTSTRAP_SECRETS = f"type={SECRET_TYPE}"

@@ -16,7 +16,7 @@ from windlass.client import Client
 from windlass.client.kubeconfig import parse_kubeconfig
 from windlass.clock import parse_rfc3339
 from windlass.errors import ConfigError
-from windlass_auth.authn.bootstrap_tokens import NAMESPACE
+from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE
 from windlass_auth.ingress import INGRESS_USER
 from windlass_cluster.rotation.api_objects import BOOTSTRAP_SECRETS, TOKEN_SECRETS, is_waiting, list_all
 from windlass_cluster.rotation.staging import Staging

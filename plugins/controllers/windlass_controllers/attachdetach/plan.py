@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 
 from windlass import Obj
 from windlass.objects import is_being_deleted
-from windlass.objects.volumes import attachment_name, unique_name
 from windlass_controllers.pods import phase_of
 from windlass_controllers.taints import is_out_of_service
+from windlass_kinds.objects.volumes import attachment_name, unique_name
 
 MANAGED_NAME = re.compile(r"csi-[0-9a-f]{64}")
 SHARED_MODES = frozenset({"ReadOnlyMany", "ReadWriteMany"})

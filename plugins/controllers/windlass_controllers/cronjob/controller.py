@@ -9,12 +9,12 @@ from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import CRONJOBS, JOBS
 from windlass.client import own_key, split_key
 from windlass.objects import get_controller_of
-from windlass.objects.workloads import ScheduleError
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.cronjob.plan import CronPlan, plan_cron, reference
 from windlass_controllers.expectations import Expectations
 from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.ownership import CONTROLLER_INDEX, controller_index, keys_of_owner
+from windlass_kinds.objects.workloads import ScheduleError
 
 SETTLE_SECONDS = 300.0
 """How long after a jump of the clock the timers follow it. A briefer error does not start a nightly Job."""

@@ -14,8 +14,8 @@ from windlass.objects import (
     labels_of,
     new_controller_ref,
 )
-from windlass.objects.workloads import Schedule
 from windlass_controllers.job.plan import finished_as
+from windlass_kinds.objects.workloads import Schedule
 
 MAX_MISSED = 100  # where Kubernetes starts to warn
 SCHEDULED = "batch.kubernetes.io/cronjob-scheduled-timestamp"

@@ -5,10 +5,10 @@ from typing import Any
 
 from windlass import Obj
 from windlass.objects import annotations_of
-from windlass.objects.pods import matches_node
 from windlass_controllers.pods import pod_from_template
 from windlass_controllers.revisions import HASH_LABEL
 from windlass_controllers.taints import is_tolerated
+from windlass_kinds.objects.pods import matches_node
 
 TEMPLATE_GENERATION, GENERATION_LABEL = "deprecated.daemonset.template.generation", "pod-template-generation"
 NODE_NAME = "metadata.name"

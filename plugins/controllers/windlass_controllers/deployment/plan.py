@@ -10,7 +10,6 @@ from datetime import datetime
 from windlass import Obj
 from windlass.clock import Age
 from windlass.objects import annotations_of, find_condition, is_being_deleted
-from windlass.objects.workloads import is_gated
 from windlass_controllers.deployment.annotations import (
     REVISION,
     highest_revision,
@@ -30,6 +29,7 @@ from windlass_controllers.deployment.rolling import (
 )
 from windlass_controllers.deployment.status import PROGRESSING, is_complete, plan_status
 from windlass_controllers.pods import wanted_replicas
+from windlass_kinds.objects.workloads import is_gated
 
 
 @dataclass(frozen=True, slots=True)

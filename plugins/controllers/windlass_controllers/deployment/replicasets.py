@@ -8,9 +8,9 @@ import orjson
 
 from windlass import Obj
 from windlass.objects import SUFFIX_ALPHABET, labels_of, new_controller_ref
-from windlass.objects.workloads import comparable_template
 from windlass_controllers.deployment.annotations import REVISION, number
 from windlass_controllers.pods import wanted_replicas
+from windlass_kinds.objects.workloads import comparable_template
 
 HASH_LABEL = "pod-template-hash"
 _SIGNIFICANT_IF_EMPTY = frozenset({"emptyDir", "labelSelector", "namespaceSelector", "storageClassName"})

@@ -8,10 +8,10 @@ from windlass import Obj
 from windlass.apimachinery.meta import get_condition
 from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import find_condition, remove_condition, set_condition
-from windlass.objects.workloads import is_gated
 from windlass_controllers.deployment.replicasets import total
 from windlass_controllers.deployment.rolling import surge_and_unavailable
 from windlass_controllers.pods import wanted_replicas
+from windlass_kinds.objects.workloads import is_gated
 
 AVAILABLE, PROGRESSING, FAILURE = "Available", "Progressing", "ReplicaFailure"
 NEW_AVAILABLE, TIMED_OUT = "NewReplicaSetAvailable", "ProgressDeadlineExceeded"

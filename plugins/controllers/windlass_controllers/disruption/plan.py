@@ -9,8 +9,8 @@ from windlass import Obj
 from windlass.apimachinery.meta import is_ready
 from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import is_being_deleted, set_condition
-from windlass.objects.workloads import DISRUPTION_ALLOWED, SYNC_FAILED, disruption_condition
 from windlass_controllers.pods import pod_count
+from windlass_kinds.objects.workloads import DISRUPTION_ALLOWED, SYNC_FAILED, disruption_condition
 
 DELETION_SECONDS = 120.0
 """How long a pod whose eviction was granted counts as disrupted while it still exists."""

@@ -6,8 +6,8 @@ from typing import Any, NamedTuple
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
 from windlass.objects import find_condition, is_being_deleted, validate_qualified_name
-from windlass.objects.pods import is_sidecar
 from windlass_controllers.pods import phase_of
+from windlass_kinds.objects.pods import is_sidecar
 
 FAMILIES = ("IPv4", "IPv6")
 ZONE = "topology.kubernetes.io/zone"

@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass import Obj
 from windlass.objects import is_being_deleted, new_controller_ref
-from windlass.objects.volumes import claim_of, is_owned
+from windlass_kinds.objects.volumes import claim_of, is_owned
 
 
 class ClaimNotOwnedError(Exception):

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from windlass import ObjView
-from windlass.objects.workloads import DEFAULT_SCALING_BEHAVIOR
+from windlass_kinds.objects.workloads import DEFAULT_SCALING_BEHAVIOR
 
 DOWN_WINDOW_SECONDS = 300
 MAX_HISTORY_SECONDS = 3600

@@ -13,7 +13,6 @@ from windlass.client import Client
 from windlass.clock import parse_rfc3339
 from windlass.objects import cpu_millis as thousandths
 from windlass.objects import format_label_selector, parse_duration
-from windlass.objects.workloads import METRIC_SOURCE_FIELDS
 from windlass.plugin.interfaces.metrics import MetricQuery, MetricsSource
 from windlass_controllers.batches import POD_COST, compute
 from windlass_controllers.horizontalpodautoscaler.plan import Failure, Proposal
@@ -28,6 +27,7 @@ from windlass_controllers.horizontalpodautoscaler.replica_calculator import (
     replicas_by_total,
     requests_of,
 )
+from windlass_kinds.objects.workloads import METRIC_SOURCE_FIELDS
 
 Part = Mapping[str, Any]
 T = TypeVar("T")

@@ -16,8 +16,8 @@ from windlass.apimachinery.meta import is_ready
 from windlass.clock import is_future, parse_rfc3339
 from windlass.objects import cpu_millis as thousandths
 from windlass.objects import find_condition, from_decimal, is_being_deleted
-from windlass.objects.pods import CPU, is_sidecar, pod_requests
 from windlass_controllers.pods import phase_of
+from windlass_kinds.objects.pods import CPU, is_sidecar, pod_requests
 
 Pod = Mapping[str, Any]
 TOLERANCE = 0.1  # this and the following two are kube-controller-manager's defaults

@@ -9,10 +9,10 @@ from typing import Any
 from windlass import Obj
 from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import is_condition_true, remove_condition, set_condition
-from windlass.objects.workloads import deadline_start, is_gated
 from windlass_controllers.job.indexes import IndexSet, index_of, parse_indexes
 from windlass_controllers.job.tally import Tally, limit_uncounted, tally
 from windlass_controllers.replicaset.plan import rank_for_deletion, restarts
+from windlass_kinds.objects.workloads import deadline_start, is_gated
 
 BURST = 500  # kube-controller-manager's limit per sync
 FIRST_DELAY_SECONDS = 10.0

@@ -5,10 +5,10 @@ from typing import Any
 
 from windlass import Obj
 from windlass.objects import from_label_selector
-from windlass.objects.access import PEER_LABEL, POLICY_LABEL, PodPeer, all_pod_peers
 from windlass_controllers.endpointslice.desired import FAMILIES, PortSet, addresses_of, named_ports_of
 from windlass_controllers.endpointslice.plan import MANAGED_BY, SliceOwner, SlicePlan, plan_slices
 from windlass_controllers.pods import phase_of
+from windlass_kinds.objects.access import PEER_LABEL, POLICY_LABEL, PodPeer, all_pod_peers
 
 MANAGER = "networkpolicy-controller.windlass.dev"
 

@@ -7,8 +7,8 @@ the host agent have neither.
 from windlass import Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.objects import annotations_of
-from windlass.objects.volumes import MADE_BY_NODE, driver_of
 from windlass_controllers.persistentvolume.steps import NOTHING, Step, StepEvent, attributes_class_of, claim_phase
+from windlass_kinds.objects.volumes import MADE_BY_NODE, driver_of
 
 MODIFICATION = "modifyVolumeStatus"
 

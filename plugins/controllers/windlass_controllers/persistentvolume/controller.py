@@ -17,7 +17,13 @@ from windlass.apis.resources import (
 from windlass.client import own_key, split_key
 from windlass.clock import rfc3339
 from windlass.objects import annotations_of, labels_of
-from windlass.objects.volumes import (
+from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.expectations import Expectations
+from windlass_controllers.keyed import KeyedController, update_existing
+from windlass_controllers.persistentvolume.placement import snapshot_key, source_of_content
+from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_volume
+from windlass_controllers.persistentvolume.steps import Step, StepEvent, class_key, phase_of
+from windlass_kinds.objects.volumes import (
     BIND_COMPLETED,
     MADE_BY_NODE,
     PROVISIONER_NODE,
@@ -28,12 +34,6 @@ from windlass.objects.volumes import (
     is_free,
     storage_class_of,
 )
-from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedController, update_existing
-from windlass_controllers.persistentvolume.placement import snapshot_key, source_of_content
-from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_volume
-from windlass_controllers.persistentvolume.steps import Step, StepEvent, class_key, phase_of
 
 CLAIM, VOLUME, WAITING = "claim:", "volume:", "waiting:"
 CLAIM_INDEX, WAITING_INDEX, COPY_INDEX, PROVISIONER_INDEX = "claim", "waiting", "copy", "maker"

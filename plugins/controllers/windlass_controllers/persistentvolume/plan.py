@@ -13,7 +13,20 @@ from typing import Any
 from windlass import Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.objects import annotations_of, is_being_deleted
-from windlass.objects.volumes import (
+from windlass_controllers.persistentvolume.attributes import plan_modification, reject_provisioning
+from windlass_controllers.persistentvolume.placement import choose_node
+from windlass_controllers.persistentvolume.steps import (
+    NOTHING,
+    Step,
+    StepEvent,
+    attributes_class_of,
+    bind,
+    claim_phase,
+    phase_of,
+    volume_phase,
+    with_annotations,
+)
+from windlass_kinds.objects.volumes import (
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
     NO_PROVISIONER,
@@ -30,19 +43,6 @@ from windlass.objects.volumes import (
     is_default_class,
     mismatch,
     storage_class_of,
-)
-from windlass_controllers.persistentvolume.attributes import plan_modification, reject_provisioning
-from windlass_controllers.persistentvolume.placement import choose_node
-from windlass_controllers.persistentvolume.steps import (
-    NOTHING,
-    Step,
-    StepEvent,
-    attributes_class_of,
-    bind,
-    claim_phase,
-    phase_of,
-    volume_phase,
-    with_annotations,
 )
 
 BETA_PROVISIONER = "volume.beta.kubernetes.io/storage-provisioner"

@@ -12,7 +12,7 @@ from typing import Any
 from windlass import Obj, Resource
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.objects import annotations_of
-from windlass.objects.volumes import BIND_COMPLETED, BOUND_BY_CONTROLLER, claim_ref, keep_for, storage_class_of
+from windlass_kinds.objects.volumes import BIND_COMPLETED, BOUND_BY_CONTROLLER, claim_ref, keep_for, storage_class_of
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,12 +11,12 @@ from windlass.aio import offload
 from windlass.apis.resources import RESOURCEQUOTAS
 from windlass.client import Informer, own_key, split_key
 from windlass.objects import normal_status
-from windlass.objects.quota import Sort, pending_charges, recount
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import MANY_OBJECTS
 from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.ownership import gather_seconds
 from windlass_controllers.resourcequota.monitors import DECREASED, Monitors
+from windlass_kinds.objects.quota import Sort, pending_charges, recount
 
 SOON_SECONDS = 1.0
 """How long charges are batched before they are checked. Each one updates the quota."""

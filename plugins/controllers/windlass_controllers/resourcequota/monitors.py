@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from windlass import Clock, Obj, Resource
 from windlass.aio import each, slices
 from windlass.client import Client, Informer, InformerFactory, ServedResources
-from windlass.objects.quota import DETAILED, Pending, Sort, concerned, counts, usage_of
+from windlass_kinds.objects.quota import DETAILED, Pending, Sort, concerned, counts, usage_of
 
 Notify = Callable[[str, str], None]
 MAX_DELETED_UIDS = 10_000

@@ -16,7 +16,6 @@ from windlass.apis.resources import (
 from windlass.client import Client, list_pages, own_key, split_key
 from windlass.errors import HIDDEN_OBJECTS
 from windlass.objects import annotations_of, is_being_deleted
-from windlass.objects.volumes import MADE_BY_NODE, claims_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.persistentvolume.placement import awaited_sources
@@ -31,6 +30,7 @@ from windlass_controllers.storageprotection.plan import (
     wanted_finalizers,
 )
 from windlass_controllers.volumesnapshot.plan import content_name, source_claim_keys
+from windlass_kinds.objects.volumes import MADE_BY_NODE, claims_of
 
 USED_CLAIMS, USED_CLASSES = "used-claims", "used-attributes-classes"
 CLONED_CLAIMS = "cloned-claims"

@@ -10,8 +10,8 @@ from typing import Any
 
 from windlass import Obj
 from windlass.objects import is_being_deleted
-from windlass.objects.volumes import claims_of, is_owned
 from windlass_controllers.pods import phase_of
+from windlass_kinds.objects.volumes import claims_of, is_owned
 
 CLAIM_FINALIZER = "kubernetes.io/pvc-protection"
 SNAPSHOT_SOURCE_FINALIZER = "snapshot.storage.kubernetes.io/pvc-as-source-protection"

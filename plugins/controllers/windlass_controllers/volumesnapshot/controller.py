@@ -18,7 +18,6 @@ from windlass.apis.resources import (
 from windlass.client import own_key, split_key
 from windlass.clock import rfc3339
 from windlass.objects import annotations_of, is_being_deleted
-from windlass.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, STORAGE_PROVISIONER
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.persistentvolume.placement import SNAPSHOT, awaited_sources, snapshot_key
@@ -37,6 +36,7 @@ from windlass_controllers.volumesnapshot.plan import (
     snapshot_finalizers,
     source_claim_keys,
 )
+from windlass_kinds.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, STORAGE_PROVISIONER
 
 CONTENT = "content:"
 CLAIM_INDEX, RESTORE_INDEX, SNAPSHOT_INDEX = "claim", "restored-snapshot", "snapshot"

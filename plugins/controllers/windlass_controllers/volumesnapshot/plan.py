@@ -19,7 +19,7 @@ from typing import Any
 from windlass import Obj, WindlassError
 from windlass.clock import rfc3339
 from windlass.objects import annotations_of, from_bytes, is_being_deleted
-from windlass.objects.volumes import CONTENT_FINALIZER, IS_DEFAULT, MADE_BY_NODE, PROVISIONED_BY, is_bound
+from windlass_kinds.objects.volumes import CONTENT_FINALIZER, IS_DEFAULT, MADE_BY_NODE, PROVISIONED_BY, is_bound
 
 PREFIX = "snapshot.storage.kubernetes.io/"
 BEING_CREATED = f"{PREFIX}volumesnapshot-being-created"

@@ -13,12 +13,12 @@ from typing import Any, TypeVar
 from windlass import NetworkDriverError
 from windlass.aio import shielded
 from windlass.logs import get_logger
-from windlass.plugin.hostnet.br_netfilter import load_br_netfilter
-from windlass.plugin.hostnet.ipam import FileIpam
-from windlass.plugin.hostnet.ranges import check_ranges
-from windlass.plugin.hostnet.traffic import NODE_LINK
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.network import Attachment, NodeNetworkConfig, NodePeer
+from windlass_hostlib.hostnet.br_netfilter import load_br_netfilter
+from windlass_hostlib.hostnet.ipam import FileIpam
+from windlass_hostlib.hostnet.ranges import check_ranges
+from windlass_hostlib.hostnet.traffic import NODE_LINK
 from windlass_network.bridge import links, overlay
 from windlass_network.bridge.host import HostIntegration
 from windlass_network.bridge.modes import HOST_GATEWAY, NO_OVERLAY, VXLAN

@@ -20,12 +20,12 @@ from typing import Any
 
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
-from windlass.plugin.hostnet import iptables
-from windlass.plugin.hostnet.firewall import close_firewall, open_firewall
-from windlass.plugin.hostnet.tools import find_tool, run_tool
-from windlass.plugin.hostnet.traffic import NODE_LINK, ClusterTraffic, Tunnel
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.network import NodeNetworkConfig, NodePeer
+from windlass_hostlib.hostnet import iptables
+from windlass_hostlib.hostnet.firewall import close_firewall, open_firewall
+from windlass_hostlib.hostnet.tools import find_tool, run_tool
+from windlass_hostlib.hostnet.traffic import NODE_LINK, ClusterTraffic, Tunnel
 from windlass_network.bridge import forwarding, links, ruleset
 from windlass_network.bridge.modes import NO_OVERLAY, VXLAN
 from windlass_network.bridge.peers_plan import VXLAN_PORT, overlay_interface, spans_hosts

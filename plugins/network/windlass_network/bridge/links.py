@@ -18,8 +18,8 @@ from pyroute2.netlink.exceptions import NetlinkError
 from pyroute2.netlink.rtnl.ifaddrmsg import IFA_F_NODAD
 
 from windlass import NetworkDriverError, NetworkInUseError
-from windlass.plugin.hostnet.namespaces import entered
-from windlass.plugin.hostnet.traffic import NODE_LINK
+from windlass_hostlib.hostnet.namespaces import entered
+from windlass_hostlib.hostnet.traffic import NODE_LINK
 from windlass_network.bridge.forwarding import ignore_router_advertisements
 from windlass_network.bridge.plan import SANDBOX_INTERFACE, VETH_PREFIX, NodePlan, SandboxPlan, link_alias, mac_address
 from windlass_network.host_routes import UNICAST

@@ -10,8 +10,8 @@ import ipaddress
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from windlass.plugin.hostnet.ipam import Network
 from windlass.plugin.interfaces.network import NodePeer
+from windlass_hostlib.hostnet.ipam import Network
 from windlass_network.bridge.modes import NO_OVERLAY, VXLAN
 from windlass_network.bridge.plan import MAX_INTERFACE_NAME, mac_address
 from windlass_network.host_routes import HostRoutes

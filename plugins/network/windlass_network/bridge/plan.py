@@ -5,7 +5,7 @@ import ipaddress
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from windlass.plugin.hostnet.ipam import Network
+from windlass_hostlib.hostnet.ipam import Network
 
 MAX_INTERFACE_NAME = 15
 VETH_PREFIX = "wlv"

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from windlass.plugin.hostnet.ipam import Network
+from windlass_hostlib.hostnet.ipam import Network
 from windlass_network.host_routes import NFT_FAMILIES, HostRoutes, nft_set, subtract
 
 _PLAIN_NAME = re.compile(r"[\w.@+-]+", re.ASCII)

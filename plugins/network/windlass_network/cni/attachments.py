@@ -22,7 +22,7 @@ from weakref import WeakValueDictionary
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
-from windlass.plugin.hostnet.tools import SYSTEM_PATH
+from windlass_hostlib.hostnet.tools import SYSTEM_PATH
 from windlass_network.bridge.plan import SANDBOX_INTERFACE
 from windlass_network.cni.conflist import find_program
 

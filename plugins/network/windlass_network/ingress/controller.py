@@ -15,8 +15,8 @@ from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import ENDPOINTSLICES, INGRESSCLASSES, INGRESSES, NODES, SECRETS, SERVICES
 from windlass.client import Client, EventRecorder, Informer
 from windlass.logs import get_logger
-from windlass.reachability.monitor import ReachabilityMonitor
-from windlass.reachability.verdicts import write_verdicts
+from windlass_hostlib.reachability.monitor import ReachabilityMonitor
+from windlass_hostlib.reachability.verdicts import write_verdicts
 from windlass_network.ingress.annotations.options import read_options
 from windlass_network.ingress.certificates import read_certificate
 from windlass_network.ingress.config.main import render

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from windlass.plugin.hostfs.files import read_or_empty
-from windlass.plugin.hostnet.tools import run_tool
+from windlass_hostlib.hostnet.tools import run_tool
 from windlass_network.socket_tables import decode_address
 
 LISTENING = "0A"

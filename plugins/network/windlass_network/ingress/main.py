@@ -16,8 +16,8 @@ from windlass.client import Client, Failover, HttpRequest, HttpResponse, HttpStr
 from windlass.clock import SystemClock
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
-from windlass.plugin.hostnet.firewall import close_firewall, open_ports
-from windlass.plugin.hostnet.traffic import HostPorts
+from windlass_hostlib.hostnet.firewall import close_firewall, open_ports
+from windlass_hostlib.hostnet.traffic import HostPorts
 from windlass_network.ingress.config.layout import WORKING_DIRECTORY
 from windlass_network.ingress.controller import IngressController
 from windlass_network.ingress.listen import Listen, find_listen

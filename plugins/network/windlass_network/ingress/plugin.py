@@ -9,8 +9,8 @@ import click
 
 from windlass import CommandRegistration, DriverRegistration, hookimpl
 from windlass.logs import configure_logging
-from windlass.plugin.hostnet.tools import find_tool
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
+from windlass_hostlib.hostnet.tools import find_tool
 from windlass_network.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)

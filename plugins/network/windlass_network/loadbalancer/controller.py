@@ -23,7 +23,7 @@ from windlass.client import WorkQueue, reconcile_loop
 from windlass.objects import labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, NODE_ADDRESSES, STANDBY_NODES, balancer_records
-from windlass.reachability.topology import internal_ips
+from windlass_hostlib.reachability.topology import internal_ips
 from windlass_network.loadbalancer.node_addresses import assigned_addresses, check_ports, choose_node_addresses
 from windlass_network.loadbalancer.plan import (
     API_ADDRESS_CLASS,

@@ -6,7 +6,7 @@ from windlass import ObjView
 from windlass.apimachinery.meta import key_of
 from windlass.objects import canonical_ip
 from windlass.plugin.interfaces.proxy import NODE_ADDRESSES, balancer_records
-from windlass.reachability.topology import internal_ips
+from windlass_hostlib.reachability.topology import internal_ips
 from windlass_network.loadbalancer.plan import AllocationError, balancer_ips
 from windlass_network.loadbalancer.sharing import ports_of
 

@@ -7,7 +7,7 @@ import ipaddress
 from collections.abc import Iterable
 from typing import Any
 
-from windlass.plugin.hostnet.br_netfilter import load_br_netfilter
+from windlass_hostlib.hostnet.br_netfilter import load_br_netfilter
 
 
 def filter_bridge(netlink: Any, index: int) -> None:

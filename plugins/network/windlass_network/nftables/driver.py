@@ -16,9 +16,9 @@ from typing import Any, TypeVar
 
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
-from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyProblem, Served, ServiceKey
+from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.host_routes import HostRoutes, overlap_degradations, read_host_routes
 from windlass_network.netlink import with_netlink
 from windlass_network.nftables.bridged import filter_bridges_of

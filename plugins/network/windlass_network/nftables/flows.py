@@ -13,7 +13,7 @@ from pyroute2 import NFCTSocket
 from pyroute2.netlink.exceptions import NetlinkError
 from pyroute2.netlink.nfnetlink.nfctsocket import IPS_DST_NAT, IPS_SEEN_REPLY, NFCTAttrTuple
 
-from windlass.plugin.hostnet.traffic import SERVICE_CONNECTION_MARK
+from windlass_hostlib.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass_network.netlink import ignoring
 from windlass_network.services.frontends import ANY_PROTOCOL, Endpoint, Frontend, family_of
 from windlass_network.services.martians import is_loopback

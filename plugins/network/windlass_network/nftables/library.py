@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from typing import Any, TypeVar
 
-from windlass.plugin.hostnet.namespaces import entered
+from windlass_hostlib.hostnet.namespaces import entered
 
 T = TypeVar("T")
 NAME = "libnftables.so.1"

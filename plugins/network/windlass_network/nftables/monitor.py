@@ -16,7 +16,7 @@ from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import contextmanager
 
 from windlass.logs import get_logger
-from windlass.plugin.hostnet.namespaces import entered
+from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.nftables.notifications import GENERATION, subscribe
 
 TABLE_ATTRIBUTE = 1

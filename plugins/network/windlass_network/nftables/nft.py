@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
-from windlass.plugin.hostnet.namespaces import entered
+from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.nftables.generation import read_generation
 from windlass_network.nftables.library import Session
 from windlass_network.nftables.monitor import TableMonitor

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from windlass.plugin.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass.plugin.interfaces.proxy import NodeProxyConfig
+from windlass_hostlib.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass_network.host_routes import HostRoutes, nft_set
 from windlass_network.nftables.syntax import short_name
 from windlass_network.services.frontends import ANY_PROTOCOL, DROP, Endpoint, Frontend

@@ -11,8 +11,8 @@ from pyroute2.netlink.exceptions import NetlinkError
 
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
-from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.policy import PolicyKey, PolicyState
+from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.nftables.bridged import filter_bridges_of
 from windlass_network.nftables.nft import Nft
 from windlass_network.policy.plan import plan_changes

@@ -13,7 +13,7 @@ from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
 from pyroute2.netlink.rtnl.ifaddrmsg import IFA_F_DEPRECATED, IFA_F_NODAD, IFA_F_PERMANENT
 
-from windlass.plugin.hostnet.namespaces import entered
+from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.services.neighbours import Link, notify_neighbours, query_neighbours
 
 

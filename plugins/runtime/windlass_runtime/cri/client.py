@@ -7,7 +7,7 @@ from grpclib.const import Status
 from grpclib.exceptions import GRPCError, ProtocolError, StreamTerminatedError
 
 from windlass import RuntimeDriverError
-from windlass.plugin.grpc_calls import ResponseError, call_unary
+from windlass_hostlib.grpc_calls import ResponseError, call_unary
 from windlass_runtime.cri import messages
 
 QUERY_SECONDS = 30.0

@@ -16,8 +16,8 @@ from typing import Any
 import tomli_w
 
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
-from windlass.plugin.hostnet.tools import find_tool
 from windlass.plugin.interfaces.prerequisites import Daemon
+from windlass_hostlib.hostnet.tools import find_tool
 from windlass_oci.registries.settings import Endpoint, RegistrySettings
 from windlass_runtime import pause
 from windlass_runtime.cri import cni

@@ -14,7 +14,6 @@ from grpclib.const import Status
 from windlass import Clock, ConfigError, RuntimeDriverError
 from windlass.aio import shielded
 from windlass.clock import SystemClock
-from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
     ContainerResources,
@@ -32,6 +31,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
+from windlass_hostlib.hostnet.namespaces import entered
 from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime.cri import cdi, cni, containerd, messages, translate
 from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient, CriError

@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from windlass import RuntimeDriverError
-from windlass.plugin.hostnet.tools import find_tool
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
+from windlass_hostlib.hostnet.tools import find_tool
 from windlass_oci.registries.checks import check_settings
 from windlass_oci.registries.settings import CONFIG_KEY, RegistrySettings
 from windlass_runtime.cri import cni, containerd

@@ -19,9 +19,9 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from windlass import RuntimeDriverError
-from windlass.objects.pods import TOKEN_MOUNT_PATH
 from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
 from windlass.plugin.interfaces.runtime_features import IDS_PER_POD
+from windlass_kinds.objects.pods import TOKEN_MOUNT_PATH
 from windlass_runtime.linux import capabilities, cgroups, identity, seccomp
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.oom import lowest_oom_score_adj

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from windlass.apis.core.v1.nodes.devices import NUMBER_ANNOTATION
 from windlass.errors import ForbiddenError, NotFoundError
 from windlass.plugin.interfaces.cluster_view import PodInfo
+from windlass_kinds.core.v1.nodes.devices import NUMBER_ANNOTATION
 
 if TYPE_CHECKING:
     from windlass.client import Client

@@ -18,18 +18,6 @@ from windlass.apis.resources import (
     STORAGECLASSES,
 )
 from windlass.objects import annotations_of
-from windlass.objects.volumes import (
-    NO_PROVISIONER,
-    PROVISIONER_NODE,
-    SELECTED_NODE,
-    claim_ref,
-    fits_node,
-    free_volumes,
-    is_claimed_by,
-    keep_for,
-    requested,
-    storage_class_of,
-)
 from windlass.plugin.interfaces.arrays import Mask
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
 from windlass.plugin.interfaces.scheduler import (
@@ -40,6 +28,18 @@ from windlass.plugin.interfaces.scheduler import (
     PluginStatus,
     Rejection,
     SchedulerHandle,
+)
+from windlass_kinds.objects.volumes import (
+    NO_PROVISIONER,
+    PROVISIONER_NODE,
+    SELECTED_NODE,
+    claim_ref,
+    fits_node,
+    free_volumes,
+    is_claimed_by,
+    keep_for,
+    requested,
+    storage_class_of,
 )
 from windlass_scheduler.volumes.cache import (
     CAPACITY_INDEX,

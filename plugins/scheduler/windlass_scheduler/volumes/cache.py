@@ -14,9 +14,15 @@ from windlass.apis.resources import (
     STORAGECLASSES,
 )
 from windlass.objects import annotations_of, is_being_deleted
-from windlass.objects.volumes import BIND_COMPLETED, WAIT_FOR_FIRST_CONSUMER, claims_of, is_owned, storage_class_of
 from windlass.plugin.interfaces.cluster_view import PodInfo
 from windlass.plugin.interfaces.scheduler import SchedulerHandle
+from windlass_kinds.objects.volumes import (
+    BIND_COMPLETED,
+    WAIT_FOR_FIRST_CONSUMER,
+    claims_of,
+    is_owned,
+    storage_class_of,
+)
 
 CLASS_INDEX, CAPACITY_INDEX = "storage class", "capacity class"
 UNBOUND_IMMEDIATE = "pod has unbound immediate PersistentVolumeClaims"

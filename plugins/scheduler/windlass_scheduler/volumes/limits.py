@@ -11,9 +11,9 @@ from windlass.apis.resources import (
     STORAGECLASSES,
     VOLUMEATTACHMENTS,
 )
-from windlass.objects.volumes import claim_ref, storage_class_of
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
 from windlass.plugin.interfaces.scheduler import SKIP, SUCCESS, ClusterEvent, PluginStatus, Rejection, SchedulerHandle
+from windlass_kinds.objects.volumes import claim_ref, storage_class_of
 
 TOO_MANY = "node(s) exceed max volume count"
 

@@ -7,9 +7,9 @@ volume that matches one claim is not available to the next.
 from collections.abc import Callable, Sequence
 
 from windlass import ObjView
-from windlass.objects.volumes import fits_node, requested
 from windlass.plugin.interfaces.arrays import Mask
 from windlass.plugin.interfaces.cluster_view import NodeColumns
+from windlass_kinds.objects.volumes import fits_node, requested
 from windlass_scheduler.volumes.topology import no_nodes, nodes_for_any_volume, nodes_for_volume
 
 Candidates = Callable[[ObjView], Sequence[ObjView]]

@@ -4,9 +4,9 @@ from collections import Counter
 from collections.abc import Sequence
 
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
-from windlass.objects.volumes import READ_WRITE_ONCE_POD
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
 from windlass.plugin.interfaces.scheduler import SKIP, SUCCESS, PluginStatus, Rejection, SchedulerHandle
+from windlass_kinds.objects.volumes import READ_WRITE_ONCE_POD
 from windlass_scheduler.volumes.topology import no_nodes
 
 IN_USE = "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode"

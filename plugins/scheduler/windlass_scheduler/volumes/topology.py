@@ -5,9 +5,9 @@ from collections.abc import Iterable, Sequence
 import numpy as np
 
 from windlass import ObjView
-from windlass.objects.volumes import node_terms, storage_of
 from windlass.plugin.interfaces.arrays import Mask
 from windlass.plugin.interfaces.cluster_view import NodeColumns
+from windlass_kinds.objects.volumes import node_terms, storage_of
 from windlass_scheduler.node_affinity import matches_term
 
 

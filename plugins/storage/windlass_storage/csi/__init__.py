@@ -1,7 +1,7 @@
 """Serves the volumes of unmodified CSI drivers, by making the kubelet's calls with the kubelet's paths.
 
 A driver runs in a pod. Its manifests mount parts of `/var/lib/kubelet`, so the plugin prepares that directory when such
-a pod arrives, and not before (`windlass.plugin.kubelet`). The driver's registrar then puts a socket there, and the plugin
+a pod arrives, and not before (`windlass_hostlib.kubelet`). The driver's registrar then puts a socket there, and the plugin
 records the driver in the node's CSINode (`registry`). Its sidecars provision, attach, resize and snapshot through the API.
 What is left for the node is to stage and publish volumes (`driver`), and to expand their file systems (`expansion`).
 

@@ -8,7 +8,7 @@ from windlass import VolumeDriverError
 from windlass.files import short_path
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass.plugin.kubelet.directory import REGISTRY, User, conflict, find_sockets, read_claim
+from windlass_hostlib.kubelet.directory import REGISTRY, User, conflict, find_sockets, read_claim
 
 CSI = User("CSI drivers", "windlass-storage-csi", VolumeDriverError)
 CHECK = "csi"

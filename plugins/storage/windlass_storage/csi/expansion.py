@@ -8,8 +8,8 @@ from windlass import Obj, VolumeDriverError
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.clock import rfc3339
 from windlass.objects import annotations_of, find_condition, set_condition
-from windlass.objects.volumes import claim_of, storage_of
 from windlass.plugin.interfaces.volume import BrokerAccess, VolumeAccess
+from windlass_kinds.objects.volumes import claim_of, storage_of
 from windlass_storage.csi.arguments import read_secrets
 from windlass_storage.csi.endpoint import CallError, Capability, Endpoint
 from windlass_storage.csi.volume import CsiVolume

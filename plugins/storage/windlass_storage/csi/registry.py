@@ -8,8 +8,8 @@ from windlass import ApiError, VolumeDriverError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.volume import BrokerAccess, RegisteredDriver
-from windlass.plugin.kubelet.directory import KubeletDirectory
-from windlass.plugin.kubelet.watcher import UNSERVED, Plugin, watcher_of
+from windlass_hostlib.kubelet.directory import KubeletDirectory
+from windlass_hostlib.kubelet.watcher import UNSERVED, Plugin, watcher_of
 from windlass_storage.csi.endpoint import Endpoint
 
 TYPE = "CSIPlugin"

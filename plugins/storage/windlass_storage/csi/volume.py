@@ -7,7 +7,7 @@ from pathlib import Path
 
 from windlass import Obj, VolumeDriverError
 from windlass.plugin.interfaces.volume import PublishRequest
-from windlass.plugin.kubelet.directory import PLUGINS, PODS
+from windlass_hostlib.kubelet.directory import PLUGINS, PODS
 
 PREFIX = "csi.storage.k8s.io/"
 ACCESS_MODES = {"ReadWriteOnce": 1, "ReadWriteOncePod": 1, "ReadOnlyMany": 3, "ReadWriteMany": 5}

@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from windlass.apimachinery.structural.structure import compile_structure
-from windlass_extensions.structural.defaults import defaults_of
+from windlass_kinds.structural.defaults import defaults_of
 
 SPEC = "/spec/versions/0/schema/openAPIV3Schema/properties/spec"
 KEY = "certs.example.org/certificates/default/web"

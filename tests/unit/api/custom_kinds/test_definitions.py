@@ -9,7 +9,7 @@ from windlass.admission.chain import AdmissionChain
 from windlass.registry.backend import Backend, CacheReader
 from windlass.registry.kind_sources import KindSources
 from windlass.testing.kinds import builtin_scheme
-from windlass_extensions.crds.controller import CrdController
+from windlass_api.crds.controller import CrdController
 
 AGGREGATED = {"accept": "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"}
 CERTS = "certificates.certs.example.org"

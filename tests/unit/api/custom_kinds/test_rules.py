@@ -2,7 +2,7 @@
 
 import pytest
 
-from windlass_extensions.cel import rule_validation
+from windlass_kinds.cel import rule_validation
 
 SPEC = "spec.versions[0].schema.openAPIV3Schema.properties[spec]"
 

@@ -2,8 +2,8 @@
 
 import threading
 
-from windlass_extensions.cel import rule_validation, rules
-from windlass_extensions.crds import custom_kinds
+from windlass_api.crds import custom_kinds
+from windlass_kinds.cel import rule_validation, rules
 
 TABLE = {"accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 

@@ -10,8 +10,8 @@ from windlass.apimachinery.apply.applying import ConflictsError, apply, created
 from windlass.apimachinery.apply.kinds import object_shape
 from windlass.apimachinery.apply.managers import Writer, after_update
 from windlass.apimachinery.apply.shapes import compare
-from windlass.apis.core.v1.configmap import ConfigMap
 from windlass.registry.generic.versions import _largest_part
+from windlass_kinds.core.v1.configmap import ConfigMap
 
 NOW = "2026-01-01T00:00:00Z"
 SHAPE = object_shape(ConfigMap, has_status=False)

@@ -15,7 +15,7 @@ from windlass.apimachinery.apply.managers import (
     readable,
 )
 from windlass.apimachinery.apply.shapes import SAME, Comparison, compare
-from windlass.apis.core.v1.configmap import ConfigMap
+from windlass_kinds.core.v1.configmap import ConfigMap
 
 NOW = "2026-01-01T00:00:00Z"
 SHAPE = object_shape(ConfigMap, has_status=False)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from windlass_extensions.cel import (
+from windlass_kinds.cel import (
     Budget,
     BudgetError,
     CompileError,
@@ -10,7 +10,7 @@ from windlass_extensions.cel import (
     check_expression,
     compile_expression,
 )
-from windlass_extensions.cel.schemas import type_of_schema
+from windlass_kinds.cel.schemas import type_of_schema
 
 SCHEMA = {
     "type": "object",

@@ -4,13 +4,13 @@ import itertools
 
 import pytest
 
-from windlass_extensions.cel import Budget, BudgetError, CompileError, check_expression, compile_expression
-from windlass_extensions.cel.budget import MAX_STEPS
-from windlass_extensions.cel.library import regex
-from windlass_extensions.cel.types import DYN
-from windlass_extensions.cel.values import KeyedList
-from windlass_extensions.structural.pattern_size import pattern_size
-from windlass_extensions.structural.patterns import compiled
+from windlass_kinds.cel import Budget, BudgetError, CompileError, check_expression, compile_expression
+from windlass_kinds.cel.budget import MAX_STEPS
+from windlass_kinds.cel.library import regex
+from windlass_kinds.cel.types import DYN
+from windlass_kinds.cel.values import KeyedList
+from windlass_kinds.structural.pattern_size import pattern_size
+from windlass_kinds.structural.patterns import compiled
 
 TEXT = "a" * 200_000
 PART = "ab" + "a" * 100_000

@@ -5,7 +5,7 @@ import pytest
 from tests.reference.cel.cases import FILES, read_cases, read_recording
 from tests.reference.cel.known import is_known
 from tests.reference.cel.verdicts import differences
-from windlass_extensions.cel.library import FUNCTIONS, Use
+from windlass_kinds.cel.library import FUNCTIONS, Use
 
 
 @pytest.fixture(scope="module")

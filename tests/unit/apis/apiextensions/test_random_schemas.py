@@ -7,8 +7,8 @@ import pytest
 from windlass.apimachinery import openapi
 from windlass.apimachinery.decoding.decode import decode
 from windlass.registry.generic.managedfields import shape_for
-from windlass_extensions.apis.apiextensions.custom import kinds_of
-from windlass_extensions.apis.apiextensions.v1.definition import DEFINITIONS
+from windlass_kinds.apiextensions.custom import kinds_of
+from windlass_kinds.apiextensions.v1.definition import DEFINITIONS
 
 ANYTHING = [None, True, 0, -1, 1.5, "", "a", [], {}, [None], {"a": None}, {"a": [1]}]
 EXTRAS = {

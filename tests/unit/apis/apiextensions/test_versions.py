@@ -1,6 +1,6 @@
 """The order of a custom kind's versions: the first is what clients prefer."""
 
-from windlass_extensions.apis.apiextensions.custom import version_rank
+from windlass_kinds.apiextensions.custom import version_rank
 
 
 def test_versions_are_in_kubernetes_order():

@@ -3,7 +3,7 @@ import copy
 import pytest
 
 from windlass.apimachinery.decoding.decode import decode
-from windlass.apis.core.v1.pods.pod import KINDS
+from windlass_kinds.core.v1.pods.pod import KINDS
 
 POD = KINDS[0]
 

@@ -6,11 +6,11 @@ from pathlib import Path
 import kubernetes_validate
 
 from windlass.apimachinery.schema import ApiField, Int, ListOf, MapOf, Nested, ObjectSchema, Quantity, Str
-from windlass.apis.core.v1.pods import binding
 from windlass.apis.meta import v1 as meta
 from windlass.apis.scale import Scale
 from windlass.testing.kinds import builtin_scheme
 from windlass.version import KUBERNETES_LEVEL
+from windlass_kinds.core.v1.pods import binding
 from windlass_kinds.policy import v1 as policy
 from windlass_kinds.snapshot import v1 as snapshot
 

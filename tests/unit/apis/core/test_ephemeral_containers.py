@@ -4,7 +4,7 @@ import copy
 
 import pytest
 
-from windlass.apis.core.v1.pods.pod import KINDS
+from windlass_kinds.core.v1.pods.pod import KINDS
 
 STRATEGY = KINDS[0].strategy.of_subresource("ephemeralcontainers")
 DEBUGGER = {"name": "dbg", "image": "busybox:1.36", "stdin": True, "tty": True, "targetContainerName": "web"}

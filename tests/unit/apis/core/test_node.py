@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 import pytest
 
 from windlass.apimachinery.decoding.decode import decode
-from windlass.apis.core.v1.nodes.node import KINDS
+from windlass_kinds.core.v1.nodes.node import KINDS
 
 NODE = KINDS[0]
 NOW = datetime(2026, 1, 1, 12, 0, 0, tzinfo=UTC)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from windlass.rules.node_selection import matches_node
+from windlass_kinds.rules.node_selection import matches_node
 
 NODE = {"metadata": {"name": "n1", "labels": {"zone": "a", "cores": "8"}}}
 

@@ -5,9 +5,9 @@ from datetime import UTC, datetime
 import pytest
 
 from tests.support.pods import build_pod, resized_pod
-from windlass.apis.core.v1.pods.quantities import pod_amounts
-from windlass.rules.pod_resources import pod_limits, pod_requests, reserved_spec
-from windlass.rules.quota_usage import CLAIMS, DEVICE_CLAIMS, PODS, counts, missing, usage_of
+from windlass_kinds.core.v1.pods.quantities import pod_amounts
+from windlass_kinds.rules.pod_resources import pod_limits, pod_requests, reserved_spec
+from windlass_kinds.rules.quota_usage import CLAIMS, DEVICE_CLAIMS, PODS, counts, missing, usage_of
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 

@@ -1,10 +1,10 @@
 import pytest
 
 from windlass.apimachinery.decoding.decode import decode
-from windlass.apis.core.v1.pods.defaults import default_pull_policy
-from windlass.apis.core.v1.pods.pod import KINDS
-from windlass.apis.core.v1.pods.qos import pod_qos_class, qos_class
-from windlass.apis.core.v1.pods.template import KINDS as TEMPLATE_KINDS
+from windlass_kinds.core.v1.pods.defaults import default_pull_policy
+from windlass_kinds.core.v1.pods.pod import KINDS
+from windlass_kinds.core.v1.pods.qos import pod_qos_class, qos_class
+from windlass_kinds.core.v1.pods.template import KINDS as TEMPLATE_KINDS
 
 
 def test_constant_defaults_of_a_pod(make_pod):

@@ -3,7 +3,7 @@ from datetime import UTC, datetime
 import pytest
 
 from tests.support.pods import build_pod
-from windlass.apis.core.v1.pods.printer import POD_COLUMNS
+from windlass_kinds.core.v1.pods.printer import POD_COLUMNS
 
 NOW = datetime(2026, 1, 1, 12, 0, 0, tzinfo=UTC)
 

@@ -1,8 +1,8 @@
 from datetime import UTC, datetime
 
 from windlass.apimachinery.decoding.decode import decode
-from windlass.apis.core.v1.pods.template import KINDS
-from windlass.apis.core.v1.pods.validation import validate_pod_template
+from windlass_kinds.core.v1.pods.template import KINDS
+from windlass_kinds.core.v1.pods.validation import validate_pod_template
 
 KIND = KINDS[0]
 NOW = datetime(2026, 1, 1, tzinfo=UTC)

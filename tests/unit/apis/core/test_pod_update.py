@@ -2,7 +2,7 @@ import copy
 
 import pytest
 
-from windlass.apis.core.v1.pods.pod import KINDS
+from windlass_kinds.core.v1.pods.pod import KINDS
 
 STRATEGY = KINDS[0].strategy
 

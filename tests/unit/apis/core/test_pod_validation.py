@@ -3,10 +3,10 @@ import random
 import pytest
 
 from windlass.apimachinery.decoding.decode import decode
-from windlass.apis.core.v1.pods.outline import cached_by_outline
-from windlass.apis.core.v1.pods.spec import PodSpec
-from windlass.apis.core.v1.pods.validation import validate_pod_spec
-from windlass.apis.core.v1.pods.warnings import pod_spec_warnings
+from windlass_kinds.core.v1.pods.outline import cached_by_outline
+from windlass_kinds.core.v1.pods.spec import PodSpec
+from windlass_kinds.core.v1.pods.validation import validate_pod_spec
+from windlass_kinds.core.v1.pods.warnings import pod_spec_warnings
 
 PORT = "must be between 1 and 65535, inclusive"
 

@@ -3,10 +3,10 @@ import re
 import pytest
 
 from windlass.apimachinery.schema import ListOf, Nested
-from windlass.apis.core.v1.pods.pod import KINDS
-from windlass.apis.core.v1.pods.spec import PodSpec
-from windlass.apis.core.v1.pods.unsupported import IGNORED_FIELDS
-from windlass.apis.core.v1.pods.warnings import pod_spec_warnings
+from windlass_kinds.core.v1.pods.pod import KINDS
+from windlass_kinds.core.v1.pods.spec import PodSpec
+from windlass_kinds.core.v1.pods.unsupported import IGNORED_FIELDS
+from windlass_kinds.core.v1.pods.warnings import pod_spec_warnings
 
 PROBE = {"exec": {"command": ["true"]}}
 

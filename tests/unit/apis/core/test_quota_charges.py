@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 
 from tests.support.pods import build_pod
 from windlass.apimachinery.quantity import compare
-from windlass.apis.core.v1.pods.quantities import minus, plus, pod_amounts
-from windlass.rules.quota_charges import (
+from windlass_kinds.core.v1.pods.quantities import minus, plus, pod_amounts
+from windlass_kinds.rules.quota_charges import (
     EXPIRES_SECONDS,
     ChargeRequest,
     QuotaExceededError,
@@ -18,7 +18,7 @@ from windlass.rules.quota_charges import (
     recount,
     refund,
 )
-from windlass.rules.quota_usage import PODS, SERVICES, usage_of
+from windlass_kinds.rules.quota_usage import PODS, SERVICES, usage_of
 
 NOW = datetime(2026, 1, 1, 12, 0, 0, tzinfo=UTC)
 

@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 import pytest
 
 from tests.support.pods import build_pod
-from windlass.rules.quota_usage import CLAIMS, DETAILED, PODS, SERVICES, concerned, counts, missing, usage_of
+from windlass_kinds.rules.quota_usage import CLAIMS, DETAILED, PODS, SERVICES, concerned, counts, missing, usage_of
 
 NOW = datetime(2026, 1, 1, 12, 0, 0, tzinfo=UTC)
 

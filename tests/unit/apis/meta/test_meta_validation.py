@@ -1,10 +1,10 @@
 import pytest
 
 from windlass.apimachinery.decoding.decode import decode
-from windlass.apis.core.v1.configmap import KINDS
 from windlass.apis.meta.v1 import LabelSelector, ObjectMeta
 from windlass.apis.meta.validation import validate_label_selector
 from windlass.registry.generic.objectmeta import validate_metadata
+from windlass_kinds.core.v1.configmap import KINDS
 
 OWNER = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web", "uid": "1"}
 

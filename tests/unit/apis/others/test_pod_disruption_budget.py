@@ -1,6 +1,6 @@
 import pytest
 
-from windlass.rules.disruption_budgets import covers, disruption_condition
+from windlass_kinds.rules.disruption_budgets import covers, disruption_condition
 
 
 @pytest.fixture

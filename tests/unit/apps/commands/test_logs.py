@@ -9,11 +9,11 @@ import pytest
 from tests.support.pods import pod_manifest
 from windlass import ForbiddenError, UnavailableError
 from windlass.client import HttpStream
-from windlass_apps.logs import following
-from windlass_apps.logs.ending import has_finished
-from windlass_apps.logs.merging import print_merged
-from windlass_apps.logs.printer import Printer
-from windlass_apps.logs.sources import Query, Source
+from windlass_cli.logs import following
+from windlass_cli.logs.ending import has_finished
+from windlass_cli.logs.merging import print_merged
+from windlass_cli.logs.printer import Printer
+from windlass_cli.logs.sources import Query, Source
 
 QUERY = Query("default", "app=web", "", "", all_containers=False, params={"tailLines": "1"})
 

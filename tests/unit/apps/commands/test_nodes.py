@@ -9,8 +9,8 @@ pytestmark = pytest.mark.windlass(nodes=1)
 
 @pytest.fixture(autouse=True)
 def fast_and_uncordoned(user, monkeypatch):
-    monkeypatch.setattr("windlass_apps.commands.drain.RETRY_SECONDS", 0.02)
-    monkeypatch.setattr("windlass_apps.commands.drain.POLL_SECONDS", 0.02)
+    monkeypatch.setattr("windlass_cli.commands.drain.RETRY_SECONDS", 0.02)
+    monkeypatch.setattr("windlass_cli.commands.drain.POLL_SECONDS", 0.02)
     yield
     user.ok("uncordon node1")
     user.ok("delete daemonsets,deployments,pdb,pods --all --wait=false")

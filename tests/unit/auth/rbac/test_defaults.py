@@ -3,12 +3,12 @@
 import copy
 
 from windlass.apimachinery.decoding.decode import decode
-from windlass.rules.role_aggregation import aggregated_rules
 from windlass_auth.rbac.builders import AUTOUPDATE, account, store_key
 from windlass_auth.rbac.component_roles import component_policy
 from windlass_auth.rbac.defaults import default_policy, repaired
 from windlass_auth.rbac.rules import RuleSet
 from windlass_auth.rbac.v1 import KINDS
+from windlass_kinds.rules.role_aggregation import aggregated_rules
 
 POLICY = dict(default_policy()) | {store_key(obj): obj for obj in component_policy()}
 ROLES = {obj["metadata"]["name"]: obj for obj in POLICY.values() if obj["kind"] == "ClusterRole"}

@@ -6,11 +6,11 @@ import pytest
 
 from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, PODS
 from windlass.errors import HIDDEN_OBJECTS, ErrorDetails, FieldError, NetworkDriverError, NotFoundError
-from windlass.rules.policy_peers import PEER_LABEL, POLICY_LABEL, all_pod_peers
 from windlass.testing.policy import FakePolicies
 from windlass_controllers.garbagecollector.controller import GarbageCollector
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController
 from windlass_hostagent.policies.enforcer import PolicyEnforcer, PolicySources
+from windlass_kinds.rules.policy_peers import PEER_LABEL, POLICY_LABEL, all_pod_peers
 
 PODS_OF = {
     "web": ("default", "10.0.0.1", {"app": "web"}),

@@ -2,8 +2,8 @@
 
 import pytest
 
-from windlass.rules.policy_peers import PodPeer, all_pod_peers
 from windlass_controllers.networkpolicy.plan import plan_policy
+from windlass_kinds.rules.policy_peers import PodPeer, all_pod_peers
 
 DB = {"matchLabels": {"app": "db"}}
 TO_DB = {"to": [{"podSelector": DB}]}

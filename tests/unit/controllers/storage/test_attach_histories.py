@@ -6,8 +6,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.support.sizes import examples
-from windlass.rules.volume_attaching import unique_name
 from windlass_controllers.attachdetach.plan import plan_attachments
+from windlass_kinds.rules.volume_attaching import unique_name
 
 NODES = ("n1", "n2")
 NOBODY = {"metadata": {"name": "v"}, "spec": {"csi": {"driver": "d.example.com", "volumeHandle": "h"}}}

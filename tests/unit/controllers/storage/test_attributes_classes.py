@@ -4,8 +4,8 @@ import pytest
 
 from tests.support.waiting import wait_until
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
-from windlass.rules.volume_matching import find_volume, mismatch
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
+from windlass_kinds.rules.volume_matching import find_volume, mismatch
 
 CLAIMS, CLASSES, DRIVER = "persistentvolumeclaims", "volumeattributesclasses", "csi.example.org"
 CONTROLLERS = ("persistentvolume-binder", "volumeattributesclass-protection")

@@ -6,8 +6,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.support.sizes import examples
-from windlass.rules.volume_matching import claim_ref, find_volume, is_free
 from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_volume
+from windlass_kinds.rules.volume_matching import claim_ref, find_volume, is_free
 
 NOW = "2026-01-01T00:00:00Z"
 COMPLETED = "pv.kubernetes.io/bind-completed"

@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
-from windlass.rules.volume_matching import find_volume
 from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_volume
 from windlass_controllers.persistentvolume.steps import NOTHING
+from windlass_kinds.rules.volume_matching import find_volume
 
 NOW = "2026-01-01T00:00:00Z"
 BOUND_BY, COMPLETED = "pv.kubernetes.io/bound-by-controller", "pv.kubernetes.io/bind-completed"

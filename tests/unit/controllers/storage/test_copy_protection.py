@@ -10,12 +10,12 @@ from windlass.apis.resources import (
     VOLUMESNAPSHOTCONTENTS,
     VOLUMESNAPSHOTS,
 )
-from windlass.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, PROVISIONED_BY, STORAGE_PROVISIONER
 from windlass_controllers.persistentvolume.controller import PersistentVolumeBinder
 from windlass_controllers.storageprotection.controller import ClaimProtection
 from windlass_controllers.storageprotection.plan import CLAIM_FINALIZER, SNAPSHOT_SOURCE_FINALIZER
 from windlass_controllers.volumesnapshot.controller import VolumeSnapshotController
 from windlass_controllers.volumesnapshot.plan import BOUND_FINALIZER, RESTORE_FINALIZER, has_lost_snapshot
+from windlass_kinds.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, PROVISIONED_BY, STORAGE_PROVISIONER
 
 CLAIMS, SNAPSHOTS, CONTENTS = PERSISTENTVOLUMECLAIMS, VOLUMESNAPSHOTS, VOLUMESNAPSHOTCONTENTS
 FROM_SNAPSHOT = {"apiGroup": "snapshot.storage.k8s.io", "kind": "VolumeSnapshot", "name": "s"}

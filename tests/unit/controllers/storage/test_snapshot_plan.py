@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from windlass.rules.snapshots import IS_DEFAULT
 from windlass_controllers.volumesnapshot.plan import NoSnapshotError, is_orphaned_content, mirrored_status, new_content
+from windlass_kinds.rules.snapshots import IS_DEFAULT
 from windlass_kinds.snapshot.v1 import KINDS
 
 API = "snapshot.storage.k8s.io/v1"

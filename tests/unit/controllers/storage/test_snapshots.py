@@ -9,10 +9,10 @@ import pytest
 from windlass.apis.resources import DEPLOYMENTS, LEASES, VOLUMESNAPSHOTCONTENTS, VOLUMESNAPSHOTS
 from windlass.clock import rfc3339
 from windlass.objects import annotations_of
-from windlass.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.volumesnapshot.controller import TAKEOVER_SECONDS, VolumeSnapshotController
 from windlass_controllers.volumesnapshot.plan import BEING_CREATED, BEING_DELETED
+from windlass_kinds.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE
 
 COPY = {"readyToUse": True, "snapshotHandle": "copy-1"}
 

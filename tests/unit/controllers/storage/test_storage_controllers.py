@@ -12,12 +12,12 @@ from windlass.apis.resources import (
     VOLUMESNAPSHOTCONTENTS,
 )
 from windlass.objects import annotations_of
-from windlass.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, PROVISIONER_FINALIZER, SELECTED_NODE
 from windlass_controllers.ephemeralvolume.controller import EphemeralVolumeController
 from windlass_controllers.garbagecollector.controller import GarbageCollector
 from windlass_controllers.orphanedstorage.controller import OrphanedStorageController
 from windlass_controllers.persistentvolume.controller import PersistentVolumeBinder
 from windlass_controllers.storageprotection.controller import ClaimProtection, VolumeProtection
+from windlass_kinds.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, PROVISIONER_FINALIZER, SELECTED_NODE
 
 PVC, PV = PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 PROVISIONER = "volume.kubernetes.io/storage-provisioner"

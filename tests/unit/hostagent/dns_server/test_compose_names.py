@@ -3,10 +3,10 @@
 from dnslib import DNSRecord
 
 from tests.support.dns import POD_RANGE, FakeView, endpoint, service, slice_of
-from windlass.objects.access import service_name_for
 from windlass_hostagent.dns_server.records import Zone
 from windlass_hostagent.dns_server.resolver import Resolver
 from windlass_hostagent.dns_server.server import DnsServer
+from windlass_kinds.objects.access import service_name_for
 
 ANNOTATIONS = {"windlass.dev/address-from": "address", "windlass.dev/unready-fallback": "true"}
 

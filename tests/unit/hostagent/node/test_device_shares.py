@@ -4,9 +4,9 @@ import pytest
 
 from tests.support.agent import extension, make_pod
 from windlass.errors import RuntimeDriverError
-from windlass.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, node_devices
 from windlass.plugin.interfaces.devices import DeviceAllocation, DeviceInfo
 from windlass_hostagent.devices.manager import DeviceManager
+from windlass_kinds.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, node_devices
 
 GPU = "example.com/gpu"
 CONTAINER = {"name": "main", "image": "app:1", "resources": {"limits": {GPU: "1"}, "requests": {GPU: "1"}}}

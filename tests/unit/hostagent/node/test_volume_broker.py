@@ -7,8 +7,8 @@ import pytest
 from windlass import VolumeDriverError
 from windlass.apis.resources import CSINODES, NODES
 from windlass.plugin.interfaces.volume import RegisteredDriver
-from windlass.rules.volume_attaching import NODE_IDS, node_ids
 from windlass_hostagent.node.volume_broker import Registrations
+from windlass_kinds.rules.volume_attaching import NODE_IDS, node_ids
 
 ZONE = "topology.kubernetes.io/zone"
 

@@ -14,13 +14,13 @@ from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.devices import DeviceAllocation, DeviceInfo
 from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass.plugin.loading.manager import PluginManager
-from windlass.rules.pod_resources import pod_requests
 from windlass.testing.conformance.devices import DeviceConformance
 from windlass_hostagent.devices import calls
 from windlass_hostagent.devices.files import DeviceFiles
 from windlass_hostagent.devices.manager import DeviceManager
 from windlass_hostagent.devices.plan import container_slots
 from windlass_hostagent.node.status import NodeHealth, NodeStatusReporter
+from windlass_kinds.rules.pod_resources import pod_requests
 
 GPU = "example.com/gpu"
 

@@ -9,10 +9,10 @@ from windlass.apis.resources import PODS
 from windlass.plugin.interfaces.runtime import Mount, RuntimeDriver
 from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, RuntimeFeatures
 from windlass.plugin.introspection import methods_of
-from windlass.rules.downward_values import resource_value
 from windlass_hostagent.node.status import resource_status
 from windlass_hostagent.pods.config.resources import container_resources, pod_resources
 from windlass_hostagent.pods.steps import containers, host_ids
+from windlass_kinds.rules.downward_values import resource_value
 from windlass_runtime.cri import messages
 from windlass_runtime.cri import translate as cri
 from windlass_runtime.docker import translate as docker

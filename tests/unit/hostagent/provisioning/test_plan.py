@@ -5,10 +5,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from windlass.apimachinery.quantity import int_value
-from windlass.apis.core.v1.volumes.persistent_volume import KINDS
 from windlass.errors import VolumeDriverError
 from windlass.plugin.interfaces.volume import CreatedVolume
-from windlass.rules.claimed_volumes import fits_node, is_claimed_by
 from windlass_hostagent.provisioning.plan import (
     PROVISIONER_FINALIZER,
     Reclaim,
@@ -18,6 +16,8 @@ from windlass_hostagent.provisioning.plan import (
     requested_provisioner,
     volume_request,
 )
+from windlass_kinds.core.v1.volumes.persistent_volume import KINDS
+from windlass_kinds.rules.claimed_volumes import fits_node, is_claimed_by
 
 SELECTED, ASKED = "volume.kubernetes.io/selected-node", "volume.kubernetes.io/storage-provisioner"
 CLASS = {"metadata": {"name": "fast"}, "provisioner": "p.example.com", "mountOptions": ["noatime"]}

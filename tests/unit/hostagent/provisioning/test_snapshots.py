@@ -6,9 +6,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from windlass.errors import NotFoundError, VolumeDriverError
-from windlass.rules.snapshots import BEING_DELETED, CONTENT_FINALIZER
 from windlass.testing.clock import FakeClock
 from windlass_hostagent.provisioning.snapshots import NodeSnapshots
+from windlass_kinds.rules.snapshots import BEING_DELETED, CONTENT_FINALIZER
 
 SNAPSHOT = "volumesnapshots.snapshot.storage.k8s.io"
 CONTENT = "volumesnapshotcontents.snapshot.storage.k8s.io"

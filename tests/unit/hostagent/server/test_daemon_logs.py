@@ -9,7 +9,7 @@ import pytest
 
 from windlass import UnavailableError
 from windlass.plugin.hostfs.log_rotation import rotate
-from windlass_apps.logs import daemons
+from windlass_cli.logs import daemons
 from windlass_hostagent.server import daemon_logs
 
 

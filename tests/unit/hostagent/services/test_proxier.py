@@ -10,7 +10,6 @@ from tests.support.waiting import eventually
 from windlass.aio import first
 from windlass.errors import NetworkDriverError
 from windlass.plugin.interfaces.proxy import NODE_ADDRESSES, NodeProxyConfig
-from windlass.reachability.monitor import ReachabilityMonitor
 from windlass.testing.clock import FakeClock
 from windlass.testing.conformance.proxy import (
     NODE,
@@ -26,6 +25,7 @@ from windlass.testing.conformance.proxy import (
 )
 from windlass.testing.proxy import FakeProxy
 from windlass_hostagent.services.proxier import CHECK_SECONDS, ServiceProxier
+from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 
 CONFIG = NodeProxyConfig(NODE, ["192.0.2.1"], [POD_CIDR], [SERVICE_CIDR])
 
@@ -173,7 +173,7 @@ async def test_the_built_in_dns_service_leads_to_this_node(setup):
 async def test_any_driver_is_spared_the_endpoints_of_an_unreachable_node(tmp_path, monkeypatch):
     clock, proxy, services = FakeClock(), FakeProxy(), Informer()
     network = reachability.SimulatedNetwork(reachability.addresses_of(1, 2))
-    monkeypatch.setattr("windlass.reachability.monitor.Probes", network.probes)
+    monkeypatch.setattr("windlass_hostlib.reachability.monitor.Probes", network.probes)
     nodes, slices = reachability.cluster_caches(clock, 2)
     services.put(service("web", "10.96.0.20"))
     monitor = ReachabilityMonitor(nodes, slices, clock, directory=tmp_path, own_name="n1")

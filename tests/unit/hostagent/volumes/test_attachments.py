@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from windlass.rules.volume_attaching import attachment_name
+from windlass_kinds.rules.volume_attaching import attachment_name
 
 DRIVER = "disks.example.com"
 NAME = f"kubernetes.io/csi/{DRIVER}^h"

@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from windlass.plugin.hostnet.firewall import nftables_advice, nftables_port_advice
-from windlass.plugin.hostnet.iptables import accept_rules, parse_table, plan_accept, plan_removal
-from windlass.plugin.hostnet.traffic import ClusterTraffic, Tunnel
+from windlass_hostlib.hostnet.firewall import nftables_advice, nftables_port_advice
+from windlass_hostlib.hostnet.iptables import accept_rules, parse_table, plan_accept, plan_removal
+from windlass_hostlib.hostnet.traffic import ClusterTraffic, Tunnel
 
 RULE, JUMP = "-i wl0 -j ACCEPT", "-j WINDLASS-FWD-wl0"
 OURS = f"-N WINDLASS-FWD-wl0\n-A WINDLASS-FWD-wl0 {RULE}\n"

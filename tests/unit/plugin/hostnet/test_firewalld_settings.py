@@ -5,9 +5,9 @@ from contextlib import nullcontext
 
 import pytest
 
-from windlass.plugin.hostnet import firewalld
-from windlass.plugin.hostnet.firewalld import sync_firewalld
-from windlass.plugin.hostnet.traffic import ClusterTraffic, HostPorts, Tunnel
+from windlass_hostlib.hostnet import firewalld
+from windlass_hostlib.hostnet.firewalld import sync_firewalld
+from windlass_hostlib.hostnet.traffic import ClusterTraffic, HostPorts, Tunnel
 
 BRIDGE, SOURCE = ("Interface", "trusted", "wl0"), ("Source", "trusted", "10.0.1.0/24")
 TRAFFIC = ClusterTraffic("wl0", remote_pods=["10.0.1.0/24"])

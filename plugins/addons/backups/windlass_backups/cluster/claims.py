@@ -7,17 +7,6 @@ from datetime import datetime
 from windlass import Obj, ObjView
 from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.objects import annotations_of, int_value, is_being_deleted
-from windlass.objects.volumes import (
-    BIND_COMPLETED,
-    BOUND_BY_CONTROLLER,
-    MADE_BY_NODE,
-    SELECTED_NODE,
-    claim_ref,
-    claims_of,
-    fits_node,
-    node_terms,
-    requested,
-)
 from windlass_backups.builtin_objects import is_short_lived
 from windlass_backups.cluster.objects import Objects
 from windlass_backups.last_good import LastGood, last_good
@@ -31,6 +20,17 @@ from windlass_backups.names import (
     Phase,
     exclude_free_volumes,
     phase_of,
+)
+from windlass_kinds.objects.volumes import (
+    BIND_COMPLETED,
+    BOUND_BY_CONTROLLER,
+    MADE_BY_NODE,
+    SELECTED_NODE,
+    claim_ref,
+    claims_of,
+    fits_node,
+    node_terms,
+    requested,
 )
 
 LOST = f"{GROUP}/lost-with"

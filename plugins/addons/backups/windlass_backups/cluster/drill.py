@@ -13,12 +13,12 @@ from windlass import Obj
 from windlass.apis.resources import CRONJOBS, JOBS, PERSISTENTVOLUMES, SERVICES, VOLUMESNAPSHOTCONTENTS
 from windlass.errors import BackupError
 from windlass.objects import annotations_of, is_condition_true
-from windlass.objects.volumes import claim_ref
 from windlass.plugin.hostfs.files import read_or_empty
 from windlass.plugin.interfaces.proxy import BALANCER_RECORDS
 from windlass.store.backup.files import CONFIG_FILE
 from windlass_backups.cluster.claims import LOST, SHARED, mark_lost
 from windlass_backups.cluster.objects import Objects
+from windlass_kinds.objects.volumes import claim_ref
 
 INHERITED_FILE = "inherited.json"
 OUTWARD_SECTIONS = ("windlass-network-acme", "windlass-network-loadbalancer")

@@ -13,7 +13,6 @@ from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOL
 from windlass.client import Client
 from windlass.commands import Connection
 from windlass.objects import annotations_of
-from windlass.objects.volumes import PROVISIONED_BY
 from windlass_backups.commands import session
 from windlass_backups.commands.moving import Group, find_groups, run_moves
 from windlass_backups.last_good import last_good
@@ -22,6 +21,7 @@ from windlass_backups.moves.model import is_old_copy
 from windlass_backups.names import BACKUPS, REPOSITORIES
 from windlass_backups.state import backups_of
 from windlass_backups.wording import describe_backup
+from windlass_kinds.objects.volumes import PROVISIONED_BY
 
 PROBE_SECONDS = 2.0
 

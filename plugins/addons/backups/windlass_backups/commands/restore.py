@@ -8,7 +8,6 @@ from windlass import Obj, WindlassError
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.client import Client
 from windlass.commands import Connection
-from windlass.objects.volumes import is_bound, is_owned
 from windlass_backups.commands import session
 from windlass_backups.commands.moving import move_request, run_moves
 from windlass_backups.last_good import last_good
@@ -16,6 +15,7 @@ from windlass_backups.lookups import find, items
 from windlass_backups.names import BACKUPS, GROUP, RESTORE_NOW, RESTORES, Phase, phase_of
 from windlass_backups.state import backups_of
 from windlass_backups.wording import describe_backup, describe_task
+from windlass_kinds.objects.volumes import is_bound, is_owned
 
 ADVICE = "`windlass volumes list -n {}` shows the backups"
 FORMER_NAMESPACE = "If the namespace was created again, see `kubectl explain backuprepository.spec.formerNamespaces`"

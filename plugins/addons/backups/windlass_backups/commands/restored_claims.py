@@ -9,11 +9,11 @@ from windlass import Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.client import Client
 from windlass.objects import annotations_of
-from windlass.objects.volumes import is_bound
 from windlass_backups.cluster.claims import LOST, RESTORED, SHARED
 from windlass_backups.lookups import items
 from windlass_backups.names import ON_NODE, RESTORES, phase_of
 from windlass_backups.wording import describe_task
+from windlass_kinds.objects.volumes import is_bound
 
 POLL_SECONDS = 1.0
 

@@ -8,7 +8,6 @@ from windlass.apis.resources import PODS
 from windlass.client import split_key
 from windlass.clock import parse_rfc3339
 from windlass.objects import annotations_of, from_bytes, int_value, is_being_deleted, labels_of
-from windlass.objects.volumes import READ_WRITE_ONCE_POD, is_bound, storage_class_of, storage_of
 from windlass_backups.controllers import placement, snapshots, temporaries
 from windlass_backups.controllers.catalog import is_spoiled
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, claim_key, status_of
@@ -28,6 +27,7 @@ from windlass_backups.names import (
 )
 from windlass_backups.ordering import distance, next_sequence, order_of, time_of
 from windlass_backups.state import choose_repository
+from windlass_kinds.objects.volumes import READ_WRITE_ONCE_POD, is_bound, storage_class_of, storage_of
 
 PREPARATION = {Method.COPY: timedelta(minutes=5), Method.SNAPSHOT: timedelta(hours=1)}
 KEPT_FAILURES = 3

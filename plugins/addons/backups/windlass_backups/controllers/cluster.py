@@ -9,13 +9,13 @@ from windlass.apis import resources
 from windlass.client import Informer
 from windlass.clock import rfc3339
 from windlass.objects import annotations_of, labels_of
-from windlass.objects.volumes import claims_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_backups.controllers.locks import Locks
 from windlass_backups.controllers.obstacles import FailedError, NotYetError
 from windlass_backups.names import BACKUPS, FOR_CLAIM, REPOSITORIES, RESTORES, SECRET_NAMESPACE, TEMPORARY
 from windlass_backups.writers.identity import CONFIG_MAP, EXPLANATIONS, REPLACED, Writer
 from windlass_backups.writers.line import Line
+from windlass_kinds.objects.volumes import claims_of
 
 BY_CLAIM = "backups-claim"
 """Index of tasks and pods, by `namespace/name` of their claims."""

@@ -4,11 +4,11 @@ from collections.abc import Iterable, Sequence
 
 from windlass import Obj, ObjView
 from windlass.objects import annotations_of
-from windlass.objects.volumes import IS_DEFAULT, PROVISIONED_BY, claim_of, fits_node, node_terms, storage_class_of
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_backups.builtin_objects import has_ended, is_ready
 from windlass_backups.controllers.obstacles import FailedError
 from windlass_backups.names import METHOD, Method
+from windlass_kinds.objects.volumes import IS_DEFAULT, PROVISIONED_BY, claim_of, fits_node, node_terms, storage_class_of
 
 LOOP_DRIVER = "windlass.dev/loop"
 """The only driver besides CSI's whose snapshots are known to be one point in time."""

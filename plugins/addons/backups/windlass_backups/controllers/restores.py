@@ -14,16 +14,6 @@ from windlass.client import own_key, split_key
 from windlass.clock import parse_rfc3339
 from windlass.errors import ForbiddenError, InvalidError
 from windlass.objects import annotations_of, from_bytes, get_controller_of, is_being_deleted, new_controller_ref
-from windlass.objects.volumes import (
-    NO_PROVISIONER,
-    SELECTED_NODE,
-    is_bound,
-    is_claimed_by,
-    keep_for,
-    requested,
-    storage_class_of,
-    storage_of,
-)
 from windlass_backups.controllers import placement, temporaries
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, claim_key, status_of
 from windlass_backups.controllers.obstacles import FailedError, NotYetError
@@ -46,6 +36,16 @@ from windlass_backups.names import (
 )
 from windlass_backups.ordering import distance
 from windlass_backups.wording import FREE_SPACE_ADVICE
+from windlass_kinds.objects.volumes import (
+    NO_PROVISIONER,
+    SELECTED_NODE,
+    is_bound,
+    is_claimed_by,
+    keep_for,
+    requested,
+    storage_class_of,
+    storage_of,
+)
 
 IDLE_RECHECK_SECONDS = 30.0
 RETRY_AFTER = timedelta(minutes=1)

@@ -7,7 +7,6 @@ from windlass import NotFoundError, Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PODS, VOLUMESNAPSHOTS
 from windlass.client import Informer, KeyedLoop, own_key
 from windlass.objects import find_condition, is_being_deleted
-from windlass.objects.volumes import claim_ref
 from windlass_backups.builtin_objects import has_ended
 from windlass_backups.controllers.cluster import (
     BY_CLAIM,
@@ -21,6 +20,7 @@ from windlass_backups.controllers.locks import is_active
 from windlass_backups.controllers.obstacles import FailedError, NotYetError, ObstacleError
 from windlass_backups.controllers.placement import check_node, volume_entry
 from windlass_backups.names import FINISHED, HEARTBEAT_SECONDS, MAX_MESSAGE_CHARACTERS, ON_NODE, TASK, Phase, phase_of
+from windlass_kinds.objects.volumes import claim_ref
 
 TEMPORARY_RESOURCES = (PODS, PERSISTENTVOLUMECLAIMS, VOLUMESNAPSHOTS)
 SILENCE_SECONDS = 4 * HEARTBEAT_SECONDS

@@ -7,7 +7,6 @@ from windlass import AlreadyExistsError, Obj, ObjView, Resource
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.errors import ForbiddenError, InvalidError
 from windlass.objects import annotations_of, find_condition, get_controller_of, is_being_deleted, new_controller_ref
-from windlass.objects.volumes import SELECTED_NODE, is_bound, storage_class_of
 from windlass.plugin.node_workers import holder_pod_spec
 from windlass_backups.builtin_objects import has_ended, is_ready, lacks_storage
 from windlass_backups.controllers.cluster import BY_SERVED_CLAIM, Cluster, status_of
@@ -15,6 +14,7 @@ from windlass_backups.controllers.obstacles import FailedError, NotYetError
 from windlass_backups.controllers.placement import node_for
 from windlass_backups.names import FOR_CLAIM, TEMPORARY, temporary_name
 from windlass_backups.wording import FREE_SPACE_ADVICE
+from windlass_kinds.objects.volumes import SELECTED_NODE, is_bound, storage_class_of
 
 NOTHING = {"cpu": "0", "memory": "0"}
 PULL_FAILURES = ("ErrImagePull", "ImagePullBackOff")

@@ -6,7 +6,6 @@ from contextlib import suppress
 from windlass import AlreadyExistsError, ApiError, ConflictError, NotFoundError, Obj, ObjView
 from windlass.apis.resources import DEPLOYMENTS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STATEFULSETS
 from windlass.client import KeyedLoop
-from windlass.objects.volumes import claim_ref
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_backups.lookups import by_name, find, items
 from windlass_backups.moves.groups import Inventory
@@ -14,6 +13,7 @@ from windlass_backups.moves.model import FINALIZER, FINISHED, MovePhase, is_gate
 from windlass_backups.moves.plan import plan_gates, plan_move
 from windlass_backups.moves.steps import Plan, View, Write, finalizers_of
 from windlass_backups.names import BACKUPS, MOVES, RESTORES
+from windlass_kinds.objects.volumes import claim_ref
 
 ACTIVE = "active-moves"
 RETRY_SECONDS = 2.0

@@ -5,10 +5,10 @@ from dataclasses import dataclass
 
 from windlass import Obj, ObjView
 from windlass.objects import annotations_of, is_being_deleted
-from windlass.objects.volumes import MADE_BY_NODE, SELECTED_NODE, fits_node, is_bound, node_terms
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_backups.builtin_objects import has_ended, is_ready, is_short_lived
 from windlass_backups.moves.model import claim_names
+from windlass_kinds.objects.volumes import MADE_BY_NODE, SELECTED_NODE, fits_node, is_bound, node_terms
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,8 +5,8 @@ from enum import StrEnum
 
 from windlass import Obj, ObjView
 from windlass.objects import annotations_of
-from windlass.objects.volumes import claims_of
 from windlass_backups.names import GROUP
+from windlass_kinds.objects.volumes import claims_of
 
 GATE = f"{GROUP}/move"
 """The scheduling gate of a pod whose claim is being moved."""

@@ -7,8 +7,12 @@ from collections.abc import Sequence
 
 from windlass import Obj, ObjView
 from windlass.objects import annotations_of, from_label_selector, is_being_deleted, labels_of, new_controller_ref
-from windlass.objects.pods import CPU, pod_requests
-from windlass.objects.volumes import (
+from windlass.plugin.node_workers import holder_pod_spec
+from windlass_backups.moves.groups import Inventory
+from windlass_backups.moves.model import volumes_of
+from windlass_backups.names import BACKUPS, GROUP, MOVED_FROM, TEMPORARY, own_selector
+from windlass_kinds.objects.pods import CPU, pod_requests
+from windlass_kinds.objects.volumes import (
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
     MADE_BY_NODE,
@@ -17,10 +21,6 @@ from windlass.objects.volumes import (
     SELECTED_NODE,
     storage_class_of,
 )
-from windlass.plugin.node_workers import holder_pod_spec
-from windlass_backups.moves.groups import Inventory
-from windlass_backups.moves.model import volumes_of
-from windlass_backups.names import BACKUPS, GROUP, MOVED_FROM, TEMPORARY, own_selector
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 SCHEDULING_FIELDS = ("nodeSelector", "tolerations", "priorityClassName", "schedulerName", "topologySpreadConstraints")

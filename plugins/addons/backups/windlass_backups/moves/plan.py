@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from windlass import Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.objects import annotations_of, find_condition, get_controller_of, is_being_deleted
-from windlass.objects.volumes import SELECTED_NODE, claim_ref, is_bound, requested
 from windlass_backups import names
 from windlass_backups.last_good import last_good
 from windlass_backups.moves import objects
@@ -28,6 +27,7 @@ from windlass_backups.moves.switch import plan_switch
 from windlass_backups.names import BACKUPS, MOVES, RESTORES, Phase
 from windlass_backups.state import backups_of
 from windlass_backups.wording import DISCARD_ADVICE, FREE_SPACE_ADVICE, describe_task, mebibytes
+from windlass_kinds.objects.volumes import SELECTED_NODE, claim_ref, is_bound, requested
 
 PLACEMENT_SECONDS = 45.0
 PROVISIONING_SECONDS = 300.0

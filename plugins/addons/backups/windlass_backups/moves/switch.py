@@ -5,11 +5,11 @@ import json
 from windlass import Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.objects import annotations_of, is_being_deleted
-from windlass.objects.volumes import claim_ref, is_bound
 from windlass_backups import names
 from windlass_backups.moves.model import OLD_COPY, MovePhase, is_gated, volumes_of
 from windlass_backups.moves.objects import name_for
 from windlass_backups.moves.steps import MoveFailedError, Plan, View, Write, finalizers_of, with_finalizers
+from windlass_kinds.objects.volumes import claim_ref, is_bound
 
 CLAIM_PROTECTION = "kubernetes.io/pvc-protection"
 

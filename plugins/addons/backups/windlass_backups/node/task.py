@@ -13,11 +13,11 @@ from windlass.apis.resources import SECRETS
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
 from windlass.objects import is_being_deleted
-from windlass.objects.volumes import claim_of, claims_of
 from windlass.plugin.node_workers import WorkerNode, is_holder_pod
 from windlass_backups.builtin_objects import has_ended, secret_data
 from windlass_backups.names import HEARTBEAT_SECONDS, MAX_MESSAGE_CHARACTERS, SECRET_NAMESPACE, Phase, node_secret_name
 from windlass_backups.restic.repository import Repository
+from windlass_kinds.objects.volumes import claim_of, claims_of
 
 RETRY_SECONDS = 1.0
 PROGRESS_SECONDS = 2.0

@@ -8,7 +8,6 @@ from typing import NamedTuple
 from windlass import Obj
 from windlass.clock import Age
 from windlass.objects import annotations_of, find_condition
-from windlass.objects.workloads import is_gated
 from windlass_compose.markers import DEPENDS_ON, GATE_FAILED, REVISION
 from windlass_compose.rollouts.pods import (
     PULL_ERRORS,
@@ -19,6 +18,7 @@ from windlass_compose.rollouts.pods import (
     state_of,
     statuses_of,
 )
+from windlass_kinds.objects.workloads import is_gated
 
 GOALS = {"service_started": "start", "service_healthy": "become healthy", "service_completed_successfully": "complete"}
 START_ERRORS = (*PULL_ERRORS, "CreateContainerConfigError", "CreateContainerError", "RunContainerError")

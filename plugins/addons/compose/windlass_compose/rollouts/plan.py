@@ -5,11 +5,11 @@ from dataclasses import dataclass, field
 
 from windlass import Obj
 from windlass.objects import annotations_of, get_controller_of, is_being_deleted
-from windlass.objects.workloads import is_gated
 from windlass_compose.markers import GATE, GATE_FAILED, GATE_OPENED, GATE_WAITING
 from windlass_compose.rollouts.dependencies import Observed, Obstacle, unmet_dependencies
 from windlass_compose.rollouts.pods import is_finished, service_of
 from windlass_compose.rollouts.pulls import pulling_pods, unfinished_pull
+from windlass_kinds.objects.workloads import is_gated
 
 MAX_MESSAGE = 1000
 

@@ -3,9 +3,9 @@
 import re
 
 from windlass import Obj
-from windlass.objects.pods import validate_user
 from windlass_compose.markers import USERS
 from windlass_compose.translation.drafts import Draft
+from windlass_kinds.objects.pods import validate_user
 
 SAFE_SYSCTLS = re.compile(
     r"kernel\.shm_rmid_forced|net\.ipv4\.(ip_local_(port_range|reserved_ports)|ip_unprivileged_port_start"

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from windlass import ObjView
-from windlass.objects.pods import matches_node
+from windlass_kinds.objects.pods import matches_node
 
 
 @dataclass(slots=True, eq=False)

@@ -6,12 +6,12 @@ import numpy as np
 
 from windlass import ObjView
 from windlass.client import Informer
-from windlass.objects.pods import matches_node
 from windlass.plugin.interfaces.arrays import Mask
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo, Taint
 from windlass.plugin.interfaces.scheduler import Rejection
 from windlass_devices.allocation.inventory import Survey
 from windlass_devices.allocation.pools import is_selected
+from windlass_kinds.objects.pods import matches_node
 
 MAX_REASONS = 8
 """More would make a pod's condition unreadable."""

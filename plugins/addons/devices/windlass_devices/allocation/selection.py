@@ -8,7 +8,7 @@ from windlass_devices.allocation.demands import Demand
 from windlass_devices.allocation.pools import Device, Pool
 
 if TYPE_CHECKING:
-    from windlass_extensions.cel.devices import DeviceSelector
+    from windlass_kinds.cel.devices import DeviceSelector
 
 NODE_LIMIT = 100_000
 """The most work for one node. A unit is roughly a microsecond, but is counted, so results do not depend on load."""
@@ -60,13 +60,13 @@ def quoted(text: str) -> str:
 
 @lru_cache(maxsize=256)
 def _compiled(expression: str) -> "DeviceSelector":
-    from windlass_extensions.cel.devices import DeviceSelector  # noqa: PLC0415 - importing CEL takes 50 ms
+    from windlass_kinds.cel.devices import DeviceSelector  # noqa: PLC0415 - importing CEL takes 50 ms
 
     return DeviceSelector(expression)
 
 
 def _evaluate(expression: str, device: Device, meter: Meter) -> bool | str:
-    from windlass_extensions.cel.devices import SelectorError  # noqa: PLC0415 - importing CEL takes 50 ms
+    from windlass_kinds.cel.devices import SelectorError  # noqa: PLC0415 - importing CEL takes 50 ms
 
     misses = _compiled.cache_info().misses
     selector = _compiled(expression)

@@ -44,7 +44,7 @@ def _build_pod_resources(config: Mapping[str, Any]) -> Any:
 
 
 def _directory(config: Mapping[str, Any], title: str) -> Any:
-    from windlass.plugin.kubelet.directory import KubeletDirectory, User  # noqa: PLC0415 - only the agent needs it
+    from windlass_hostlib.kubelet.directory import KubeletDirectory, User  # noqa: PLC0415 - only the agent needs it
 
     root = Path(config.get("kubelet_dir", KUBELET_DIR))
     # Stored claims on the directory identify a node by the state of its CSI plugin, whose cleanup releases them.

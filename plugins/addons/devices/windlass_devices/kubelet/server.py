@@ -10,8 +10,8 @@ from grpclib.exceptions import GRPCError
 from grpclib.server import Server
 
 from windlass import WindlassError
-from windlass.plugin.grpc_calls import limit_messages, receive
-from windlass.plugin.kubelet.calls import MAX_MESSAGE_BYTES, Methods
+from windlass_hostlib.grpc_calls import limit_messages, receive
+from windlass_hostlib.kubelet.calls import MAX_MESSAGE_BYTES, Methods
 
 Handle = Callable[[Any], Awaitable[Mapping[str, Any]]]
 

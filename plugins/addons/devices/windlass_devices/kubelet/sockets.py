@@ -17,8 +17,8 @@ from windlass.aio import shielded
 from windlass.clock import housekeeping
 from windlass.files import short_path
 from windlass.logs import get_logger
-from windlass.plugin.kubelet.calls import Methods
-from windlass.plugin.kubelet.directory import (
+from windlass_hostlib.kubelet.calls import Methods
+from windlass_hostlib.kubelet.directory import (
     KUBELET_SOCKET,
     OWN_SOCKET,
     KubeletDirectory,

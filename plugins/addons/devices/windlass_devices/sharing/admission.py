@@ -3,8 +3,8 @@
 from windlass import AdmissionRequest, ObjView
 from windlass.errors import ErrorDetails, FieldError, InvalidError
 from windlass.objects import annotations_of
-from windlass.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, device_share
-from windlass.objects.pods import pod_requests
+from windlass_kinds.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, device_share
+from windlass_kinds.objects.pods import pod_requests
 
 
 class DeviceShares:

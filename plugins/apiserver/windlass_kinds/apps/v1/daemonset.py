@@ -9,13 +9,13 @@ from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.pods.template import PodTemplateSpec
-from windlass.apis.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, status_count, value_at
 from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
 from windlass.apis.resources import DAEMONSETS
 from windlass.errors import FieldError
 from windlass_kinds.apps.v1.deployment import is_zero, validate_at_most_all, validate_bound
 from windlass_kinds.apps.v1.workload import NONE, validate_collision_count, validate_selector_update, validate_workload
+from windlass_kinds.core.v1.pods.template import PodTemplateSpec
+from windlass_kinds.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, status_count, value_at
 
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 

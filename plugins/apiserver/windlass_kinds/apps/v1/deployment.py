@@ -11,13 +11,13 @@ from windlass.apimachinery.scheme import Column, ScalePaths
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.gated_fields import GATED
-from windlass.apis.core.v1.pods.template import PodTemplateSpec
-from windlass.apis.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, status_count
 from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
 from windlass.apis.resources import DEPLOYMENTS
 from windlass.errors import FieldError
 from windlass_kinds.apps.v1.workload import validate_collision_count, validate_selector_update, validate_workload
+from windlass_kinds.core.v1.gated_fields import GATED
+from windlass_kinds.core.v1.pods.template import PodTemplateSpec
+from windlass_kinds.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, status_count
 
 PERCENT = re.compile(r"[0-9]+%")
 

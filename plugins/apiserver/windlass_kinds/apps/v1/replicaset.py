@@ -3,13 +3,13 @@
 from windlass.apimachinery.schema import Int, MergedList, Nested, ObjectSchema
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.gated_fields import GATED
-from windlass.apis.core.v1.pods.template import PodTemplateSpec
-from windlass.apis.core.v1.pods.workload import ReplicaStrategy
 from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
 from windlass.apis.resources import REPLICASETS
 from windlass.errors import FieldError
 from windlass_kinds.apps.v1.workload import validate_selector_update, validate_workload
+from windlass_kinds.core.v1.gated_fields import GATED
+from windlass_kinds.core.v1.pods.template import PodTemplateSpec
+from windlass_kinds.core.v1.pods.workload import ReplicaStrategy
 
 
 class ReplicaSetSpec(ObjectSchema):

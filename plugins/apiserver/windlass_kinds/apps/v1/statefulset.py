@@ -11,18 +11,18 @@ from windlass.apimachinery.scheme import Column, ScalePaths
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.gated_fields import drop_fields
-from windlass.apis.core.v1.pods.portability.annotations import validate_pod_annotations
-from windlass.apis.core.v1.pods.portability.spec import validate_portability
-from windlass.apis.core.v1.pods.template import PodTemplateSpec
-from windlass.apis.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, value_at
-from windlass.apis.core.v1.volumes.persistent_volume_claim import PersistentVolumeClaim
-from windlass.apis.core.v1.volumes.persistent_volume_claim_validation import validate_claim_spec
 from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
 from windlass.apis.resources import STATEFULSETS
 from windlass.errors import FieldError
 from windlass_kinds.apps.v1.deployment import is_zero, validate_bound
 from windlass_kinds.apps.v1.workload import validate_collision_count, validate_workload
+from windlass_kinds.core.v1.gated_fields import drop_fields
+from windlass_kinds.core.v1.pods.portability.annotations import validate_pod_annotations
+from windlass_kinds.core.v1.pods.portability.spec import validate_portability
+from windlass_kinds.core.v1.pods.template import PodTemplateSpec
+from windlass_kinds.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, value_at
+from windlass_kinds.core.v1.volumes.persistent_volume_claim import PersistentVolumeClaim
+from windlass_kinds.core.v1.volumes.persistent_volume_claim_validation import validate_claim_spec
 
 MUTABLE = (
     "replicas",

@@ -5,10 +5,10 @@ from collections.abc import Mapping
 from windlass.apimachinery.field_errors import immutable, invalid, required
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.pods.validation import validate_pod_template
-from windlass.apis.core.v1.pods.workload import validate_long_running, value_at
 from windlass.apis.meta.validation import validate_label_selector
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.pods.validation import validate_pod_template
+from windlass_kinds.core.v1.pods.workload import validate_long_running, value_at
 
 NONE = "<none>"
 

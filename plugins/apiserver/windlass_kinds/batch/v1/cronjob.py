@@ -11,20 +11,20 @@ from windlass.apimachinery.selectors import describe_label_selector
 from windlass.apimachinery.table import AGE, since
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.pods.workload import (
+from windlass.apis.core.v1.references import ObjectReference
+from windlass.apis.meta.v1 import ApiObject
+from windlass.apis.resources import CRONJOBS
+from windlass.errors import FieldError
+from windlass_kinds.apps.v1.workload import NONE
+from windlass_kinds.batch.v1.job_spec import JobTemplateSpec
+from windlass_kinds.batch.v1.job_validation import validate_job_spec
+from windlass_kinds.core.v1.pods.workload import (
     WorkloadStrategy,
     container_columns,
     unchecked_template_metadata,
     value_at,
 )
-from windlass.apis.core.v1.references import ObjectReference
-from windlass.apis.meta.v1 import ApiObject
-from windlass.apis.resources import CRONJOBS
-from windlass.errors import FieldError
-from windlass.rules.cron_schedule import Schedule, ScheduleError, check_syntax, time_zone
-from windlass_kinds.apps.v1.workload import NONE
-from windlass_kinds.batch.v1.job_spec import JobTemplateSpec
-from windlass_kinds.batch.v1.job_validation import validate_job_spec
+from windlass_kinds.rules.cron_schedule import Schedule, ScheduleError, check_syntax, time_zone
 
 MAX_NAME = 52
 """A Job's name is the CronJob's with a suffix of 11 characters, and must fit into a label value of 63."""

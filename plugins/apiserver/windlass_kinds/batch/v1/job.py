@@ -15,12 +15,6 @@ from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.pods.workload import (
-    TEMPLATE_COLUMNS,
-    WorkloadStrategy,
-    unchecked_template_metadata,
-    value_at,
-)
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import JOBS
 from windlass.clock import parse_rfc3339
@@ -34,6 +28,12 @@ from windlass_kinds.batch.v1.job_validation import (
     validate_selector,
 )
 from windlass_kinds.batch.v1.status_validation import validate_job_status, validate_job_status_update
+from windlass_kinds.core.v1.pods.workload import (
+    TEMPLATE_COLUMNS,
+    WorkloadStrategy,
+    unchecked_template_metadata,
+    value_at,
+)
 
 UID_LABELS = ("batch.kubernetes.io/controller-uid", "controller-uid")
 NAME_LABELS = ("batch.kubernetes.io/job-name", "job-name")

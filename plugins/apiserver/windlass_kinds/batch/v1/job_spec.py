@@ -1,8 +1,8 @@
 """The spec of a Job."""
 
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
-from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.meta.v1 import LabelSelector, ObjectMeta
+from windlass_kinds.core.v1.pods.template import PodTemplateSpec
 
 ACTIONS = ("FailJob", "FailIndex", "Ignore", "Count")
 

@@ -9,10 +9,10 @@ from windlass.apimachinery.field_errors import immutable, invalid, not_supported
 from windlass.apimachinery.meta import labels_of
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.pods.validation import validate_pod_template
 from windlass.apis.meta.validation import validate_label_selector
 from windlass.errors import FieldError
 from windlass_kinds.batch.v1.policy_validation import validate_failure_policy, validate_success_policy
+from windlass_kinds.core.v1.pods.validation import validate_pod_template
 
 MAX_INT32 = (1 << 31) - 1
 MAX_PARALLEL_INDEXES = 100_000

@@ -12,12 +12,12 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.selectors import describe_label_selector
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
-from windlass.apis.address_warnings import address_warnings
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
 from windlass.apis.meta.validation import validate_label_selector
 from windlass.apis.resources import NETWORKPOLICIES
 from windlass.errors import FieldError
+from windlass_kinds.address_warnings import address_warnings
 
 INGRESS = "Ingress"
 EGRESS = "Egress"

@@ -18,11 +18,11 @@ from windlass.apimachinery.schema import (
     Time,
 )
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.gated_fields import GATED
-from windlass.apis.core.v1.placement.affinity import NodeSelector
-from windlass.apis.core.v1.placement.validation import validate_node_selector
 from windlass.apis.meta.v1 import Condition
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.gated_fields import GATED
+from windlass_kinds.core.v1.placement.affinity import NodeSelector
+from windlass_kinds.core.v1.placement.validation import validate_node_selector
 from windlass_kinds.resource.v1.configuration import MAX_CONFIGURATIONS, DeviceConfiguration, opaque_object
 from windlass_kinds.resource.v1.device_names import driver_name, pool_name
 from windlass_kinds.resource.v1.requests import (

@@ -7,9 +7,9 @@ from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import invalid, required
 from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, ObjectSchema, Quantity, Str, Time
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.gated_fields import GATED, drop_fields
-from windlass.apis.core.v1.placement.affinity import NodeSelector
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
+from windlass_kinds.core.v1.placement.affinity import NodeSelector
 from windlass_kinds.resource.v1.device_names import attribute_name
 
 MAX_PROPERTIES = 32

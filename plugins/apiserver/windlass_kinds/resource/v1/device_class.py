@@ -4,10 +4,10 @@ from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Strategy
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.gated_fields import GATED, drop_fields
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import DEVICECLASSES
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
 from windlass_kinds.resource.v1.configuration import MAX_CONFIGURATIONS, DeviceConfiguration
 from windlass_kinds.resource.v1.selectors import MAX_SELECTORS, DeviceSelector, validate_selectors
 

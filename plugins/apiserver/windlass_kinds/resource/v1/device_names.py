@@ -2,8 +2,8 @@
 
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import invalid, invalid_each, too_long
-from windlass.apis.core.v1.volumes.persistent_volume_validation import validate_driver_name
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.volumes.persistent_volume_validation import validate_driver_name
 
 MAX_POOL_NAME = 253
 MAX_IDENTIFIER = 32

@@ -6,8 +6,8 @@ from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import duplicates, invalid, required
 from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, ObjectSchema, Quantity, Str
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.gated_fields import GATED, drop_fields
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
 from windlass_kinds.resource.v1.configuration import MAX_CONFIGURATIONS, DeviceConfiguration
 from windlass_kinds.resource.v1.device_names import qualified_attribute_name
 from windlass_kinds.resource.v1.selectors import MAX_SELECTORS, DeviceSelector, validate_selectors

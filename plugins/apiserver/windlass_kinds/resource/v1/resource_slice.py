@@ -9,12 +9,12 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.gated_fields import GATED, drop_fields
-from windlass.apis.core.v1.placement.affinity import NodeSelector
-from windlass.apis.core.v1.placement.validation import validate_node_selector
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import RESOURCESLICES
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
+from windlass_kinds.core.v1.placement.affinity import NodeSelector
+from windlass_kinds.core.v1.placement.validation import validate_node_selector
 from windlass_kinds.resource.v1.device import CounterSet, Device, drop_gated_fields, validate_device
 from windlass_kinds.resource.v1.device_names import driver_name, pool_name
 

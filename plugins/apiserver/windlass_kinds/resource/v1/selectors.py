@@ -28,8 +28,8 @@ def validate_selectors(holder: Obj, path: str) -> list[FieldError]:
     """Check the `selectors` of a class or a request."""
     if not holder.get("selectors"):
         return []
-    import_off_loop("windlass_extensions.cel")
-    from windlass_extensions.cel.devices import validate_device_selector  # noqa: PLC0415 - CEL is slow to import
+    import_off_loop("windlass_kinds.cel")
+    from windlass_kinds.cel.devices import validate_device_selector  # noqa: PLC0415 - CEL is slow to import
 
     found: list[FieldError] = []
     for index, selector in enumerate(holder["selectors"]):

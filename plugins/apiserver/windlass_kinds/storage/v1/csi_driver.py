@@ -8,10 +8,10 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.gated_fields import GATED, drop_fields
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CSIDRIVERS
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
 
 LIFECYCLES = ("Ephemeral", "Persistent")
 MIN_TOKEN_SECONDS, MAX_TOKEN_SECONDS = 600, 1 << 32

@@ -10,10 +10,10 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.volumes.persistent_volume_validation import validate_driver_name
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CSINODES
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.volumes.persistent_volume_validation import validate_driver_name
 
 MAX_NODE_ID_BYTES = 256
 

@@ -7,10 +7,10 @@ from windlass.apimachinery.scheme import Strategy
 from windlass.apimachinery.table import CREATED_AT
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.volumes.access_modes import validate_class_name
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
 from windlass.apis.resources import CSISTORAGECAPACITIES
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.volumes.access_modes import validate_class_name
 
 
 class CSIStorageCapacity(ApiObject):

@@ -19,11 +19,11 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.volumes.topology_selector import TopologySelectorTerm
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import STORAGECLASSES
 from windlass.errors import FieldError
-from windlass.rules.storage_classes import is_default_class
+from windlass_kinds.core.v1.volumes.topology_selector import TopologySelectorTerm
+from windlass_kinds.rules.storage_classes import is_default_class
 
 RECLAIM_POLICIES = ("Delete", "Retain")
 MAX_PARAMETERS = 512

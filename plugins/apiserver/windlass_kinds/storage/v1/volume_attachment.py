@@ -7,12 +7,12 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE, NAME
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.gated_fields import GATED
-from windlass.apis.core.v1.volumes.persistent_volume import PersistentVolumeSpec
-from windlass.apis.core.v1.volumes.persistent_volume_validation import validate_driver_name, validate_volume_spec
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import VOLUMEATTACHMENTS
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.gated_fields import GATED
+from windlass_kinds.core.v1.volumes.persistent_volume import PersistentVolumeSpec
+from windlass_kinds.core.v1.volumes.persistent_volume_validation import validate_driver_name, validate_volume_spec
 
 INLINE = "spec.source.inlineVolumeSpec"
 INLINE_VALUES = {"persistentVolumeReclaimPolicy": "Retain", "volumeMode": "Filesystem"}

@@ -12,9 +12,9 @@ import numpy as np
 
 from windlass.caches import transient
 from windlass.objects import labels_of
-from windlass.objects.pods import CPU, resource_amount
 from windlass.plugin.interfaces.arrays import Counts, Mask
 from windlass.plugin.interfaces.cluster_view import NodeInfo, PodInfo, PodRequirements, Taint
+from windlass_kinds.objects.pods import CPU, resource_amount
 from windlass_scheduler.framework.cache.images import ImageColumns
 from windlass_scheduler.framework.cache.labels import LabelColumns
 from windlass_scheduler.framework.cache.placements import Placements, grown

@@ -7,11 +7,18 @@ from weakref import WeakValueDictionary
 
 import orjson
 
-from windlass.apis.core.v1.nodes.devices import DeviceShare, device_number, device_share
 from windlass.objects import get_controller_of
-from windlass.objects.pods import CPU, is_sidecar, pod_requests, reserved_spec
-from windlass.objects.volumes import claims_of
-from windlass.plugin.interfaces.cluster_view import HostPort, Neighbour, PodInfo, PodRequirements, Toleration
+from windlass.plugin.interfaces.cluster_view import (
+    DeviceShare,
+    HostPort,
+    Neighbour,
+    PodInfo,
+    PodRequirements,
+    Toleration,
+)
+from windlass_kinds.core.v1.nodes.devices import device_number, device_share
+from windlass_kinds.objects.pods import CPU, is_sidecar, pod_requests, reserved_spec
+from windlass_kinds.objects.volumes import claims_of
 
 MEMORY = "memory"
 DEFAULT_NONZERO = {CPU: 100, MEMORY: 200 * 1024 * 1024}

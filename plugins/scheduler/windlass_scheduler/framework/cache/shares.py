@@ -9,9 +9,9 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from windlass.apis.core.v1.nodes.devices import MAX_SHARED_DEVICES, WHOLE_DEVICE, DeviceShare
 from windlass.plugin.interfaces.arrays import Counts
-from windlass.plugin.interfaces.cluster_view import PodInfo
+from windlass.plugin.interfaces.cluster_view import DeviceShare, PodInfo
+from windlass_kinds.core.v1.nodes.devices import MAX_SHARED_DEVICES, WHOLE_DEVICE
 
 
 class SharedDevices:

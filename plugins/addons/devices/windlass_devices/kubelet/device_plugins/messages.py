@@ -5,8 +5,8 @@
 
 import proto
 
-from windlass.plugin.kubelet.calls import Methods
 from windlass_devices.kubelet.fields import by_name, flag, repeated, text
+from windlass_hostlib.kubelet.calls import Methods
 
 __protobuf__ = proto.module(package="windlass.deviceplugin")
 

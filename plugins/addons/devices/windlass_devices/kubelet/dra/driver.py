@@ -11,12 +11,12 @@ from windlass import ApiError, NotFoundError, Obj, RuntimeDriverError
 from windlass.apis.resources import RESOURCECLAIMS
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.devices import ClaimedDevice, DeviceAccess
-from windlass.plugin.kubelet.directory import KubeletDirectory, is_driver_pod
 from windlass_devices.claims.references import allocation_of, claim_name_of, entries_of, is_owned_by, is_reserved_for
 from windlass_devices.kubelet.dra.records import PreparedDevice, Record, Records
 from windlass_devices.kubelet.dra.registry import TYPE, DriverRegistry
 from windlass_devices.kubelet.dra.slices import SliceWiper
 from windlass_devices.kubelet.no_devices import NoDevices
+from windlass_hostlib.kubelet.directory import KubeletDirectory, is_driver_pod
 
 PREPARE, UNPREPARE = "NodePrepareResources", "NodeUnprepareResources"
 

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from windlass import Clock, RuntimeDriverError
-from windlass.plugin.kubelet.calls import UNREACHABLE, RpcError, call
-from windlass.plugin.kubelet.directory import PLUGINS, REGISTRY, KubeletDirectory
-from windlass.plugin.kubelet.watcher import Plugin, watcher_of
 from windlass_devices.kubelet.dra.records import Record
 from windlass_devices.kubelet.sockets import POD_RESOURCES
+from windlass_hostlib.kubelet.calls import UNREACHABLE, RpcError, call
+from windlass_hostlib.kubelet.directory import PLUGINS, REGISTRY, KubeletDirectory
+from windlass_hostlib.kubelet.watcher import Plugin, watcher_of
 
 TYPE = "DRAPlugin"
 VERSIONS = ("v1.DRAPlugin", "v1beta1.DRAPlugin")

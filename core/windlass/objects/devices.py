@@ -1,3 +1,0 @@
-"""Public rules of devices: a pod's share of one, and a node's list of them."""
-
-from windlass.apis.core.v1.nodes.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, device_share, node_devices

@@ -1,5 +1,0 @@
-"""Public rules of ResourceQuotas and LimitRanges."""
-
-from windlass.rules.limit_ranges import apply_defaults, claim_problems, pod_problems
-from windlass.rules.quota_charges import Pending, pending_charges, recount
-from windlass.rules.quota_usage import DETAILED, Sort, concerned, counts, usage_of

@@ -1,0 +1,1 @@
+"""Only the released import path `windlass_apps.diagnosis`."""

@@ -1,0 +1,14 @@
+"""Finds out why something does not work, and reports the cause, the evidence and the fix.
+
+The diagnosis runs in the API server, so that `windlass why`, `apply --wait`, `status`, the dashboard and curl all get the
+same result. It keeps no state and has no permissions of its own: each request reads the cluster as its caller (`reader`),
+and passes every object to the checks for its resource (`checks`). Status and Events only show where to look, because
+they outlast the fault. Where it can, a check confirms the cause in the current objects.
+
+Other plugins add checks with the names below; see docs/extending_the_api.md.
+"""
+
+from windlass_diagnosis.hooks import Check
+from windlass_diagnosis.problem import Problem
+
+__all__ = ["Check", "Problem"]

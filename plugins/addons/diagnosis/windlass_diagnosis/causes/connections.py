@@ -1,0 +1,227 @@
+"""Follows a connection that fails, from the address over DNS, the Service and the NetworkPolicies to the server's socket."""
+
+import re
+from dataclasses import replace
+from ipaddress import ip_address
+
+from windlass import Obj
+from windlass.apis.resources import PODS, SERVICES
+from windlass.objects import is_condition_true
+from windlass_diagnosis import policies
+from windlass_diagnosis.causes import addresses, hosts, listening, variables
+from windlass_diagnosis.causes.addresses import Address
+from windlass_diagnosis.causes.cause import Cause
+from windlass_diagnosis.causes.settings import Settings, variable_title
+from windlass_diagnosis.causes.wordings import Error, Sign
+from windlass_diagnosis.owners import pods_of
+from windlass_diagnosis.ports import BIND_ALL, Listening, listening_on, sockets_line, target_port
+from windlass_diagnosis.wording import labels_text, listed
+from windlass_kinds.objects.pods import is_sidecar
+
+MAX_TRIED = 5
+DNS_PORT = 53
+
+
+async def failed(sign: Sign, settings: Settings) -> Cause | None:
+    """Explain a name that does not resolve, or a connection that is refused or times out."""
+    if cause := variables.spoiled_in(sign.line, settings) or _not_a_host(sign, settings):
+        return cause
+    if sign.error is Error.UNRESOLVED and listening.is_binding(settings):
+        return await listening.foreign_address(sign, settings)
+    known = addresses.configured(settings)
+    with settings.cluster.optional():
+        if address := addresses.logged(sign.line, known):
+            cause = await _follow(address, sign.error, settings, known)
+            # The line may report no error at all.
+            is_weak = cause and cause.is_guess and sign.error is Error.UNREACHABLE
+            return None if is_weak else cause
+        for address in known[:MAX_TRIED]:  # the log does not say which it is
+            if (cause := await _follow(address, sign.error, settings, known)) and not cause.is_guess:
+                return replace(cause, is_guess=len(known) > 1 or sign.error is Error.UNREACHABLE)
+    return None
+
+
+def rejected(sign: Sign, settings: Settings) -> Cause | None:
+    """Explain an error status from a server that it has reached."""
+    if not (status := re.search(r"(?<![\w.:])[45]\d\d\b", sign.line[max(sign.position - 4, 0) :])):
+        return None
+    known = addresses.configured(settings)
+    address = addresses.logged(sign.line, known) or (known[0] if len(known) == 1 else Address(""))
+    server = f'"{address.host}"' if address.host else "a server"
+    fix = f"Correct the path or the request in {address.place}."
+    if status[0] == "403" and f"{address.host}.".startswith("kubernetes.default."):
+        account = settings.pod["spec"].get("serviceAccountName", "default")
+        fix = "Allow it in a Role, and bind that to the account with a RoleBinding. Check `serviceAccountName` too."
+        return Cause(f'the API server denies a request of its ServiceAccount "{account}"', fix, is_guess=True)
+    if status[0] in ("401", "403"):
+        fix = "Check the credentials that it sends."
+    elif status[0].startswith("5"):
+        fix = "Read the log of that server."
+    return Cause(f"{server} responds to its request with HTTP status {status[0]}", fix, is_elsewhere=True)
+
+
+def _not_a_host(sign: Sign, settings: Settings) -> Cause | None:
+    for name, value in settings.variables.items():
+        # Python's error does not name the host.
+        is_meant = value.text and ":" in value.text and (value.text in sign.line or "gaierror" in sign.line)
+        if sign.error is Error.UNRESOLVED and name.endswith("HOST") and is_meant:
+            because = f"the {variable_title(name, value)} has a scheme or a port, and it expects only a host"
+            return Cause(because, "Remove everything but the host name from it.", is_guess=True)
+    return None
+
+
+async def _follow(address: Address, error: Error, settings: Settings, known: list[Address]) -> Cause | None:
+    if address.is_loopback:
+        return None if error is Error.UNRESOLVED else await _localhost(address, settings)
+    if address.is_ip:
+        return await _by_ip(address, settings, known)
+    if address.host in str(settings.pod["spec"].get("hostAliases", "")):
+        return None
+    if error is Error.UNRESOLVED and (cause := await _dns_blocked(settings)):
+        return cause
+    wanted = await hosts.service_name(address.host, settings)
+    if wanted is None:
+        return hosts.outside(address) if error is Error.UNRESOLVED else await _outgoing(address, settings)
+    service = await settings.cluster.get(SERVICES, wanted.name, wanted.namespace)
+    if service is None:
+        cause = await hosts.no_service(address, wanted, settings)
+        return replace(cause, is_guess=not address.setting and error is not Error.UNRESOLVED)
+    if error is not Error.REFUSED and (cause := hosts.without_cluster_dns(address, settings)):
+        return cause
+    if wanted.pod and (cause := await _no_record(wanted, service, settings)):
+        return cause
+    return await _through(service, address, settings)
+
+
+async def _localhost(address: Address, settings: Settings) -> Cause | None:
+    for other in settings.others:
+        if address.port in listening.ports_of(other) and not other.state("terminated"):
+            if settings.container.is_init and not other.is_init:
+                fix = f"Move {other.name} before it in `initContainers`, with `restartPolicy: Always`."
+                return Cause(f"it waits for container {other.name}, which starts only after it has finished", fix)
+            if not other.is_init or is_sidecar(other.spec):
+                return None
+    because = f'it connects to "{address.host}", which is the pod itself'
+    services = [service for service in await hosts.all_services(settings) if address.port in hosts.ports_of(service)]
+    own_labels = settings.pod["metadata"].get("labels", {}).items()
+    services = [
+        service for service in services if not (service["spec"].get("selector") or {"": ""}).items() <= own_labels
+    ]
+    is_near = bool(services) and services[0]["metadata"]["namespace"] == settings.namespace
+    if is_near or (services and address.port not in (80, 443)):
+        host = hosts.host_of(services[0], settings)
+        fix = f'Use the host "{host}" in {address.place}.'
+        return Cause(f'{because}, while Service "{host}" has port {address.port}', fix, is_guess=not is_near)
+    fix = f"To reach another pod, use the name of its Service in {address.place}."
+    return Cause(because, fix, is_guess=True)
+
+
+async def _by_ip(address: Address, settings: Settings, known: list[Address]) -> Cause | None:
+    for service in await hosts.all_services(settings):
+        if address.host in (service["spec"].get("clusterIPs") or ()):
+            named = [item for item in known if item.host.partition(".")[0] == service["metadata"]["name"]]
+            is_complete = address.port or not named
+            return await _through(service, address if is_complete else named[0], settings)
+    for pod in await settings.cluster.find(PODS, settings.namespace):
+        if pod["status"].get("podIP") == address.host:
+            return await _at_pod(pod, address.port, settings)
+    if cause := await _outgoing(address, settings):
+        return cause
+    setting = next((item.setting for item in known if item.host == address.host), "")
+    if setting and ip_address(address.host).is_private:
+        fix = f"Use the name of a Service in {setting}. The addresses of pods and Services change."
+        return Cause(f'no Service or pod has the address "{address.host}"', fix, is_guess=True)
+    return None
+
+
+async def _no_record(wanted: hosts.ServiceName, service: Obj, settings: Settings) -> Cause | None:
+    pod = await settings.cluster.get(PODS, wanted.pod, wanted.namespace)
+    if service["spec"].get("clusterIP") != "None":
+        fix = "Delete the Service, and create it with `clusterIP: None`."
+        return Cause(f'Service "{wanted.name}" is not headless, so its pods have no names', fix, is_guess=True)
+    if pod is None:
+        return Cause(f'there is no pod "{wanted.pod}"', "Correct the name, or `replicas`.", is_elsewhere=True)
+    if pod["spec"].get("subdomain") != wanted.name:
+        fix = "Create the StatefulSet again with that `serviceName`."
+        return Cause(f'the `serviceName` of pod "{wanted.pod}" is not "{wanted.name}"', fix)
+    if not _is_ready(pod) and not service["spec"].get("publishNotReadyAddresses"):
+        fix = "If pods must find each other before they are ready, set `publishNotReadyAddresses: true` in the Service."
+        return Cause(f'pod "{wanted.pod}" has no name until it is ready', fix, is_elsewhere=True)
+    return None
+
+
+async def _through(service: Obj, address: Address, settings: Settings) -> Cause | None:
+    spec, title = service["spec"], f'Service "{hosts.host_of(service, settings)}"'
+    if spec.get("type") == "ExternalName":
+        fix = "Set its `externalName` to a host name that exists, without a scheme or a port."
+        return Cause(f'{title} leads to "{spec["externalName"]}", which it cannot reach', fix, is_guess=True)
+    ports = {port["port"]: port for port in spec.get("ports") or ()}
+    is_forwarded = spec.get("clusterIP") != "None" and "windlass.dev/all-ports" not in str(service["metadata"])
+    if is_forwarded and address.port and address.port not in ports:
+        fix = f"Use the Service's `port` in {address.place}, not its `targetPort` or `nodePort`: {listed(ports)}."
+        return Cause(f"{title} has no port {address.port}", fix)
+    if not spec.get("selector"):
+        return None
+    pods = await pods_of(service, settings.cluster)
+    ready = next(filter(_is_ready, pods), None)
+    if ready is None:
+        look = f"`windlass why -n {service['metadata']['namespace']}`"
+        if not pods:
+            fix = f"Correct its `selector`, or start the server or scale it up. See {look}."
+            return Cause(f'{title} selects no pod with "{labels_text(spec["selector"])}"', fix, is_elsewhere=True)
+        if [pod["metadata"]["uid"] for pod in pods] == [settings.pod["metadata"]["uid"]]:
+            fix = "Use localhost for the pod itself, or correct the Service's `selector`."
+            return Cause(f"{title} leads only to this pod, which is not ready", fix)
+        return Cause(f"{title} has no ready pod", f"Fix that workload first: see {look}.", is_elsewhere=True)
+    port = ports.get(address.port) or next(iter(ports.values()), None)
+    number = target_port(port, ready) if port and (is_forwarded or not address.port) else address.port
+    return await _at_pod(ready, number or 0, settings, title)
+
+
+async def _at_pod(pod: Obj, port: int, settings: Settings, service_title: str = "") -> Cause | None:
+    server = f"the pods of {service_title}" if service_title else f'pod "{pod["metadata"]["name"]}"'
+    with settings.cluster.optional():
+        if names := await policies.blocking("egress", settings.pod, pod, port, settings.cluster):
+            fix = f"Add an `egress` rule for those pods and port {port}, which is the pods' port and not the Service's."
+            return Cause(f"NetworkPolicy {listed(names)} does not let it connect to {server}", fix)
+        if names := await policies.blocking("ingress", pod, settings.pod, port, settings.cluster):
+            fix = f"Add an `ingress` rule there for this pod's labels and namespace, and the pods' port {port}."
+            labels = labels_text(settings.pod["metadata"].get("labels", {}))
+            because = f"NetworkPolicy {listed(names)} does not let {server} accept its connections"
+            return Cause(because, fix, [f"its labels: {labels or 'none'}"])
+    sockets = await settings.cluster.sockets(pod) if port else None
+    if sockets is None or (state := listening_on(port, sockets)) is Listening.YES:
+        return None
+    evidence = [sockets_line(f'"{pod["metadata"]["name"]}"', sockets)]
+    if state is Listening.ON_LOOPBACK:
+        return Cause(f"port {port} of {server} is open only on localhost", f"In the server: {BIND_ALL}", evidence)
+    fix = "Correct the port that it connects to, or the Service's `targetPort`."
+    return Cause(f"nothing listens on port {port} of {server}", fix, evidence, is_elsewhere=state is Listening.NOWHERE)
+
+
+async def _outgoing(address: Address, settings: Settings) -> Cause | None:
+    """Find a policy that blocks a connection out of the cluster."""
+    host = address.host if address.is_ip else ""
+    if host != settings.pod["status"].get("hostIP"):
+        with settings.cluster.optional():
+            if names := await policies.blocking("egress", settings.pod, host, address.port, settings.cluster):
+                because = f'NetworkPolicy {listed(names)} does not let it connect to "{address.host}"'
+                return Cause(because, "Add an `egress` rule with an `ipBlock` for that address.")
+    return None
+
+
+async def _dns_blocked(settings: Settings) -> Cause | None:
+    """Find a policy that blocks DNS. None can block the server on the pod's own node, which is the default."""
+    spec, cluster = settings.pod["spec"], settings.cluster
+    servers = (spec.get("dnsConfig") or {}).get("nameservers") if spec.get("dnsPolicy") == "None" else None
+    with cluster.optional():
+        service = None if servers else await cluster.get(SERVICES, "kube-dns", "kube-system")
+        for server in (servers or (await pods_of(service, cluster) if service else ()))[:1]:
+            if names := await policies.blocking("egress", settings.pod, server, DNS_PORT, cluster, protocol="UDP"):
+                fix = "Add an `egress` rule for port 53, with both UDP and TCP."
+                return Cause(f"NetworkPolicy {listed(names)} blocks its DNS queries", fix)
+    return None
+
+
+def _is_ready(pod: Obj) -> bool:
+    return is_condition_true(pod["status"].get("conditions"), "Ready")

@@ -1,0 +1,126 @@
+"""Host names that lead to no Service."""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from windlass import Obj
+from windlass.apis.resources import DEPLOYMENTS, NAMESPACES, SERVICES, STATEFULSETS
+from windlass_diagnosis.causes.addresses import Address
+from windlass_diagnosis.causes.cause import Cause
+from windlass_diagnosis.causes.settings import Settings
+from windlass_diagnosis.wording import similar
+
+DOMAIN = ".cluster.local"
+
+
+class ServiceName(NamedTuple):
+    """What a host name means to cluster DNS. `pod` is the first label of `POD.SERVICE`, or ''."""
+
+    name: str
+    namespace: str
+    pod: str = ""
+
+
+async def service_name(host: str, settings: Settings) -> ServiceName | None:
+    """Split a host name. Return None if it is outside the cluster. Raises UnreadableError."""
+    relative, is_qualified, _ = f"{host}.".partition(".svc.")
+    labels = relative.rstrip(".").split(".")
+    if len(labels) == 1 and not is_qualified:
+        return ServiceName(host, settings.namespace)
+    if len(labels) not in (2, 3):
+        return None
+    if len(labels) == 2 and not is_qualified and await settings.cluster.get(SERVICES, labels[1], settings.namespace):
+        return ServiceName(labels[1], settings.namespace, pod=labels[0])
+    name = ServiceName(labels[-2], labels[-1], pod="".join(labels[:-2]))
+    if is_qualified or name.namespace == settings.namespace:
+        return name
+    with settings.cluster.optional():
+        if await settings.cluster.get(NAMESPACES, name.namespace):
+            return name
+    is_known = len(labels) == 2 and any(_name(service) == name.name for service in await all_services(settings))
+    return name if is_known and len(name.namespace) > 3 else None  # redis.io is no namespace with a typo
+
+
+async def all_services(settings: Settings) -> Sequence[Obj]:
+    """Return the Services that the caller may list, those of the pod's namespace first. Raises UnreadableError."""
+    own = await settings.cluster.find(SERVICES, settings.namespace)
+    with settings.cluster.optional():
+        everywhere = await settings.cluster.find(SERVICES)
+        return [*own, *(service for service in everywhere if service["metadata"]["namespace"] != settings.namespace)]
+    return own
+
+
+def host_of(service: Obj, settings: Settings) -> str:
+    """Return the shortest name by which the pod reaches a Service."""
+    namespace = service["metadata"]["namespace"]
+    return _name(service) if namespace == settings.namespace else f"{_name(service)}.{namespace}"
+
+
+async def no_service(address: Address, wanted: ServiceName, settings: Settings) -> Cause:
+    """Explain a name in the cluster that no Service has. Raises UnreadableError."""
+    services = await all_services(settings)
+    because = f'there is no Service "{wanted.name}" in namespace {wanted.namespace}'
+    if wanted.namespace != settings.namespace:
+        because = f'there is no Service "{wanted.name}" in namespace "{wanted.namespace}"'
+    local = {_name(service): service for service in services if service["metadata"]["namespace"] == wanted.namespace}
+    for kind, resource in (("Deployment", DEPLOYMENTS), ("StatefulSet", STATEFULSETS)):
+        has_workload = await settings.cluster.get(resource, wanted.name, wanted.namespace)
+        if has_workload and not _closest(wanted.name, list(local)):
+            return Cause(because, f'Create a Service for {kind} "{wanted.name}". Only a Service gives pods a name.')
+    misspelled = similar(wanted.name, local, cutoff=0.85)
+    if not misspelled and (namesake := next((item for item in services if _name(item) == wanted.name), None)):
+        because = f'Service "{wanted.name}" is in namespace {namesake["metadata"]["namespace"]}'
+        return Cause(because, f'Use the host "{host_of(namesake, settings)}" in {address.place}.')
+    if close := misspelled or _closest(wanted.name, list(local)):
+        return Cause(because, f'Did you mean "{host_of(local[close], settings)}"? Correct the host in {address.place}.')
+    owner = next((name for name in local if wanted.name.rpartition("-")[0] == name), "")
+    if owner:
+        return Cause(because, f'A pod is reached through its headless Service: use "{wanted.name}.{owner}".')
+    serving = [name for name, service in local.items() if address.port in ports_of(service)]
+    hint = f'Service "{serving[0]}" has port {address.port}. ' if len(serving) == 1 else ""
+    return Cause(
+        because, f"{hint}Correct the host in {address.place}, or create the Service.", may_be_intended=not hint
+    )
+
+
+def outside(address: Address) -> Cause:
+    """Explain a name outside the cluster that does not resolve."""
+    host = address.host
+    if host.endswith(DOMAIN):
+        fix = f"Write it as SERVICE.NAMESPACE.svc{DOMAIN}, or as SERVICE.NAMESPACE, in {address.place}."
+        return Cause(f'"{host}" does not have the form of a name in the cluster', fix)
+    if host.endswith(".docker.internal"):
+        fix = "Use a Service. For the node, take its address from a variable with the `fieldRef` status.hostIP."
+        return Cause(f'"{host}" exists only in Docker Desktop', fix)
+    fix = f"Correct the host in {address.place}. If it is right, check that the node can resolve it."
+    return Cause(f'the host "{host}" does not exist', fix, is_guess=True)
+
+
+def without_cluster_dns(address: Address, settings: Settings) -> Cause | None:
+    """Explain a pod that does not ask cluster DNS for the name of a Service."""
+    spec = settings.pod["spec"]
+    policy = spec.get("dnsPolicy", "ClusterFirst")
+    if policy == "ClusterFirst" and spec.get("hostNetwork"):
+        because = f'a pod with `hostNetwork` uses the DNS of its node, which does not know "{address.host}"'
+        return Cause(because, "Set `dnsPolicy: ClusterFirstWithHostNet`.")
+    if policy in ("Default", "None"):
+        because = f'`dnsPolicy: {policy}` turns off cluster DNS, which has the name "{address.host}"'
+        return Cause(because, "Remove `dnsPolicy`.", is_guess=policy == "None")
+    return None
+
+
+def ports_of(service: Obj) -> list[int]:
+    """Return a Service's own ports."""
+    return [port["port"] for port in service["spec"].get("ports") or ()]
+
+
+def _closest(name: str, names: Sequence[str]) -> str:
+    """Return a name that is spelled similarly, or has more or fewer words, as those from Helm charts do."""
+    words = set(name.replace("_", "-").split("-"))
+    extended = [other for other in names if words <= set(other.split("-")) or set(other.split("-")) <= words]
+    is_pod = name.rpartition("-")[2].isdigit()
+    return "" if is_pod else similar(name, names) or "".join(extended[:1])
+
+
+def _name(service: Obj) -> str:
+    return str(service["metadata"]["name"])

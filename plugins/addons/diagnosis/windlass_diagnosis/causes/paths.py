@@ -1,0 +1,42 @@
+"""Finds the file that an error is about. Pure."""
+
+import posixpath
+import re
+
+from windlass_diagnosis.causes.settings import Settings
+from windlass_diagnosis.causes.wordings import Sign
+
+_WORD = re.compile(r"[^\s'\"`,;()\[\]<>{}\\=]+")
+_FILE = re.compile(r"[\w@+~-]*[./][\w.@+~/-]*")
+_EXTENSION = re.compile(r".*\.[a-z]{2,10}")
+_MOUNT_TARGET = re.compile(r'rootfs at \\?"(/[^"\\]*)')
+_PROGRAM = re.compile(
+    r"""exec: "([^"]+)"|(?:execute|env:) ['‘]([^'’]+)['’]|: ([^\s:]+): (?:(?:command |applet )?not found|Permission)"""  # noqa: RUF001 - GNU's quotes
+)
+
+
+def path_in(sign: Sign, settings: Settings) -> str:
+    """Return the path in an error, or a program's name, or ''. It stays relative if the working directory is unknown."""
+    found = _MOUNT_TARGET.search(sign.line) or _PROGRAM.search(sign.line)
+    path = next(filter(None, found.groups())) if found else _nearest_path(sign)
+    if found and "/" not in path:
+        return path
+    return path and posixpath.normpath(posixpath.join(settings.container.spec.get("workingDir", ""), path))
+
+
+def _nearest_path(sign: Sign) -> str:
+    """Most programs write `PATH: error`, and some `error: PATH`. A line may also begin with the script that wrote it."""
+    words = [(found.start(), found[0].rstrip(":.")) for found in _WORD.finditer(sign.line)]
+    paths = [(start, word) for start, word in words if _is_path(word)]
+    if len(paths) > 1 and paths[0][0] == 0:
+        del paths[0]
+    before = [word for start, word in paths if start < sign.position]
+    after = [word for start, word in paths if start > sign.position]
+    candidates = [*reversed(before), *after]
+    return next((word for word in candidates if word.startswith("/")), "".join(candidates[:1]))
+
+
+def _is_path(word: str) -> bool:
+    if not _FILE.fullmatch(word) or not any(char.isalpha() for char in word):
+        return False
+    return word.startswith(("/", "./")) or bool(_EXTENSION.fullmatch(word) and word.count(".") < 3)

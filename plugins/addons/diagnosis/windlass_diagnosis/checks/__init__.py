@@ -1,0 +1,31 @@
+"""The built-in checks.
+
+An alarm during a normal start or rollout would teach users to ignore the diagnosis. So a state that is also normal for a
+moment counts only after a delay, which each module states, and pods that are being replaced are not examined.
+"""
+
+from windlass.apis.resources import (
+    DEPLOYMENTS,
+    HORIZONTALPODAUTOSCALERS,
+    INGRESSES,
+    JOBS,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PODS,
+    SERVICES,
+)
+from windlass_diagnosis.checks import claims, gates, ingresses, jobs, nodes, pods, services, workloads
+from windlass_diagnosis.hooks import Check
+from windlass_diagnosis.owners import WORKLOADS
+
+BUILT_IN = (
+    Check("nodes", NODES, nodes.examine),
+    *(Check("gates", resource, gates.examine) for resource in (DEPLOYMENTS, JOBS)),
+    Check("pods", PODS, pods.examine),
+    *(Check("workloads", resource, workloads.examine) for resource in WORKLOADS.values()),
+    Check("jobs", JOBS, jobs.examine),
+    Check("autoscalers", HORIZONTALPODAUTOSCALERS, workloads.examine_autoscaler),
+    Check("claims", PERSISTENTVOLUMECLAIMS, claims.examine),
+    Check("ingresses", INGRESSES, ingresses.examine),
+    Check("services", SERVICES, services.examine),  # last, because many healthy Services can use up the lookups
+)

@@ -1,0 +1,156 @@
+"""Containers that exit: crash loops, OOM kills, commands that cannot be run, and failed pods."""
+
+import signal
+from dataclasses import replace
+
+from windlass import Obj
+from windlass.objects import int_value
+from windlass_diagnosis.causes import explanation
+from windlass_diagnosis.containers import Container, containers_of
+from windlass_diagnosis.problem import CERTAIN_SECONDS, Problem
+from windlass_diagnosis.reader import ClusterReader
+from windlass_diagnosis.wording import command, counted, duration, event_line
+
+RECOVERY_SECONDS, MAX_RECOVERY_SECONDS = 10.0, 60.0
+"""A crash loop has ended when the container has run this much longer than the last time, or for the maximum."""
+OOM_SECONDS = 600.0
+"""How long an OOM kill is reported after the restart. The limit is unchanged, so it is likely to recur."""
+WORK_SECONDS = 10.0
+"""A container that exits with 0 after this long may be a worker that relies on its restart."""
+MIN_MEMORY_BYTES = 2**20
+KILLED_CODES = (0, 137, 143)
+"""The exit codes of a container that was stopped."""
+NOT_ITS_FAULT = ("ContainerStatusUnknown", "Unknown")
+"""The reasons of exits that come from a reboot of the node."""
+
+
+def has_exited_recently(container: Container, cluster: ClusterReader) -> bool:
+    """Return whether a ready container needs a closer look."""
+    return container.restarts > 0 and cluster.seconds_since(container.last_exit.get("finishedAt")) < OOM_SECONDS
+
+
+def is_crashing(container: Container, cluster: ClusterReader) -> bool:
+    """Return whether a container is in a crash loop, including the moments in which it runs. One exit is not a loop."""
+    last = container.last_exit
+    if container.waiting_reason == "CrashLoopBackOff":
+        return True
+    if not last or last.get("reason") in NOT_ITS_FAULT or container.state("waiting"):
+        return False
+    if container.state("terminated"):
+        is_done = container.is_init or container.pod["spec"].get("restartPolicy") != "Always"
+        return container.restarts >= 1 and not (is_done and last["exitCode"] == 0)
+    last_run = abs(cluster.seconds_since(last.get("startedAt")) - cluster.seconds_since(last.get("finishedAt")))
+    this_run = cluster.seconds_since(container.state("running").get("startedAt"))
+    is_loop = container.restarts >= 2 and last_run < OOM_SECONDS
+    return is_loop and this_run < min(last_run + RECOVERY_SECONDS, MAX_RECOVERY_SECONDS)
+
+
+async def recent_oom(container: Container, cluster: ClusterReader) -> list[Problem]:
+    """Warn about a running container that was OOM-killed a short time ago."""
+    if container.last_exit.get("reason") == "OOMKilled" and has_exited_recently(container, cluster):
+        return [replace(await explain(container, cluster), severity="warning")]
+    return []
+
+
+async def explain_failed_pod(pod: Obj, cluster: ClusterReader) -> Problem:
+    """Explain a pod in the phase Failed."""
+    reason, message = pod["status"].get("reason", ""), pod["status"].get("message", "")
+    failed = next((container for container in containers_of(pod) if container.last_exit.get("exitCode")), None)
+    if failed and not reason:
+        return tiny_limit(failed) or await explain(failed, cluster)
+    evidence = [f"pod {pod['metadata']['name']} on node {pod['spec'].get('nodeName')}: {reason}: {message}"]
+    if reason == "Evicted":
+        fix = "Set requests and limits that cover what the pod uses, or free that resource on the node."
+        return Problem("Evicted", "The node evicted a pod.", fix, evidence)
+    return Problem(
+        "PodFailed", f"A pod has failed: {reason or 'no reason given'}.", f"Read {command('describe', pod)}.", evidence
+    )
+
+
+async def explain(container: Container, cluster: ClusterReader) -> Problem:
+    """Explain a container's last exit, with the end of its log."""
+    problem = classify(container)
+    last = container.last_exit
+    seconds = abs(cluster.seconds_since(last.get("startedAt")) - cluster.seconds_since(last.get("finishedAt")))
+    if problem.reason == "ExitsImmediately" and seconds >= WORK_SECONDS:
+        fix = "If that is intended, a loop in the container or a CronJob avoids the growing delay between the runs."
+        return replace(
+            problem, fix=fix, evidence=[*problem.evidence, f"it ran for {duration(seconds)}"], severity="note"
+        )
+    return (await explanation.of_exit(container, cluster)).added_to(problem)
+
+
+def tiny_limit(container: Container) -> Problem | None:
+    """Report a memory limit that lacks its unit. Runtimes fail on it in many ways, none of which names it. Pure."""
+    limit = container.memory_limit
+    if not limit or not 0 < int_value(limit) < MIN_MEMORY_BYTES:  # 0 means no limit
+        return None
+    meaning = "m means thousandths of a byte" if limit.endswith("m") else f"that is {int_value(limit)} bytes"
+    cause = f"{container.title} cannot run with its memory limit of {limit}: {meaning}."
+    meant = f"{limit.rstrip('Kkim')}Mi"
+    fix = f"Did you mean {meant}? Correct the unit in `resources.limits.memory`, and in the request."
+    return Problem(
+        "OutOfMemory", cause, fix, [f"pod {container.pod['metadata']['name']}"], grace_seconds=CERTAIN_SECONDS
+    )
+
+
+async def failed_hook(container: Container, cluster: ClusterReader) -> Problem | None:
+    """Explain a container that is stopped because its postStart hook fails."""
+    events = await cluster.warnings(container.pod, "FailedPostStartHook")
+    if not any(map(container.is_subject_of, events)) or container.last_exit.get("exitCode") not in KILLED_CODES:
+        return None
+    cause = f"{container.title} is stopped because its `postStart` hook fails."
+    fix = "Correct the hook. It runs as soon as the container starts, so it must itself wait for the server."
+    return Problem("CrashLoop", cause, fix, [f"pod {container.pod['metadata']['name']}: {event_line(events[0])}"])
+
+
+def classify(container: Container) -> Problem:
+    """Explain a container's last exit from its status. Pure."""
+    last, title = container.last_exit, container.title
+    code, message = last.get("exitCode", 0), last.get("message", "").strip()
+    restarts = f", {counted(container.restarts, 'restart')}" if container.restarts else ""
+    evidence = [f"pod {container.pod['metadata']['name']}: exit code {code}{restarts}", *([message] if message else [])]
+    if last.get("reason") == "OOMKilled":
+        return _out_of_memory(container, evidence)
+    if last.get("reason") == "StartError":
+        if "exec: " in message or "exec " in message:
+            fix = "Correct `command`: its first item must be a program in the image, and each argument a separate item."
+            return Problem("BadCommand", f"{title} cannot run its command.", fix, evidence)
+        return Problem(
+            "StartFailed", f"{title} cannot be started.", "Correct the setting that the message names.", evidence
+        )
+    if code == 0:
+        fix = "Keep the program in the foreground. For work that is meant to finish, use a Job."
+        return Problem(
+            "ExitsImmediately", f"{title} finishes with exit code 0, and is restarted each time.", fix, evidence
+        )
+    fix = f"Fix the error in its log. {container.logs_command} prints all of it."
+    if container.state("running"):  # the newest run has not failed yet
+        fix = f"Fix the error in its log. {command('logs', container.pod, f'-c {container.name} --previous')} prints all of it."
+    if code == 128 + signal.SIGKILL and (limit := container.memory_limit):  # Docker can miss an OOM kill
+        fix = f"It may have exceeded its memory limit of {limit}. Otherwise: {fix}"
+    is_restarted = container.pod["spec"].get("restartPolicy") != "Never"
+    reason = "CrashLoop" if is_restarted else "ContainerFailed"
+    if container.is_init:
+        reason = "InitContainerFailed"
+    return Problem(
+        reason,
+        f"{title} {'keeps exiting' if is_restarted else 'exited'} with code {code}{_meaning(code)}.",
+        fix,
+        evidence,
+    )
+
+
+def _out_of_memory(container: Container, evidence: list[str]) -> Problem:
+    if not (limit := container.memory_limit):
+        cause = f"{container.title} was killed because its node ran out of memory."
+        return Problem("OutOfMemory", cause, "Set `resources.requests.memory` to what it needs.", evidence)
+    cause = f"{container.title} was killed because it exceeded its memory limit of {limit}."
+    return Problem("OutOfMemory", cause, "Raise `resources.limits.memory`, or make the program use less.", evidence)
+
+
+def _meaning(code: int) -> str:
+    """Return what shells and runtimes mean by an exit code."""
+    known = {126: "command not executable", 127: "command not found"}
+    known |= {128 + member: member.name for member in (signal.SIGABRT, signal.SIGKILL, signal.SIGSEGV, signal.SIGTERM)}
+    return f" ({known[code]})" if code in known else ""

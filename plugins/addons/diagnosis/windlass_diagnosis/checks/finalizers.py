@@ -1,0 +1,82 @@
+"""Deletions that do not finish."""
+
+from collections.abc import AsyncIterator
+from datetime import timedelta
+
+from windlass import Obj
+from windlass.apis.resources import PODS
+from windlass.clock import parse_rfc3339, rfc3339
+from windlass_diagnosis.problem import Problem
+from windlass_diagnosis.reader import ClusterReader
+from windlass_diagnosis.wording import duration, listed
+from windlass_kinds.objects.volumes import claims_of
+
+STUCK_SECONDS = 15.0
+SLOW_SECONDS = 300.0
+"""For the cluster's own finalizers, which wait for pods to use up their grace periods."""
+POD_SECONDS = 60.0
+"""Counted from the end of a pod's grace period."""
+CLAIM_PROTECTION = "kubernetes.io/pvc-protection"
+COPY_SOURCES = ("PersistentVolumeClaim", "VolumeSnapshot")
+COPY_REASONS = ("ClaimDeletePending", "SnapshotDeletePending")
+BUILT_IN = ("foregroundDeletion", "orphan", "kubernetes.io/", "batch.kubernetes.io/", "windlass.dev/")
+
+
+async def stuck_deletion(obj: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
+    """Yield what an object that is being deleted waits for."""
+    grace = obj["metadata"].get("deletionGracePeriodSeconds") or 0
+    requested = parse_rfc3339(obj["metadata"]["deletionTimestamp"]) - timedelta(seconds=grace)
+    seconds = cluster.seconds_since(rfc3339(requested)) - grace
+    if seconds < STUCK_SECONDS:
+        return
+    subject, finalizers = f"{obj['kind']} {obj['metadata']['name']}", obj["metadata"].get("finalizers") or []
+    evidence = [f"its deletion has been due for {duration(seconds)}"]
+    if CLAIM_PROTECTION in finalizers and (users := await _users(obj, cluster)):
+        fix = "Delete those pods' workloads, or remove the claim from them. The claim and its data are then deleted."
+        yield Problem(
+            "ClaimInUse",
+            "The claim is being deleted, but pods still use it.",
+            fix,
+            [*evidence, f"used by {listed(users)}"],
+        )
+    elif obj["kind"] in COPY_SOURCES and (pending := await cluster.warnings(obj, *COPY_REASONS)):
+        fix = "Wait for the copy, or delete it if it cannot finish. Removing the finalizer may lose its data."
+        yield Problem("CopyInProgress", f"{pending[0]['message']}.", fix, evidence)
+    elif blocking := [one for one in finalizers if seconds > SLOW_SECONDS or not one.startswith(BUILT_IN)]:
+        fix = (
+            "Start the controller that owns the finalizer. To skip its cleanup, remove it from `metadata.finalizers`: "
+            "in your manifest, followed by `windlass apply`, or in `windlass dashboard` if a controller added it."
+        )
+        yield Problem(
+            "StuckFinalizer", f"The deletion of {subject} waits for the finalizer {listed(blocking)}.", fix, evidence
+        )
+    elif obj["kind"] == "Pod" and seconds > POD_SECONDS:
+        node = obj["spec"].get("nodeName")
+        cause = f"Node {node} has not confirmed that a deleted pod has stopped."
+        yield Problem(
+            "StuckTerminating", cause, f"Run `windlass why node/{node}`.", [f"pod {obj['metadata']['name']}", *evidence]
+        )
+    elif obj["kind"] == "Namespace" and (remaining := _remaining(obj, seconds)):
+        fix = "Start the controllers that own those finalizers, or remove the finalizers from the remaining objects."
+        yield Problem(
+            "StuckNamespace", "The namespace is being deleted, but objects remain in it.", fix, [*evidence, *remaining]
+        )
+
+
+async def _users(claim: Obj, cluster: ClusterReader) -> list[str]:
+    """Return the pods that use a claim and are not being deleted themselves."""
+    return [
+        pod["metadata"]["name"]
+        for pod in await cluster.find(PODS, claim["metadata"]["namespace"])
+        if claim["metadata"]["name"] in dict(claims_of(pod)) and not pod["metadata"].get("deletionTimestamp")
+    ]
+
+
+def _remaining(namespace: Obj, seconds: float) -> list[str]:
+    """Return what the namespace controller reports, once that is more than pods that are shutting down."""
+    conditions = [one for one in namespace.get("status", {}).get("conditions") or () if one["status"] == "True"]
+    messages = {condition["type"]: condition.get("message", "") for condition in conditions}
+    # The message is "Some content in the namespace has finalizers remaining: NAME in 1 resource instances, ...".
+    finalizers = messages.get("NamespaceFinalizersRemaining", "").partition("remaining: ")[2].split(", ")
+    is_blocked = any(finalizer and not finalizer.startswith(BUILT_IN) for finalizer in finalizers)
+    return list(messages.values()) if is_blocked or seconds > SLOW_SECONDS else []

@@ -1,0 +1,85 @@
+"""Images that a node cannot get."""
+
+import re
+from contextlib import suppress
+
+from windlass.apis.resources import SECRETS
+from windlass_diagnosis.containers import Container
+from windlass_diagnosis.problem import CERTAIN_SECONDS, Problem
+from windlass_diagnosis.reader import ClusterReader, UnreadableError
+from windlass_diagnosis.wording import listed
+
+REASONS = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "RegistryUnavailable")
+IMPORT = "import it with `windlass images import FILE.tar`"
+PUSHED = "windlass.internal"
+_DENIED = re.compile(
+    r"denied|unauthorized|authentication required|no basic auth|forbidden|insufficient_scope", re.IGNORECASE
+)
+_UNKNOWN = re.compile(r"not found|manifest unknown|name unknown|does not exist", re.IGNORECASE)
+
+
+async def unavailable(container: Container, cluster: ClusterReader) -> Problem:
+    """Explain a container whose waiting reason is one of `REASONS`."""
+    absent = []
+    with suppress(UnreadableError):
+        for name in _pull_secrets(container):
+            if await cluster.get(SECRETS, name, container.pod["metadata"]["namespace"]) is None:
+                absent.append(name)  # noqa: PERF401 - those found before an error are kept
+    return explain(container, absent)
+
+
+def explain(container: Container, absent_secrets: list[str]) -> Problem:
+    """Classify the runtime's message. Pure."""
+    image, message = container.spec["image"], container.waiting_message
+    detail = message.replace(image, "")  # the name itself may contain any of the words
+
+    def certain(reason: str, cause: str, fix: str) -> Problem:
+        return Problem(reason, cause, fix, _evidence(container, absent_secrets), grace_seconds=CERTAIN_SECONDS)
+
+    if container.waiting_reason == "InvalidImageName":
+        fix = "Write it as `[registry/]name[:tag]`, with the name in lower case."
+        return certain("InvalidImageName", f'"{image}" is not a valid image name.', fix)
+    if container.waiting_reason == "ErrImageNeverPull":
+        cause = f'Image "{image}" is not on the node, and `imagePullPolicy` is Never.'
+        return certain("ImageNotFound", cause, f"Correct the name or the policy, or {IMPORT}.")
+    if "cannot pull from registries" in detail:
+        cause = f'Image "{image}" is not on the node, and the process runtime pulls images only as root.'
+        return certain("ImageNotFound", cause, "Start the node as root, or use the image `host`.")
+    if _DENIED.search(detail) and PUSHED in image + detail:
+        namespace = container.pod["metadata"]["namespace"]
+        cause = f'Image "{image}" was pushed to the cluster, and only its own namespace can run it, by its full name.'
+        fix = f"Push it with `windlass images push -n {namespace}`, and use the name that the command prints."
+        return certain("ImagePullDenied", cause, fix)
+    if _DENIED.search(detail):
+        cause = f'The registry denies access to image "{image}": it is private, or its name is wrong.'
+        return certain(
+            "ImagePullDenied", cause, _credentials_advice(container, absent_secrets) + _policy_advice(container)
+        )
+    if _UNKNOWN.search(detail):
+        fix = f"Correct the name and the tag, or push the image.{_policy_advice(container)}"
+        return certain("ImageNotFound", f'The registry has no image "{image}".', fix)
+    fix = f"Check the registry's name and that the node can reach it, or {IMPORT}.{_policy_advice(container)}"
+    return Problem("ImagePullFailed", f'Image "{image}" cannot be pulled.', fix, _evidence(container, absent_secrets))
+
+
+def _pull_secrets(container: Container) -> list[str]:
+    return [secret["name"] for secret in container.pod["spec"].get("imagePullSecrets") or () if secret.get("name")]
+
+
+def _evidence(container: Container, absent_secrets: list[str]) -> list[str]:
+    message = container.waiting_message.partition(f'Back-off pulling image "{container.spec["image"]}": ')
+    report = f"pod {container.pod['metadata']['name']}: {message[2] or container.waiting_message}"
+    return [report, *(f'the image pull Secret "{name}" does not exist' for name in absent_secrets)]
+
+
+def _credentials_advice(container: Container, absent_secrets: list[str]) -> str:
+    if absent_secrets:
+        return f"Create the Secret {listed(absent_secrets)}, of type kubernetes.io/dockerconfigjson, with a login."
+    if names := _pull_secrets(container):
+        return f"Check the name, and that the Secret {listed(names)} has a valid login for this registry."
+    return "Check the name. For a private image, put a login in a Secret and name it in `imagePullSecrets`."
+
+
+def _policy_advice(container: Container) -> str:
+    is_always = container.spec.get("imagePullPolicy") == "Always"
+    return " To use an image that is already on the node, set `imagePullPolicy: IfNotPresent`." if is_always else ""

@@ -1,0 +1,82 @@
+"""Jobs that fail, and so CronJobs whose runs fail."""
+
+from collections.abc import AsyncIterator
+from contextlib import suppress
+from dataclasses import replace
+
+from windlass import Obj, ObjView
+from windlass.clock import chronological
+from windlass.objects import is_condition_true
+from windlass_diagnosis.checks.exits import explain_failed_pod
+from windlass_diagnosis.owners import jobs_of, owners_of, pods_of, template_of
+from windlass_diagnosis.problem import Problem
+from windlass_diagnosis.reader import ClusterReader, UnreadableError
+from windlass_diagnosis.wording import command, counted
+from windlass_kinds.objects.workloads import comparable_template
+
+
+async def examine(job: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
+    """Yield an error for a Job that has failed, and a warning for one that retries."""
+    failure, status = _failure(job), job.get("status", {})
+    if _is_complete(job) or not (failure or status.get("failed")):
+        return
+    cron_job = next(iter(await owners_of(job, cluster)), None)
+    if cron_job and await _is_superseded(job, cron_job, cluster):
+        return
+    attempt = await _last_attempt(job, cluster)
+    if failure:
+        yield _failed(job, failure, attempt, is_scheduled=cron_job is not None)
+    elif attempt:
+        progress = f"{counted(status['failed'], 'pod')} of Job {job['metadata']['name']} failed, and it is retrying"
+        yield replace(attempt, evidence=[progress, *attempt.evidence], severity="warning")
+
+
+def _failed(job: Obj, failure: ObjView, attempt: Problem | None, *, is_scheduled: bool) -> Problem:
+    subject = "Its last run" if is_scheduled else "The Job"
+    evidence = [f"Job {job['metadata']['name']}: {failure.get('reason', '')}: {failure.get('message', '')}"]
+    again = "" if is_scheduled else f" Then run {command('delete', job)}, and apply the Job again."
+    if failure.get("reason") == "DeadlineExceeded":
+        cause = f"{subject} did not finish within its deadline of {job['spec'].get('activeDeadlineSeconds')} s."
+        fix = "Raise `activeDeadlineSeconds`, or make the work faster."
+    elif attempt:
+        cause, fix = f"{subject} failed: {attempt.cause[0].lower()}{attempt.cause[1:]}", attempt.fix
+        evidence += attempt.evidence
+    else:
+        cause = f"{subject} failed, and its pods have been deleted."
+        fix = f"Read {command('describe', job)}. With `restartPolicy: Never`, failed pods and their logs are kept."
+    return Problem("CronJobFailed" if is_scheduled else "JobFailed", cause, fix + again, evidence)
+
+
+async def _last_attempt(job: Obj, cluster: ClusterReader) -> Problem | None:
+    with suppress(UnreadableError):
+        failed = [pod for pod in await pods_of(job, cluster) if pod["status"].get("phase") == "Failed"]
+        if failed:
+            return await explain_failed_pod(max(failed, key=lambda pod: pod["metadata"]["creationTimestamp"]), cluster)
+    return None
+
+
+async def _is_superseded(job: Obj, cron_job: Obj, cluster: ClusterReader) -> bool:
+    """Return whether a later run has finished, or the CronJob has been suspended or given other pods since."""
+    own, current = (comparable_template(template_of(obj))["spec"] for obj in (job, cron_job))
+    if cron_job["spec"].get("suspend") or own != current:
+        return True
+    created, succeeded = job["metadata"]["creationTimestamp"], cron_job.get("status", {}).get("lastSuccessfulTime", "")
+
+    def is_later(time: str, than: str) -> bool:
+        return chronological(time, cluster.now) > chronological(than, cluster.now)
+
+    if is_later(succeeded, job.get("status", {}).get("startTime", created)):
+        return True  # the successful Job may have been deleted
+    later = [one for one in await jobs_of(cron_job, cluster) if is_later(one["metadata"]["creationTimestamp"], created)]
+    return any(_failure(other) or _is_complete(other) for other in later)
+
+
+def _failure(job: ObjView) -> ObjView | None:
+    conditions = job.get("status", {}).get("conditions") or ()
+    return next(
+        (one for one in conditions if one["type"] in ("Failed", "FailureTarget") and one["status"] == "True"), None
+    )
+
+
+def _is_complete(job: ObjView) -> bool:
+    return is_condition_true(job.get("status", {}).get("conditions"), "Complete")

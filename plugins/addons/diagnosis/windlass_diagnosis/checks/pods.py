@@ -1,0 +1,198 @@
+"""Why a pod does not run or is not ready. This module decides which step of its start to examine."""
+
+from collections.abc import AsyncIterator, Hashable, Sequence
+from dataclasses import replace
+
+from windlass import Obj
+from windlass.apis.resources import CONTROLLERREVISIONS
+from windlass.objects import annotations_of, find_condition, is_condition_true, labels_of
+from windlass_diagnosis.causes.explanation import censored
+from windlass_diagnosis.checks import claims, exits, images, probes, references, running, scheduling, setup
+from windlass_diagnosis.containers import Container, containers_of
+from windlass_diagnosis.owners import is_being_replaced, is_observed, owners_of
+from windlass_diagnosis.problem import CERTAIN_SECONDS, Finding, Pending, Problem
+from windlass_diagnosis.reader import ClusterReader
+from windlass_diagnosis.wording import command, duration, event_line
+from windlass_kinds.objects.pods import is_sidecar
+
+UNEXPLAINED_SECONDS = 300.0
+"""A pod that is not ready by then is reported even if no check finds a cause."""
+EVICTION_SECONDS = 300.0
+"""How long an evicted pod is reported after its workload has replaced it."""
+REPLACEMENT_SECONDS = 15.0
+READINESS_GATE = "windlass.dev/readiness-gate"
+
+
+async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
+    """Yield the problems of a pod, unless it is being replaced or a pod of the same controller has shown them."""
+    containers = containers_of(pod)
+    if _is_healthy(pod, containers, cluster):
+        for problem in await _while_ready(pod, containers, cluster):
+            yield problem
+        return
+    if _symptoms(pod, containers) in cluster.explained:
+        return
+    owners = await owners_of(pod, cluster)
+    if is_being_replaced(owners) or await _is_left_to_stateful_set(pod, owners, cluster):
+        return
+    if pod["status"].get("phase") != "Failed" and not is_condition_true(pod["status"].get("conditions"), "Ready"):
+        yield await _pending(pod, containers, cluster)
+    for problem in await _problems(pod, containers, owners, cluster):
+        if problem.severity == "error":
+            cluster.explained.add(_symptoms(pod, containers))
+        yield _for_workload(problem, pod, owners)
+
+
+def _is_healthy(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> bool:
+    if pod["status"].get("phase") == "Succeeded":
+        return True
+    is_ready = is_condition_true(pod["status"].get("conditions"), "Ready")
+    return is_ready and not any(
+        exits.has_exited_recently(one, cluster) or probes.may_fail_liveness(one, cluster) for one in containers
+    )
+
+
+async def _while_ready(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
+    """Look at the logs of one ready pod of each template."""
+    if not cluster.may_glance or (key := running.template_key(pod)) in cluster.explained:
+        return []
+    cluster.explained.add(key)
+    return [problem for container in containers for problem in await running.repeated_errors(container, cluster)]
+
+
+def _symptoms(pod: Obj, containers: Sequence[Container]) -> Hashable:
+    states = tuple((one.waiting_reason, one.last_exit.get("exitCode"), one.status.get("ready")) for one in containers)
+    return running.template_key(pod), bool(pod["spec"].get("nodeName")), states
+
+
+async def _problems(
+    pod: Obj, containers: Sequence[Container], owners: Sequence[Obj], cluster: ClusterReader
+) -> list[Problem]:
+    if pod["status"].get("phase") == "Failed":
+        return await _failed(pod, owners, cluster)
+    if tiny := [problem for problem in map(exits.tiny_limit, containers) if problem]:
+        return tiny
+    if not pod["spec"].get("nodeName"):
+        return await scheduling.unscheduled(pod, owners, cluster)
+    found = await references.missing(pod, containers, cluster) or await setup.stuck(pod, containers, cluster)
+    for container in containers:
+        found += await _container_problems(container, owners, cluster)
+    return found or running.outliving(containers, cluster) or await _unexplained(pod, containers, cluster)
+
+
+async def _pending(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> Pending:
+    last_warning = await _event_lines((await cluster.warnings(pod))[:1], containers, cluster)
+    return Pending("; ".join([f"pod {pod['metadata']['name']}: {_stage(pod, containers)}", *last_warning]))
+
+
+async def _event_lines(events: Sequence[Obj], containers: Sequence[Container], cluster: ClusterReader) -> list[str]:
+    """Return events as evidence. That of a probe quotes its output, which may have the value of a Secret."""
+    lines = []
+    for event in events:
+        line = event_line(event)
+        lines.append(await censored(line, containers[0], cluster) if event.get("reason") == "Unhealthy" else line)
+    return lines
+
+
+def _stage(pod: Obj, containers: Sequence[Container]) -> str:
+    """Return how far the start of a pod has got."""
+    if not pod["spec"].get("nodeName"):
+        return "not scheduled"
+    for container in containers:
+        if container.is_init and container.state("running") and not is_sidecar(container.spec):
+            return f"init container {container.name} has not finished"
+        if container.waiting_reason:
+            return container.waiting_reason
+    gate = find_condition(pod["status"].get("conditions"), annotations_of(pod).get(READINESS_GATE, "")) or {}
+    return gate.get("message") or "not ready"
+
+
+async def _container_problems(container: Container, owners: Sequence[Obj], cluster: ClusterReader) -> list[Problem]:
+    if container.waiting_reason in images.REASONS:
+        return [await images.unavailable(container, cluster)]
+    if exits.is_crashing(container, cluster):
+        stopped = await probes.killed(container, cluster) or await exits.failed_hook(container, cluster)
+        problem = stopped or await exits.explain(container, cluster)
+        return [replace(problem, grace_seconds=None, restarts=container.restarts)]
+    if container.state("terminated").get("exitCode") and container.pod["spec"].get("restartPolicy") == "Never":
+        return [await exits.explain(container, cluster)]  # another container keeps the pod from failing
+    if not container.state("running"):
+        return setup.not_created(container)
+    if container.is_init and not is_sidecar(container.spec):
+        return await running.waiting_init(container, cluster, UNEXPLAINED_SECONDS)
+    found = await probes.failing_liveness(container, cluster) or await _not_ready(container, owners, cluster)
+    return found or await exits.recent_oom(container, cluster)
+
+
+async def _not_ready(container: Container, owners: Sequence[Obj], cluster: ClusterReader) -> list[Problem]:
+    found = await probes.failing(container, cluster)
+    if found and container.status.get("started") and await running.is_standby(container, found[0], owners, cluster):
+        return [
+            replace(found[0], severity="note", fix=f"A standby may be unready by design. Otherwise: {found[0].fix}")
+        ]
+    return found
+
+
+async def _failed(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -> list[Problem]:
+    """Explain a failed pod. A Job's is left to the Job's check, and other workloads have replaced theirs."""
+    if not owners:
+        return [replace(await exits.explain_failed_pod(pod, cluster), grace_seconds=CERTAIN_SECONDS)]
+    changed = max((one.get("lastTransitionTime") or "" for one in pod["status"].get("conditions") or ()), default="")
+    is_recent = cluster.seconds_since(changed or pod["metadata"]["creationTimestamp"]) < EVICTION_SECONDS
+    if owners[0]["kind"] != "Job" and pod["status"].get("reason") and is_recent:
+        return [replace(await exits.explain_failed_pod(pod, cluster), severity="warning")]
+    return []
+
+
+async def _unexplained(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
+    unmet = [condition for condition in pod["status"].get("conditions") or () if condition["status"] != "True"]
+    seconds = min((cluster.seconds_since(one.get("lastTransitionTime")) for one in unmet), default=cluster.age(pod))
+    if is_condition_true(pod["status"].get("conditions"), "Ready"):
+        return []
+    if await claims.has_lost_volume(pod, cluster):
+        return []
+    events = await cluster.warnings(pod)
+    if events and events[0].get("reason") == "NodeNotReady":
+        cause = f"A pod runs on node {pod['spec']['nodeName']}, which is not ready."
+        fix = f"Run `windlass why node/{pod['spec']['nodeName']}`. By default, the pod is evicted after 5 minutes."
+        return [Problem("NodeNotReady", cause, fix, [f"pod {pod['metadata']['name']}"], severity="warning")]
+    if seconds < UNEXPLAINED_SECONDS:
+        return []
+    evidence = [f"pod {pod['metadata']['name']} has not been ready for {duration(seconds)}: {_stage(pod, containers)}"]
+    evidence += [f"{condition['type']}: {condition['message']}" for condition in unmet if condition.get("message")]
+    logs = [container.logs_command for container in containers if container.state("running")]  # others have none yet
+    fix = f"Read {' and '.join([command('describe', pod), *logs[:1]])}."
+    evidence += await _event_lines(events[:3], containers, cluster)
+    return [Problem("NotReady", "A pod does not become ready.", fix, evidence, severity="warning")]
+
+
+def _is_outdated(pod: Obj, owners: Sequence[Obj]) -> bool:
+    """Return whether a pod of a StatefulSet has an older template."""
+    if not owners or owners[0]["kind"] != "StatefulSet":
+        return False
+    revision = labels_of(pod).get("controller-revision-hash")
+    return bool(revision != owners[0].get("status", {}).get("updateRevision"))
+
+
+async def _is_left_to_stateful_set(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -> bool:
+    """Return whether a StatefulSet has only just been changed, and may yet replace the pod."""
+    if not _is_outdated(pod, owners):
+        return False
+    name = owners[0].get("status", {}).get("updateRevision", "")
+    revision = await cluster.get(CONTROLLERREVISIONS, name, pod["metadata"]["namespace"])
+    return revision is None or cluster.age(revision) < REPLACEMENT_SECONDS
+
+
+def _for_workload(problem: Problem, pod: Obj, owners: Sequence[Obj]) -> Problem:
+    """Adjust a problem to the workload's rules for giving up and for replacing pods."""
+    if owners and owners[0]["kind"] == "Job":  # its backoffLimit decides how many crashes are too many
+        return replace(problem, restarts=None)
+    if not all(map(is_observed, owners)):  # the pod may be of the previous template
+        return replace(problem, grace_seconds=None, restarts=None)
+    if _is_outdated(pod, owners):
+        fix = (
+            f"The pod still has the previous template. If the new one fixes this, run {command('delete', pod)}. "
+            f"Otherwise: {problem.fix}"
+        )
+        return replace(problem, fix=fix, grace_seconds=None, restarts=None)
+    return problem

@@ -1,0 +1,89 @@
+"""Registers the diagnosis route, the permission to call it, and the hook for checks.
+
+Everything else is imported by the first request, so an API server that is never asked pays nothing for it.
+"""
+
+import asyncio
+import importlib
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, ClassVar
+
+from windlass import Attributes, Clock, Decision, DriverRegistration, ObjectReader, UserInfo, hookimpl
+from windlass.plugin.interfaces.authn import Rules
+from windlass_diagnosis import hooks
+
+PATH = "/windlass.dev/diagnosis"
+
+windlass_hookspec_versions = (1,)
+
+
+class _Hooks:
+    relay: ClassVar[Any] = None
+
+
+class DiagnosisRoute:
+    """The Falcon resource."""
+
+    def __init__(self, checks_hook: Callable[[], Sequence[Sequence[hooks.Check]]], clock: Clock) -> None:
+        self._checks_hook = checks_hook
+        self._clock = clock
+        self._diagnose: Any = None
+
+    async def on_get(self, req: Any, resp: Any) -> None:
+        """Diagnose the cluster, a namespace or one object, as the caller."""
+        if self._diagnose is None:  # in a thread: with the API client, the import takes a few tenths of a second
+            module = await asyncio.to_thread(importlib.import_module, "windlass_diagnosis.request")
+            self._diagnose = module.diagnose
+        scope = {name: req.get_param(name) or "" for name in ("namespace", "kind", "name")}
+        resp.media = await self._diagnose(req.context.client, self._clock, self._checks_hook, **scope)
+        resp.cache_control = ["no-store"]
+
+
+class DiagnosisAuthorizer:
+    """Lets every authenticated user call the route. Each read that it makes is authorized separately."""
+
+    def authorize(self, attributes: Attributes, _reader: ObjectReader) -> Decision:
+        """Allow that one request, and defer all others."""
+        is_route = attributes.path == PATH and attributes.verb == "get" and not attributes.resource
+        return Decision(True if is_route and _is_authenticated(attributes.user) else None)
+
+    def rules(self, user: UserInfo, _namespace: str, _reader: ObjectReader) -> Rules:
+        """Return the permission for `kubectl auth can-i --list`."""
+        rule = {"verbs": ["get"], "nonResourceURLs": [PATH]}
+        return Rules(non_resource=[rule] if _is_authenticated(user) else [])
+
+
+def _is_authenticated(user: UserInfo) -> bool:
+    return "system:authenticated" in user.groups
+
+
+@hookimpl
+def add_hooks(pluginmanager: Any) -> None:
+    """Declare `register_diagnosis_checks`."""
+    pluginmanager.add_hookspecs(hooks)
+    _Hooks.relay = pluginmanager.hook
+
+
+@hookimpl
+def register_diagnosis_checks() -> Sequence[hooks.Check]:
+    """Register the built-in checks."""
+    from windlass_diagnosis.checks import BUILT_IN  # noqa: PLC0415 - see the module's docstring
+
+    return BUILT_IN
+
+
+@hookimpl
+def register_routes() -> Sequence[DriverRegistration]:
+    """Register the route."""
+    checks_hook = _Hooks.relay.register_diagnosis_checks
+
+    def build(config: Mapping[str, Any]) -> Mapping[str, DiagnosisRoute]:
+        return {PATH: DiagnosisRoute(checks_hook, config["clock"])}
+
+    return [DriverRegistration("diagnosis", build, "explains why objects do not work")]
+
+
+@hookimpl(trylast=True)
+def register_authorizers() -> Sequence[DriverRegistration]:
+    """Register the permission to call the route. It runs last, so only for requests that would be denied."""
+    return [DriverRegistration("diagnosis", lambda _config: DiagnosisAuthorizer(), "lets users request a diagnosis")]

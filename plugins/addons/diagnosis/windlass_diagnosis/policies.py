@@ -1,0 +1,76 @@
+"""Evaluates NetworkPolicies for one connection."""
+
+from collections.abc import Sequence
+from ipaddress import ip_address, ip_network
+
+from windlass import Obj, ObjView
+from windlass.apis.resources import NAMESPACES, NETWORKPOLICIES
+from windlass.objects import from_label_selector, labels_of
+from windlass_diagnosis.ports import named_ports
+from windlass_diagnosis.reader import ClusterReader
+
+PEERS = {"ingress": "from", "egress": "to"}
+
+
+async def isolating(direction: str, pod: ObjView, cluster: ClusterReader) -> list[Obj]:
+    """Return the policies that restrict a pod's `ingress` or `egress`. Raises UnreadableError."""
+    if pod["spec"].get("hostNetwork"):
+        return []
+    return [
+        policy
+        for policy in await cluster.find(NETWORKPOLICIES, pod["metadata"]["namespace"])
+        if direction.capitalize() in policy["spec"].get("policyTypes", ())
+        and _selects(policy["spec"].get("podSelector"), pod)
+    ]
+
+
+async def blocking(
+    direction: str, pod: ObjView, other: ObjView | str, port: int, cluster: ClusterReader, *, protocol: str = "TCP"
+) -> list[str]:
+    """Return the names of a pod's policies if none allows a connection with another pod or an IP address.
+
+    The address '' and the port 0 are unknown, and match any. Raises UnreadableError.
+    """
+    policies = await isolating(direction, pod, cluster)
+    server = pod if direction == "ingress" else other
+    for rule in rules_of(policies, direction):
+        if allows_port(rule, port, {} if isinstance(server, str) else named_ports(server), protocol):
+            peers = rule.get(PEERS[direction]) or ()
+            if not peers or any([await _is_peer(peer, pod, other, cluster) for peer in peers]):
+                return []
+    return [policy["metadata"]["name"] for policy in policies]
+
+
+def rules_of(policies: Sequence[Obj], direction: str) -> list[Obj]:
+    """Return all rules for one direction. Pure."""
+    return [rule for policy in policies for rule in policy["spec"].get(direction) or ()]
+
+
+def allows_port(rule: ObjView, number: int, names: dict[str, int], protocol: str = "TCP") -> bool:
+    """Return whether a rule covers a port. `names` are the server's named ports. Pure."""
+    for entry in rule.get("ports") or ():
+        first = names.get(entry["port"], -1) if isinstance(entry.get("port"), str) else entry.get("port")
+        is_covered = not number or first is None or first <= number <= entry.get("endPort", first)
+        if is_covered and entry.get("protocol", "TCP") == protocol:
+            return True
+    return not rule.get("ports")
+
+
+async def _is_peer(peer: ObjView, pod: ObjView, other: ObjView | str, cluster: ClusterReader) -> bool:
+    if block := peer.get("ipBlock"):
+        address = other if isinstance(other, str) else other["status"].get("podIP", "")
+        return not address or (_is_in(address, [block["cidr"]]) and not _is_in(address, block.get("except") or ()))
+    if isinstance(other, str) or not _selects(peer.get("podSelector"), other):
+        return False
+    if peer.get("namespaceSelector") is None:
+        return bool(other["metadata"]["namespace"] == pod["metadata"]["namespace"])
+    namespace = await cluster.get(NAMESPACES, other["metadata"]["namespace"])
+    return namespace is not None and _selects(peer["namespaceSelector"], namespace)
+
+
+def _selects(selector: ObjView | None, obj: ObjView) -> bool:
+    return not selector or from_label_selector(selector).matches(labels_of(obj))
+
+
+def _is_in(address: str, ranges: Sequence[str]) -> bool:
+    return any(ip_address(address) in ip_network(cidr, strict=False) for cidr in ranges)

@@ -1,0 +1,122 @@
+"""Serves one request: chooses the objects to examine."""
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+
+from windlass import Clock, NotFoundError, Obj, Resource
+from windlass.aio import each
+from windlass.apis.resources import (
+    CONFIGMAPS,
+    INGRESSES,
+    NAMESPACES,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    PODS,
+    SERVICES,
+)
+from windlass.client import Client, discover
+from windlass.errors import BadRequestError, ErrorDetails
+from windlass.logs import get_logger
+from windlass_diagnosis.checks import BUILT_IN
+from windlass_diagnosis.examination import Examination
+from windlass_diagnosis.hooks import Check
+from windlass_diagnosis.owners import WORKLOADS
+from windlass_diagnosis.reader import ClusterReader, UnreadableError
+from windlass_diagnosis.related import related
+
+FINALIZERS_ONLY: Mapping[str, Resource] = {"ConfigMap": CONFIGMAPS, "PersistentVolume": PERSISTENTVOLUMES}
+"""Kinds without a check of their own, whose metadata is read to find stuck deletions."""
+COMMON_KINDS: Mapping[str, Resource] = {
+    **WORKLOADS,
+    **FINALIZERS_ONLY,
+    "Pod": PODS,
+    "Service": SERVICES,
+    "Ingress": INGRESSES,
+    "PersistentVolumeClaim": PERSISTENTVOLUMECLAIMS,
+    "Node": NODES,
+    "Namespace": NAMESPACES,
+}
+"""These are resolved without API discovery, which takes a request for each group."""
+EXAMINATION_MICROSECONDS = 50
+log = get_logger(__name__)
+
+ChecksHook = Callable[[], Sequence[Sequence[Check]]]
+
+
+async def diagnose(
+    client: Client, clock: Clock, checks_hook: ChecksHook, *, namespace: str = "", kind: str = "", name: str = ""
+) -> Obj:
+    """Return the response for the cluster, a namespace, or one object. Raises 400 and 404."""
+    if bool(kind) != bool(name):
+        raise BadRequestError("the parameters kind and name must be given together, as in kind=Deployment&name=web")
+    resource = await _resource_of(kind, client) if kind else None
+    cluster = ClusterReader(client, clock, is_narrow=bool(namespace or name))
+    examination = Examination(_checks(checks_hook, cluster), cluster, clock)
+    if resource is None:
+        await _examine_all(examination, cluster, namespace)
+    elif resource == NAMESPACES:
+        await _examine_all(examination, cluster, name)
+    elif resource.namespaced and not namespace:
+        raise BadRequestError(f"{resource.plural} are namespaced: add the parameter namespace")
+    else:
+        with suppress(UnreadableError):
+            objects = await related(resource, await _require(cluster, resource, name, namespace), cluster)
+            async for found in each(objects, EXAMINATION_MICROSECONDS):
+                await examination.examine(*found)
+    return examination.report()
+
+
+async def _examine_all(examination: Examination, cluster: ClusterReader, namespace: str) -> None:
+    if namespace:
+        with suppress(UnreadableError):
+            await examination.examine(NAMESPACES, await _require(cluster, NAMESPACES, namespace))
+    metadata_kinds = {
+        resource: kind for kind, resource in FINALIZERS_ONLY.items() if resource not in examination.checks
+    }
+    for resource in dict.fromkeys([*examination.checks, *metadata_kinds, NAMESPACES]):
+        if namespace and not resource.namespaced:
+            continue
+        kind = metadata_kinds.get(resource)
+        with suppress(UnreadableError):
+            async for obj in cluster.scan(resource, namespace, metadata_only=bool(kind)):
+                await examination.examine(resource, obj | {"apiVersion": "v1", "kind": kind} if kind else obj)
+
+
+async def _require(cluster: ClusterReader, resource: Resource, name: str, namespace: str = "") -> Obj:
+    obj = await cluster.get(resource, name, namespace)
+    if obj is None:
+        where = f" in namespace {namespace}" if resource.namespaced else ""
+        details = ErrorDetails(name=name, group=resource.group, kind=resource.plural)
+        raise NotFoundError(f'{resource.plural} "{name}" not found{where}', details=details)
+    return obj
+
+
+async def _resource_of(kind: str, client: Client) -> Resource:
+    """Resolve `Kind` or `Kind.group`, in any case."""
+    wanted, _, group = kind.lower().partition(".")
+
+    def matching(kinds: Sequence[tuple[str, Resource]]) -> Resource | None:
+        return next((one for name, one in kinds if name.lower() == wanted and group in ("", one.group)), None)
+
+    found = matching(list(COMMON_KINDS.items()))
+    found = found or matching([(served.kind, served.resource) for served in (await discover(client)).resources])
+    if found is None:
+        raise BadRequestError(f"the server has no kind {kind!r}; give a kind such as Deployment")
+    return found
+
+
+def _checks(checks_hook: ChecksHook, cluster: ClusterReader) -> Sequence[Check]:
+    """Return the checks of all plugins. If the hook fails, the built-in ones still run."""
+    try:
+        checks = [check for result in checks_hook() for check in result]
+    except Exception:
+        log.exception("diagnosis_hook_failed")
+        cluster.skip("checks of plugins", "register_diagnosis_checks failed; see the API server's log")
+        return BUILT_IN
+    valid = [check for check in checks if isinstance(check, Check) and isinstance(check.resource, Resource)]
+    if len(valid) < len(checks):
+        cluster.skip(
+            "checks of plugins", "register_diagnosis_checks must return a list of Check(name, resource, examine)"
+        )
+    return valid

@@ -1,0 +1,189 @@
+"""The production scheduler on the in-memory API and virtual time."""
+
+import asyncio
+import math
+import threading
+from collections.abc import AsyncIterator, Iterable, Iterator, MutableMapping
+from contextlib import asynccontextmanager, contextmanager
+from typing import Any
+
+import structlog
+
+from windlass import Obj
+from windlass.apis.resources import PODS
+from windlass.client import Client, InformerFactory
+from windlass.errors import PluginError
+from windlass.plugin.interfaces.scheduler import Code, PluginStatus
+from windlass.plugin.traces import TraceTask
+from windlass_replay.api import MemoryApi
+from windlass_replay.policies import Policy
+from windlass_replay.traces.objects import pod_object
+from windlass_replay.virtual_time import StoppedClock, VirtualClock, VirtualLoop
+from windlass_scheduler.framework.cache.podinfo import PodParser
+from windlass_scheduler.framework.loop import FLUSH_SECONDS, Scheduler
+from windlass_scheduler.framework.queue import UNSCHEDULABLE_TIMEOUT_SECONDS, Place, QueuedPod
+
+START_SECONDS = 600.0
+"""How long the plugins' `start` may take in virtual time."""
+
+
+class _NoRecorder:
+    def event(self, *_: Any) -> None:
+        """Drop an Event."""
+
+
+class _ReplayScheduler(Scheduler):
+    """A scheduler whose queue is flushed when that has an effect. Once a second is too slow for a trace of months."""
+
+    has_started = False
+
+    async def _tick(self) -> None:
+        self.has_started = True
+
+    async def flush(self) -> None:
+        """Do the work of one tick."""
+        await self.queue.flush()
+        self._prune_nominations()
+
+    def _reject(self, queued: QueuedPod, status: PluginStatus) -> None:
+        if status.code is Code.ERROR and status.plugin:
+            raise PluginError(f"scheduler plugin {status.plugin!r} returned an error: {status.message}")
+        super()._reject(queued, status)
+
+
+@contextmanager
+def _logged_errors() -> Iterator[list[str]]:
+    """Collect the errors that this thread logs, and drop its other messages.
+
+    The scheduler and the informers log a plugin's failure and continue. A replay that did so would measure a policy
+    other than the one that it names.
+    """
+    errors: list[str] = []
+    thread = threading.current_thread()
+
+    def collect(_logger: Any, method: str, event: MutableMapping[str, Any]) -> MutableMapping[str, Any]:
+        if threading.current_thread() is not thread:
+            return event
+        if method in {"error", "exception", "critical"} and not errors:
+            errors.append(_describe(event))
+        raise structlog.DropEvent
+
+    processors = structlog.get_config()["processors"]
+    structlog.configure(processors=[collect, *processors])
+    try:
+        yield errors
+    finally:
+        structlog.configure(processors=processors)
+
+
+def _describe(event: MutableMapping[str, Any]) -> str:
+    """Return a log message with its values and its traceback."""
+    structlog.processors.format_exc_info(None, "", event)
+    message, traceback = event.pop("event"), event.pop("exception", "")
+    values = "".join(f", {key}: {value}" for key, value in event.items())
+    return f"{message}{values}\n{traceback}".strip()
+
+
+class Cluster:
+    """An API and a scheduler. Create it on a VirtualLoop, and use it inside `running`."""
+
+    def __init__(self, policy: Policy, seed: int) -> None:
+        loop = asyncio.get_running_loop()
+        assert isinstance(loop, VirtualLoop)
+        self._loop = loop
+        self.clock = VirtualClock(loop)
+        self.api = MemoryApi(self.clock)
+        self.api.observe(PODS, self._on_pod)
+        client = Client(self.api)
+        self._informers = InformerFactory(client, StoppedClock(loop), fail_fast=True)
+        recorder: Any = _NoRecorder()
+        self._scheduler = _ReplayScheduler(
+            client,
+            self._informers,
+            recorder,
+            clock=self.clock,
+            registrations=policy.registrations,
+            config={**policy.config, "seed": seed},
+        )
+        self._tasks: list[asyncio.Task[None]] = []
+        self._errors: list[str] = []
+        self._next_timer = math.inf
+        self._changed_at = self._flushed_at = -math.inf
+
+    @asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        """Start the scheduler and its plugins, and stop them afterwards."""
+        with _logged_errors() as self._errors:
+            self._loop.set_exception_handler(self._on_unhandled)
+            self._tasks = [asyncio.create_task(self._informers.run()), asyncio.create_task(self._scheduler.run())]
+            try:
+                await self.settle()
+                while not self._scheduler.has_started:
+                    if not await self.advance(START_SECONDS):
+                        raise PluginError("the `start` of a scheduler plugin waits for something that a replay lacks")
+                yield
+            finally:
+                for task in self._tasks:
+                    task.cancel()
+                await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def expect(self, tasks: Iterable[TraceTask]) -> None:
+        """Give the trace's tasks to the plugins that accept them, ordered by size, which hides when they arrive."""
+        (profile,) = self._scheduler.profiles.all()
+        if not profile.framework.has("expect_pods"):
+            return
+        parser = PodParser(profile.framework.equivalence_keys, lambda _pod: profile.framework.has("choose_device"))
+        by_size = sorted(tasks, key=lambda task: (task.gpus, task.gpu_thousandths, task.cpu_millis, task.memory_bytes))
+        pods = [pod_object(task, f"expected-{number}") for number, task in enumerate(by_size)]
+        profile.framework.expect_pods([parser.parse(pod) for pod in pods])
+
+    async def settle(self) -> None:
+        """Let the scheduler do all that it can at the current time. Raises PluginError if anything has failed."""
+        self._next_timer = await self._loop.idle()
+        if self._errors:
+            raise PluginError(self._errors[0])
+        for task in self._tasks:
+            error = task.exception() if task.done() else None
+            while isinstance(error, BaseExceptionGroup):
+                error = error.exceptions[0]
+            if error is not None:
+                raise PluginError(f"the scheduler stopped: {error}") from error
+
+    async def advance(self, limit: float) -> bool:
+        """Move time to the scheduler's next timer and settle, or else to `limit`. Return whether there was a timer."""
+        next_flush = self._next_flush()
+        self._loop.seconds = min(limit, next_flush, self._next_timer)
+        if self._loop.seconds == limit:
+            return False
+        if self._loop.seconds == next_flush:
+            self._flushed_at = next_flush
+            await self._scheduler.flush()
+        await self.settle()
+        return True
+
+    def is_undecided(self, uids: Iterable[str]) -> bool:
+        """Return whether one of these pods is neither bound nor unschedulable, for example because `permit` waits."""
+        waiting = filter(None, map(self._scheduler.queue.get, uids))
+        return any(queued.place is not Place.UNSCHEDULABLE for queued in waiting)
+
+    def _on_unhandled(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        self._errors.append(_describe({"event": context["message"], "exc_info": context.get("exception")}))
+
+    def _on_pod(self, old: Obj | None, new: Obj | None) -> None:
+        if (new or old or {})["spec"].get("nodeName"):
+            self._changed_at = self._loop.seconds
+
+    def _next_flush(self) -> float:
+        """Return the first tick of a live scheduler that would retry a pod, or infinity."""
+        due = min(map(self._retry_time, self._scheduler.queue.pods()), default=math.inf)
+        if due == math.inf:
+            return due
+        return math.ceil(max(due, self._loop.seconds, self._flushed_at + FLUSH_SECONDS))
+
+    def _retry_time(self, queued: QueuedPod) -> float:
+        if queued.place is Place.BACKOFF:
+            return queued.backoff_until
+        if queued.place is not Place.UNSCHEDULABLE or queued.since > self._changed_at:
+            return math.inf  # the periodic retry would find the same cluster as the last attempt
+        periods = max(1, math.ceil((self._changed_at - queued.since) / UNSCHEDULABLE_TIMEOUT_SECONDS))
+        return queued.since + periods * UNSCHEDULABLE_TIMEOUT_SECONDS

@@ -1,0 +1,138 @@
+"""ValidatingAdmissionPolicy: rules in CEL for writes of any kind. Costs nothing while there is no binding."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from windlass.aio.fairness import spend
+from windlass.apimachinery.meta import labels_of
+from windlass.apimachinery.selectors import from_label_selector
+from windlass.errors import (
+    ApiError,
+    ErrorDetails,
+    FieldError,
+    ForbiddenError,
+    InvalidError,
+    TooLargeError,
+    UnauthorizedError,
+)
+from windlass.logs import get_logger
+from windlass.plugin.interfaces.admission import AdmissionRequest
+from windlass.plugin.interfaces.authn import ObjectReader
+from windlass_api.dynamic_admission.matching import is_exempt, matches, namespace_of, variables
+from windlass_api.policies.enforcement.violation import Violation
+
+if TYPE_CHECKING:  # the expression language is imported when there is a policy
+    from windlass_api.policies.enforcement.compiled_policy import CompiledPolicy
+
+Part = Mapping[str, Any]
+POLICIES = "validatingadmissionpolicies.admissionregistration.k8s.io"
+BINDINGS = "validatingadmissionpolicybindings.admissionregistration.k8s.io"
+ERRORS: Mapping[str, type[ApiError]] = {
+    "Forbidden": ForbiddenError, "Unauthorized": UnauthorizedError, "RequestEntityTooLarge": TooLargeError,
+}  # fmt: skip
+POLICY_COST = 30
+log = get_logger(__name__)
+
+
+class ValidatingAdmissionPolicies:
+    """Denies, warns about or logs the writes that violate a bound policy."""
+
+    name = "ValidatingAdmissionPolicy"
+    keeps_schema = True
+    admits = ()
+    validates_connect = True
+
+    def __init__(self) -> None:
+        self._compiled: dict[str, tuple[str, CompiledPolicy]] = {}
+
+    def admit(self, request: AdmissionRequest) -> None:
+        """Do nothing: this plugin only validates."""
+
+    def validate(self, request: AdmissionRequest) -> None:
+        """Raise for the first violated rule of a binding that denies."""
+        bindings = request.reader.list(BINDINGS)
+        if not bindings or is_exempt(request):
+            return
+        found = [*self._until_denied(bindings, request)]  # before any effect: a costly evaluation starts again
+        for name, binding, violation in found:
+            _enforce(name, binding, violation, request)
+
+    def _until_denied(
+        self, bindings: Sequence[Part], request: AdmissionRequest
+    ) -> Iterator[tuple[str, Part, Violation]]:
+        """Yield the violations with their policy's name and their binding, up to the first that denies the write."""
+        for binding in bindings:
+            policy = request.reader.get(POLICIES, "", binding["spec"]["policyName"])
+            if policy is not None and matches(binding["spec"].get("matchResources"), request):
+                for violation in self._violations(policy, binding, request):
+                    yield policy["metadata"]["name"], binding, violation
+                    if "Deny" in _actions(binding):
+                        return
+
+    def _violations(self, policy: Part, binding: Part, request: AdmissionRequest) -> Iterator[Violation]:
+        if not matches(policy["spec"].get("matchConstraints"), request):
+            return
+        spend(POLICY_COST)
+        inputs = {**variables(request), "namespaceObject": namespace_of(request)}
+        for parameters in _parameters(policy["spec"], binding["spec"], request):
+            if isinstance(parameters, Violation):
+                yield parameters
+            else:
+                yield from self._compile(policy, request.reader).violations({**inputs, "params": parameters})
+
+    def _compile(self, policy: Part, reader: ObjectReader) -> "CompiledPolicy":
+        from windlass_api.policies.enforcement.compiled_policy import CompiledPolicy  # noqa: PLC0415 - see above
+
+        name, version = policy["metadata"]["name"], policy["metadata"]["resourceVersion"]
+        known = self._compiled.get(name)
+        if known is None or known[0] != version:
+            self._compiled = {key: kept for key, kept in self._compiled.copy().items() if reader.get(POLICIES, "", key)}
+            known = self._compiled[name] = (version, CompiledPolicy(policy["spec"]))
+        return known[1]
+
+
+def _parameters(policy: Part, binding: Part, request: AdmissionRequest) -> Iterator[Any]:
+    """Yield each parameter object, or None for a policy without parameters."""
+    kind, reference = policy.get("paramKind"), binding.get("paramRef")
+    if kind is None or reference is None:
+        yield None
+        return
+    resource = request.reader.resource_of(kind["apiVersion"], kind["kind"])
+    if resource is None:
+        yield Violation(f"failed to find resource referenced by paramKind: '{kind['apiVersion']}, Kind={kind['kind']}'")
+        return
+    namespace = reference.get("namespace") or (request.namespace if resource.namespaced else "")
+    found: list[Part]
+    if reference.get("name"):
+        named = request.reader.get(resource.qualified, namespace, reference["name"])
+        found = [] if named is None else [named]
+    else:
+        selector = from_label_selector(reference.get("selector") or {})
+        listed = request.reader.list(resource.qualified, namespace)
+        found = [obj for obj in listed if selector.matches(labels_of(obj))]
+    yield from found
+    if not found and reference.get("parameterNotFoundAction") != "Allow":
+        yield Violation("no params found for policy binding with `Deny` parameterNotFoundAction")
+
+
+def _actions(binding: Part) -> Sequence[str]:
+    return binding["spec"].get("validationActions") or ("Deny",)
+
+
+def _enforce(policy: str, binding: Part, violation: Violation, request: AdmissionRequest) -> None:
+    actions, name = _actions(binding), binding["metadata"]["name"]
+    if "Warn" in actions:
+        request.warnings.append(
+            f"Validation failed for ValidatingAdmissionPolicy '{policy}' with binding '{name}': {violation.message}"
+        )
+    if "Audit" in actions:
+        log.info("policy_broken", policy=policy, binding=name, user=request.user.name, resource=request.resource,
+                 namespace=request.namespace, name=request.name, reason=violation.message)  # fmt: skip
+    if "Deny" in actions:
+        group = f".{request.group}" if request.group else ""
+        text = f"ValidatingAdmissionPolicy '{policy}' with binding '{name}' denied request: {violation.message}"
+        cause = FieldError("", text, reason="")  # for the reason Invalid, kubectl prints only the causes
+        raise ERRORS.get(violation.reason, InvalidError)(
+            f'{request.resource}{group} "{request.name}" is forbidden: {text}',
+            details=ErrorDetails(group=request.group, kind=request.resource, name=request.name, causes=[cause]),
+        )

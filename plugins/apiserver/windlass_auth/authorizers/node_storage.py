@@ -1,0 +1,132 @@
+"""A node's access to claims, volumes, attachments and snapshots: it reads those of its pods and manages those it provisions."""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.selectors import parse_field_selector
+from windlass.errors import BadRequestError
+from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader
+from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE, SELECTED_NODE
+from windlass_kinds.rules.claimed_volumes import claims_of, is_claimed_by
+
+CONTENTS, ATTACHMENTS = "volumesnapshotcontents", "volumeattachments"
+STORAGE = frozenset({
+    ("", "persistentvolumeclaims"),
+    ("", "persistentvolumes"),
+    ("snapshot.storage.k8s.io", CONTENTS),
+    ("storage.k8s.io", ATTACHMENTS),
+})  # fmt: skip
+NODE_SECRETS = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
+"""The fields of a CSI volume whose Secrets a node passes to the driver. The others are for the driver's controller."""
+ALLOWED = Decision(True)
+
+
+def authorize_storage(attributes: Attributes, node: str, reader: ObjectReader) -> Decision:
+    """Authorize a node's request for one of the resources in `STORAGE`."""
+    decide = {
+        "persistentvolumeclaims": _may_use_claim,
+        "persistentvolumes": _may_use_volume,
+        CONTENTS: _may_use_content,
+        ATTACHMENTS: _may_read_attachment,
+    }
+    if decide[attributes.resource](attributes, node, reader):
+        return ALLOWED
+    what = f"{attributes.resource} {attributes.namespace}/{attributes.name}".replace(" /", " ")
+    return Decision(False, f"{what}: no pod on node {node} uses it, and the node does not provision it")
+
+
+def _may_use_claim(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
+    """Allow reading and expanding the claims of the node's pods, and provisioning the claims for which the node was selected."""
+    verb = attributes.verb
+    name = requested_name(attributes)
+    namespace = attributes.namespace
+    if verb in ("list", "watch") and selected(attributes, SELECTED_NODE) == node:
+        return True
+    if verb == "patch":
+        claim = reader.get("persistentvolumeclaims", namespace, name)
+        is_expanding = attributes.subresource == "status" and _is_used(namespace, name, node, reader)
+        return claim is None or annotations_of(claim).get(SELECTED_NODE) == node or is_expanding
+    return verb in ("get", "list", "watch") and _is_used(namespace, name, node, reader)
+
+
+def _is_used(namespace: str, claim: str, node: str, reader: ObjectReader) -> bool:
+    pods = pods_of(node, namespace, reader) if namespace and claim else ()
+    return any(claim in dict(claims_of(pod)) for pod in pods)
+
+
+def selected(attributes: Attributes, field: str) -> str:
+    """Return the value that the request's field selector requires of a field, or ''."""
+    try:
+        requirements = parse_field_selector(attributes.field_selector).requirements
+    except BadRequestError:
+        return ""
+    values = {value for name, operator, value in requirements if (name, operator) == (field, "=")}
+    return values.pop() if len(values) == 1 else ""
+
+
+def requested_name(attributes: Attributes) -> str:
+    """Return the name of the one object that a request is limited to, or ''."""
+    return selected(attributes, "metadata.name") if attributes.verb in ("list", "watch") else attributes.name
+
+
+def pods_of(node: str, namespace: str, reader: ObjectReader) -> Iterator[Mapping[str, Any]]:
+    """Yield a node's pods in a namespace, or with '' in all of them."""
+    for pod in reader.list("pods", namespace, f"spec.nodeName={node}"):
+        if pod["spec"].get("nodeName") == node:  # a selector could misread an unusual name
+            yield pod
+
+
+def _may_use_volume(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
+    """Allow the volumes that the node provisioned, and reading those that are bound to its pods' claims."""
+    if attributes.verb == "create":
+        return True  # NodeRestriction checks the volume's owner and source
+    if _is_own(attributes, node, reader, "persistentvolumes"):
+        return True
+    if attributes.verb != "get" or not attributes.name:
+        return False
+    volume = reader.get("persistentvolumes", "", attributes.name) or {}
+    reference = (volume.get("spec") or {}).get("claimRef") or {}
+    return _is_used(reference.get("namespace", ""), reference.get("name", ""), node, reader)
+
+
+def is_volume_secret(namespace: str, name: str, node: str, reader: ObjectReader) -> bool:
+    """Return whether a node needs a Secret for the PersistentVolume of one of its pods, which may be in any namespace."""
+    sources = (volume["spec"].get("csi") or {} for volume in _volumes_of(node, reader))
+    references = (source.get(field) or {} for source in sources for field in NODE_SECRETS)
+    return any((ref.get("namespace"), ref.get("name")) == (namespace, name) for ref in references)
+
+
+def _volumes_of(node: str, reader: ObjectReader) -> Iterator[Mapping[str, Any]]:
+    """Yield the volumes that are bound to the claims of a node's pods.
+
+    Those that a node has created are left out: it could otherwise name any Secret in one, and read it.
+    """
+    for pod in pods_of(node, "", reader):
+        for claim_name, _ in claims_of(pod):
+            claim = reader.get("persistentvolumeclaims", pod["metadata"]["namespace"], claim_name)
+            volume = claim and reader.get("persistentvolumes", "", claim["spec"].get("volumeName") or "")
+            if claim and volume and is_claimed_by(volume, claim) and MADE_BY_NODE not in annotations_of(volume):
+                yield volume
+
+
+def _may_use_content(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
+    """Allow the snapshot contents of the node's volumes, except for creating and deleting them."""
+    return attributes.verb != "delete" and _is_own(attributes, node, reader, f"{CONTENTS}.snapshot.storage.k8s.io")
+
+
+def _may_read_attachment(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
+    """Allow reading the node's own attachments."""
+    if attributes.verb != "get" or not attributes.name:
+        return False
+    found = reader.get(f"{ATTACHMENTS}.storage.k8s.io", "", attributes.name)
+    return found is not None and found["spec"]["nodeName"] == node
+
+
+def _is_own(attributes: Attributes, node: str, reader: ObjectReader, resource: str) -> bool:
+    if attributes.verb in ("list", "watch"):
+        return selected(attributes, MADE_BY_NODE) == node
+    if attributes.verb not in ("get", "update", "patch", "delete") or not attributes.name:
+        return False
+    found = reader.get(resource, "", attributes.name)
+    return found is not None and annotations_of(found).get(MADE_BY_NODE) == node

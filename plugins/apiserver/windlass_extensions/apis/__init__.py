@@ -1,1 +1,0 @@
-"""The kinds that configure webhooks, policies, CRDs and aggregation."""

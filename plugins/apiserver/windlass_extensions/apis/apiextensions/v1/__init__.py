@@ -1,5 +1,0 @@
-"""apiextensions.k8s.io/v1: CustomResourceDefinitions."""
-
-from windlass_extensions.apis.apiextensions.v1.definition import KINDS
-
-__all__ = ["KINDS"]

@@ -1,0 +1,85 @@
+"""The `pods/resize` subresource: the cpu and memory of containers and sidecars can change, and nothing else."""
+
+from collections.abc import Iterator
+
+from windlass.apimachinery.field_errors import forbidden, invalid
+from windlass.apimachinery.meta import annotations_of, is_sidecar
+from windlass.apimachinery.quantity import parse_quantity
+from windlass.apimachinery.types import Obj
+from windlass.errors import FieldError
+from windlass_kinds.core.v1.containers.ephemeral import MIRROR
+from windlass_kinds.core.v1.pods.qos import pod_qos_class, qos_class
+
+GROUPS = ("containers", "initContainers")
+RESIZABLE = ("cpu", "memory")
+WRITTEN = ("resources", "resizePolicy")
+
+
+def copy_resources(requested: Obj, spec: Obj) -> None:
+    """Copy the containers' resources from the spec of a request. Other containers are copied whole, to be rejected."""
+    for group in GROUPS:
+        if _names(requested, group) != _names(spec, group):
+            spec[group] = requested.get(group) or []
+            continue
+        for wanted, container in zip(requested.get(group) or (), spec.get(group) or (), strict=True):
+            container.pop("resizePolicy", None)
+            container.update({field: wanted[field] for field in WRITTEN if field in wanted})
+
+
+def validate_resize(new: Obj, old: Obj) -> Iterator[FieldError]:
+    """Reject a resize of a pod that cannot be resized, and any change but those of cpu and memory."""
+    if reason := _why_not_resizable(old):
+        yield forbidden("spec", reason)
+        return
+    after, before = new["spec"], old["spec"]
+    if qos_class(after) != pod_qos_class(old):
+        yield invalid("spec", pod_qos_class(old), "Pod QOS Class may not change as a result of resizing")
+    for group in GROUPS:
+        if _names(after, group) != _names(before, group):
+            yield forbidden(f"spec.{group}", "containers may not be added, removed, renamed or reordered on resize")
+            continue
+        for index, (container, former) in enumerate(zip(after.get(group) or (), before.get(group) or (), strict=True)):
+            is_running = group == "containers" or is_sidecar(former)
+            yield from _validate_container(container, former, f"spec.{group}[{index}]", is_resizable=is_running)
+    if any(after.get(field) != before.get(field) for field in (after.keys() | before.keys()) - set(GROUPS)):
+        yield forbidden("spec", "only cpu and memory resources are mutable")
+
+
+def _why_not_resizable(pod: Obj) -> str:
+    if MIRROR in annotations_of(pod):
+        return "static pods cannot be resized"
+    if pod["spec"].get("resources") is not None:
+        return "pods with pod-level resources cannot be resized"
+    if (pod["spec"].get("os") or {}).get("name") == "windows":
+        return "windows pods cannot be resized"
+    # A node that can resize reports the resources of each running container.
+    statuses = (pod.get("status") or {}).get("containerStatuses") or ()
+    running = next((one for one in statuses if "running" in (one.get("state") or {})), None)
+    if running is not None and "resources" not in running:
+        return "Pod running on node without support for resize"
+    return ""
+
+
+def _validate_container(new: Obj, old: Obj, path: str, *, is_resizable: bool) -> Iterator[FieldError]:
+    after, before = new.get("resources") or {}, old.get("resources") or {}
+    for part in ("requests", "limits"):
+        if (before.get(part) or {}).keys() - (after.get(part) or {}).keys():
+            yield forbidden(f"{path}.resources.{part}", f"resource {part} cannot be removed")
+    if _without(new, RESIZABLE) != _without(old, RESIZABLE):
+        yield forbidden(path, "only cpu and memory resources are mutable")
+    elif not is_resizable and _without(new, ()) != _without(old, ()):
+        yield forbidden(f"{path}.resources", "resources for non-sidecar init containers are immutable")
+
+
+def _without(container: Obj, names: tuple[str, ...]) -> Obj:
+    """Return a container without some resources, in a form in which `1Ki` equals `1024`."""
+    resources = container.get("resources") or {}
+    amounts = {
+        part: {name: parse_quantity(text) for name, text in (resources.get(part) or {}).items() if name not in names}
+        for part in ("requests", "limits")
+    }
+    return {**container, "resources": resources | amounts}
+
+
+def _names(spec: Obj, group: str) -> list[str | None]:
+    return [container.get("name") for container in spec.get(group) or ()]

@@ -1,0 +1,79 @@
+"""Checks of a pod's status."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from windlass.apimachinery import checks, names
+from windlass.apimachinery.field_errors import duplicates, forbidden, invalid, invalid_each
+from windlass.apimachinery.meta import is_sidecar
+from windlass.apimachinery.types import Obj
+from windlass.errors import FieldError
+from windlass_kinds.core.v1.containers.security_validation import MAX_ID
+
+Pod = Mapping[str, Any]
+STATUS_FIELDS = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
+
+
+def validate_pod_status(pod: Pod) -> Iterator[FieldError]:
+    """Check the addresses, the condition types, the nominated node, the containers' users and the claims."""
+    status = pod.get("status") or {}
+    for field in ("podIPs", "hostIPs"):
+        yield from _validate_addresses([one.get("ip") or "" for one in status.get(field) or ()], f"status.{field}")
+    if status.get("hostIPs") and status["hostIPs"][0].get("ip") != status.get("hostIP"):
+        yield invalid("status.hostIPs[0].ip", status["hostIPs"][0].get("ip"), "must be equal to `hostIP`")
+    for index, condition in enumerate(status.get("conditions") or ()):
+        name = condition.get("type") or ""
+        yield from invalid_each(f"status.conditions[{index}].type", name, names.validate_qualified_name(name))
+    yield from checks.dns_subdomain(status.get("nominatedNodeName"), "status.nominatedNodeName")
+    for field in STATUS_FIELDS:
+        for index, one in enumerate(status.get(field) or ()):
+            if "user" in one:
+                yield from _validate_user(one["user"].get("linux") or {}, f"status.{field}[{index}].user.linux")
+    if claims := status.get("resourceClaimStatuses"):
+        yield from _validate_claims(claims, pod["spec"].get("resourceClaims") or (), "status.resourceClaimStatuses")
+
+
+def _validate_user(user: Mapping[str, Any], path: str) -> Iterator[FieldError]:
+    for number in (user.get("uid", 0), user.get("gid", 0), *(user.get("supplementalGroups") or ())):
+        yield from checks.in_range(0, MAX_ID)(number, path)
+
+
+def _validate_claims(statuses: Sequence[Obj], claims: Sequence[Obj], path: str) -> Iterator[FieldError]:
+    known = {claim.get("name") for claim in claims}
+    yield from duplicates(path, (one.get("name") for one in statuses), "name")
+    for index, one in enumerate(statuses):
+        if (name := one.get("name")) not in known:
+            yield invalid(f"{path}[{index}].name", name, "must match the name of an entry in `spec.resourceClaims`")
+        if (claim := one.get("resourceClaimName")) is not None:
+            yield from invalid_each(
+                f"{path}[{index}].resourceClaimName", claim, names.validate_dns1123_subdomain(claim)
+            )
+
+
+def _validate_addresses(addresses: Sequence[str], path: str) -> Iterator[FieldError]:
+    for index, address in enumerate(addresses):
+        yield from invalid_each(f"{path}[{index}]", address, names.validate_ip_address(address))
+    if len({":" in address for address in addresses}) < len(addresses):
+        yield invalid(path, addresses, "may specify no more than one IP for each IP family")
+
+
+def validate_state_transitions(new: Pod, old: Pod) -> Iterator[FieldError]:
+    """Reject a status that loses the result of a container that is not restarted."""
+    policy = (old.get("spec") or {}).get("restartPolicy")
+    sidecars = {one["name"] for one in old["spec"].get("initContainers") or () if is_sidecar(one)}
+    after, before = new.get("status") or {}, old.get("status") or {}
+    for field in STATUS_FIELDS:
+        effective = "Never" if field == "ephemeralContainerStatuses" else policy
+        if effective == "Always":
+            continue
+        results = {one.get("name"): _terminated(one, "state") for one in before.get(field) or ()}
+        for index, one in enumerate(after.get(field) or ()):
+            result = results.get(one.get("name"))
+            if result is None or one.get("name") in sidecars or (effective == "OnFailure" and result.get("exitCode")):
+                continue
+            if _terminated(one, "state") is None and _terminated(one, "lastState") is None:
+                yield forbidden(f"status.{field}[{index}].state", "may not be transitioned to non-terminated state")
+
+
+def _terminated(container: Mapping[str, Any], field: str) -> Any:
+    return (container.get(field) or {}).get("terminated")

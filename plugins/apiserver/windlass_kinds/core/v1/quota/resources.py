@@ -1,0 +1,73 @@
+"""The resource names that quotas and limit ranges accept. Pure."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from windlass.apimachinery import names
+from windlass.apimachinery.field_errors import invalid, invalid_each
+from windlass.apimachinery.names import is_extended
+from windlass.apimachinery.quantity import parse_quantity
+from windlass.errors import FieldError
+
+COMPUTE = frozenset({"cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory"})
+STANDARD = COMPUTE | {
+    "ephemeral-storage", "requests.ephemeral-storage", "limits.ephemeral-storage", "requests.storage", "pods",
+    "resourcequotas", "services", "replicationcontrollers", "secrets", "persistentvolumeclaims", "configmaps",
+    "services.nodeports", "services.loadbalancers",
+}  # fmt: skip
+HUGE_PAGES = ("hugepages-", "requests.hugepages-")
+LEGACY_COUNTS = frozenset({"configmaps", "secrets", "replicationcontrollers", "resourcequotas"})
+"""Core resources whose objects are also counted under their bare name; pods, services and claims count their own."""
+
+TERMINATING, NOT_TERMINATING = "Terminating", "NotTerminating"
+BEST_EFFORT, NOT_BEST_EFFORT = "BestEffort", "NotBestEffort"
+PRIORITY_CLASS, CROSS_NAMESPACE = "PriorityClass", "CrossNamespacePodAffinity"
+ATTRIBUTES_CLASS = "VolumeAttributesClass"
+VALUELESS_SCOPES = frozenset({TERMINATING, NOT_TERMINATING, BEST_EFFORT, NOT_BEST_EFFORT, CROSS_NAMESPACE})
+SCOPES = VALUELESS_SCOPES | {PRIORITY_CLASS, ATTRIBUTES_CLASS}
+
+
+def is_standard(name: str) -> bool:
+    """Return whether a quota may name a resource without a domain."""
+    return name in STANDARD or name.startswith(HUGE_PAGES)
+
+
+def scope_allows(scope: str, name: str) -> bool:
+    """Return whether a standard resource is valid for a scope."""
+    if scope == ATTRIBUTES_CLASS:
+        return name in ("persistentvolumeclaims", "requests.storage")
+    return name == "pods" or (name in COMPUTE and scope != BEST_EFFORT)
+
+
+def count_name(group: str, plural: str) -> str:
+    """Return the name under which objects of a resource are counted: `count/deployments.apps`."""
+    return f"count/{plural}.{group}" if group else f"count/{plural}"
+
+
+def validate_quota_name(name: str, path: str) -> list[FieldError]:
+    """Check the name of a resource that a quota limits."""
+    problems = list(names.validate_qualified_name(name))
+    if not problems and "/" not in name and not is_standard(name):
+        problems = ["must be a standard resource type or fully qualified", "must be a standard resource for quota"]
+    return invalid_each(path, name, problems)
+
+
+def validate_amounts(amounts: Mapping[str, Any] | None, path: str) -> list[FieldError]:
+    """Check the names and amounts of a map of limits."""
+    found = []
+    for name, value in (amounts or {}).items():
+        item = f"{path}[{name}]"
+        found += validate_quota_name(name, item)
+        amount = parse_quantity(value)
+        if amount < 0:
+            found.append(invalid(item, value, "must be greater than or equal to 0"))
+        elif (_is_counted(name) or is_extended(name)) and amount != amount.to_integral_value():
+            found.append(invalid(item, value, "must be an integer"))
+    return found
+
+
+def _is_counted(name: str) -> bool:
+    return name in {
+        "pods", "resourcequotas", "services", "replicationcontrollers", "secrets", "persistentvolumeclaims",
+        "configmaps", "services.nodeports", "services.loadbalancers",
+    }  # fmt: skip

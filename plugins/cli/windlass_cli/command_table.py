@@ -1,0 +1,30 @@
+"""The commands for applications, in the order of `windlass --help`, which imports this module and no command."""
+
+from windlass import CommandRegistration
+
+
+def _command(name: str, target: str, summary: str) -> CommandRegistration:
+    return CommandRegistration(name, f"windlass_cli.commands.{target}", summary, "applications")
+
+
+def _node_command(name: str, target: str, summary: str) -> CommandRegistration:
+    return CommandRegistration(name, f"windlass_cli.commands.{target}", summary, "cluster")
+
+
+COMMANDS = [
+    _command("create", "create:create", "Create a Secret, a ConfigMap or a namespace."),
+    _command("delete", "delete:delete", "Delete objects, by name or as manifest files list them."),
+    _command("diff", "diff:diff", "Show what applying manifest files would change."),
+    _command("why", "why:why", "Show why something does not work."),
+    _command("get", "get:get", "List objects of any kind."),
+    _command("describe", "describe:describe", "Show objects in detail, with their events."),
+    _command("logs", "logs:logs", "Print the logs of a pod, or of all pods of a workload."),
+    _command("exec", "exec:exec_", "Run a command in a container."),
+    _command("port-forward", "port_forward:port_forward", "Forward local ports to a pod, Service or workload."),
+    _command("scale", "scale:scale", "Set the number of pods of a workload."),
+    _command("rollout", "rollout:rollout", "Wait for, list, undo or restart rollouts."),
+    _command("top", "top:top", "Show the CPU and memory usage of pods or nodes, or devices."),
+    _node_command("drain", "drain:drain", "Cordon a node and evict its pods."),
+    _node_command("cordon", "cordon:cordon", "Stop scheduling new pods on a node."),
+    _node_command("uncordon", "cordon:uncordon", "Schedule pods on a node again."),
+]

@@ -1,0 +1,107 @@
+"""`windlass diff`."""
+
+import difflib
+import sys
+from collections.abc import Sequence
+
+import click
+
+from windlass import NotFoundError, Obj
+from windlass.apimachinery.parsing.yamlwrite import to_yaml
+from windlass.client.manifests import ObjectResult, apply_manifests
+from windlass.commands import echo_styled, read_submission, show_results
+from windlass.objects import annotations_of, labels_of
+from windlass_cli.toolkit.command import AppCommand, app_command, file_options, given_namespace
+from windlass_cli.toolkit.documents import LAST_APPLIED, without_managed_fields
+from windlass_cli.toolkit.scope import Scope
+
+STYLES = (("---", "bold"), ("+++", "bold"), ("@@", "cyan"), ("-", "red"), ("+", "green"))
+GENERATED = ("uid", "creationTimestamp", "resourceVersion", "generation")
+APPLYSET_LABELS = ("applyset.kubernetes.io/part-of", "windlass.dev/applyset-")
+"""They depend on where the files are, so two checkouts of the same files would always differ."""
+MASK = "***"
+
+
+class _DiffCommand(AppCommand):
+    error_exit_code = 2  # as in diff(1), 1 means that there are differences
+
+
+@app_command(cls=_DiffCommand)
+@file_options(required=True)
+@click.option("--prune", is_flag=True, help="Also show what `windlass apply --prune` would delete.")
+@click.option("--force-conflicts", is_flag=True, help="Compare with `windlass apply --force-conflicts`.")
+@click.option("--field-manager", default="", help="Owner of the applied fields.  [default: windlass-apply]")
+@click.option("--server-side", is_flag=True, hidden=True, expose_value=False)
+def diff(
+    *, scope: Scope, paths: Sequence[str], recursive: bool, prune: bool, force_conflicts: bool, field_manager: str
+) -> None:
+    """Show what `windlass apply` would change. The values of Secrets are masked.
+
+    Exits with 0 if nothing would change, 1 if something would, and 2 after an error.
+    """
+    namespace = given_namespace()
+    submission = read_submission(
+        paths, recursive=recursive, namespace=namespace, prune=prune, connection=scope.connection
+    )
+    results = scope.run(
+        lambda client: apply_manifests(
+            client,
+            submission.files,
+            namespace=namespace,
+            default_namespace=submission.namespace or scope.namespace,
+            dry_run=True,
+            force=force_conflicts,
+            field_manager=field_manager,
+            include_object=True,
+            apply_set=submission.apply_set,
+        )
+    )
+    # Reading an unchanged object again would only show what controllers have done since the dry run.
+    changes = [
+        result for result in results if result.action != "unchanged" and (result.object or result.action == "pruned")
+    ]
+    differences = [line for result in changes for line in _compare(scope, result)]
+    for line in differences:
+        echo_styled(next(((line, style) for start, style in STYLES if line.startswith(start)), line))
+    for result in results:
+        if result.action == "kept":
+            click.echo(f"{result.label} would be kept: {result.hint}", err=True)
+    show_results([result for result in results if result.error is not None], dry_run=True)
+    sys.exit(1 if differences else 0)
+
+
+def _compare(scope: Scope, result: ObjectResult) -> list[str]:
+    """Return the unified diff between the stored object and the result of the dry run."""
+    try:
+        live = _comparable(scope.within(result.namespace).get(result.resource, result.name))
+    except NotFoundError:
+        live = {}
+    merged = _comparable(result.object) if result.object else {}
+    if (result.resource.group, result.kind) == ("", "Secret"):
+        live, merged = _masked(live, merged, "before"), _masked(merged, live, "after")
+    name = "/".join(filter(None, (result.namespace, result.label)))
+    before, after = (to_yaml(obj).splitlines() if obj else [] for obj in (live, merged))
+    return list(difflib.unified_diff(before, after, f"live/{name}", f"merged/{name}", lineterm=""))
+
+
+def _comparable(obj: Obj) -> Obj:
+    """Leave out what applying does not set. Controllers can change it between the dry run and the read."""
+    metadata = without_managed_fields(obj)["metadata"]
+    kept = {key: value for key, value in obj.items() if key != "status"}
+    labels = {key: value for key, value in labels_of(obj).items() if not key.startswith(APPLYSET_LABELS)}
+    metadata = {key: value for key, value in metadata.items() if key not in (*GENERATED, "labels")}
+    return {**kept, "metadata": metadata | ({"labels": labels} if labels else {})}
+
+
+def _masked(secret: Obj, other: Obj, side: str) -> Obj:
+    """Replace a Secret's values, and mark those that differ in `other`."""
+
+    def mask(values: Obj, others: Obj) -> Obj:
+        return {key: MASK if others.get(key, value) == value else f"{MASK} ({side})" for key, value in values.items()}
+
+    masked = secret | {
+        key: mask(secret[key], other.get(key) or {}) for key in ("data", "stringData") if secret.get(key)
+    }
+    if LAST_APPLIED in (annotations := annotations_of(secret)):
+        masked["metadata"] = {**secret["metadata"], "annotations": {**annotations, LAST_APPLIED: MASK}}
+    return masked

@@ -1,0 +1,205 @@
+"""`windlass drain`."""
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+import click
+
+from windlass import ApiError, ConflictError, NotFoundError, Obj, WindlassError
+from windlass.apis.resources import DAEMONSETS, NODES, PERSISTENTVOLUMES, PODS
+from windlass.client import Client
+from windlass.objects import annotations_of, get_controller_of
+from windlass_cli.commands.cordon import node_arguments, select_nodes, set_cordon
+from windlass_cli.toolkit.command import Timeout, app_command, dry_run_option, report
+from windlass_cli.toolkit.scope import Scope
+from windlass_kinds.objects.volumes import claim_ref, claims_of, fits_node, node_terms
+
+RETRY_SECONDS = 5.0
+POLL_SECONDS = 1.0
+MIRROR = "kubernetes.io/config.mirror"
+
+
+@dataclass(frozen=True, slots=True)
+class Guard:
+    """A sort of pod that stops a drain unless `option` is given."""
+
+    option: str
+    reason: str
+    warning: str
+
+
+DAEMON = Guard("--ignore-daemonsets", "their DaemonSet would start them again", "ignoring DaemonSet-managed pods")
+LOCAL_DATA = Guard("--delete-emptydir-data", "their emptyDir volumes would be lost", "deleting pods with emptyDir data")
+UNMANAGED = Guard("--force", "no controller would replace them", "deleting pods that no controller replaces")
+
+
+@app_command()
+@node_arguments
+@click.option("--ignore-daemonsets", is_flag=True, help="Continue if there are pods of DaemonSets, and leave them.")
+@click.option("--delete-emptydir-data", is_flag=True, help="Also evict pods with emptyDir volumes, whose data is lost.")
+@click.option("--force", is_flag=True, help="Also evict pods that no controller replaces.")
+@click.option("--pod-selector", default="", help="Evict only the pods with these labels.")
+@click.option("--grace-period", type=int, default=-1, help="Seconds for each pod to exit.  [default: the pod's]")
+@click.option("--timeout", type=Timeout(), default="0", help="How long to wait.  [default: no limit]")
+@dry_run_option
+def drain(  # noqa: PLR0913 - one per option
+    *,
+    scope: Scope,
+    names: Sequence[str],
+    selector: str,
+    ignore_daemonsets: bool,
+    delete_emptydir_data: bool,
+    force: bool,
+    pod_selector: str,
+    grace_period: int,
+    timeout: float,
+    dry_run: bool,
+) -> None:
+    """Cordon a node and evict its pods, for maintenance.
+
+    Evictions wait for PodDisruptionBudgets. The node stays cordoned until `windlass uncordon`, also after an error.
+    """
+    given = {DAEMON: ignore_daemonsets, LOCAL_DATA: delete_emptydir_data, UNMANAGED: force}
+    nodes = select_nodes(scope, names, selector)
+    # All nodes first, so that no pod moves to one that is drained next.
+    for node in nodes:
+        set_cordon(scope, node, cordoned=True, dry_run=dry_run)
+    for node in nodes:
+        pods = scope.within("").items(PODS, pod_selector, f"spec.nodeName={node}")
+        evictable = _check_guards(scope, node, pods, {guard for guard, is_given in given.items() if is_given})
+        _warn_of_local_volumes(scope, node, evictable)
+        for pod in evictable:
+            click.echo(f"evicting pod {_name(pod)}{' (dry run)' if dry_run else ''}")
+        if not dry_run:
+            scope.run(Evictions(node, evictable, None if grace_period < 0 else grace_period, timeout).run)
+        click.echo(f"node/{node} drained{' (dry run)' if dry_run else ''}")
+
+
+def _name(pod: Obj) -> str:
+    return f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
+
+
+def _check_guards(scope: Scope, node: str, pods: Sequence[Obj], lifted: set[Guard]) -> list[Obj]:
+    """Return the pods to evict. Raises WindlassError, before any eviction, if a guard applies that is not lifted."""
+    pods = [pod for pod in pods if MIRROR not in annotations_of(pod)]
+    guarded: dict[Guard, list[str]] = defaultdict(list)
+    for pod in pods:
+        for guard in _guards_of(scope, pod):
+            guarded[guard].append(_name(pod))
+    lines = [
+        f"  {', '.join(names)}: {guard.reason}; use {guard.option} to continue"
+        for guard, names in guarded.items()
+        if guard not in lifted
+    ]
+    if lines:
+        raise WindlassError("\n".join([f"node/{node} was not drained, because of these pods:", *lines]))
+    for guard, names in guarded.items():
+        click.echo(f"warning: {guard.warning}: {', '.join(names)}", err=True)
+    return [pod for pod in pods if _name(pod) not in guarded.get(DAEMON, ())]
+
+
+def _warn_of_local_volumes(scope: Scope, node: str, pods: Sequence[Obj]) -> None:
+    """Name the claims that no other node can use."""
+    used = {
+        f"{pod['metadata']['namespace']}/{name}"
+        for pod in pods
+        for name, is_ephemeral in claims_of(pod)
+        if not is_ephemeral
+    }
+    if not used:
+        return
+    local = []
+    with suppress(ApiError):  # a drain needs no right to read volumes
+        others = [other for other in scope.items(NODES) if other["metadata"]["name"] != node]
+        for volume in scope.items(PERSISTENTVOLUMES):
+            claim = f"{claim_ref(volume).get('namespace')}/{claim_ref(volume).get('name')}"
+            is_local = claim in used and node_terms(volume) and not any(fits_node(volume, other) for other in others)
+            if is_local and volume["status"].get("phase") == "Bound":
+                local.append(claim)
+    if local:
+        fix = f"`windlass volumes move --from-node {node}` moves them"
+        click.echo(f"warning: the pods of these claims cannot run on another node: {', '.join(local)}; {fix}", err=True)
+
+
+def _guards_of(scope: Scope, pod: Obj) -> list[Guard]:
+    if pod["status"].get("phase") in ("Succeeded", "Failed"):
+        return []
+    owner = get_controller_of(pod)
+    if owner is not None and owner["kind"] == "DaemonSet":
+        try:
+            scope.within(pod["metadata"]["namespace"]).get(DAEMONSETS, owner["name"])
+        except NotFoundError:
+            owner = None
+        else:
+            return [DAEMON]
+    has_local_data = any("emptyDir" in volume for volume in pod["spec"].get("volumes") or ())
+    return [*([LOCAL_DATA] if has_local_data else []), *([UNMANAGED] if owner is None else [])]
+
+
+class Evictions:
+    """Evicts the pods of one node concurrently, so that a pod that must wait for its budget delays no other."""
+
+    def __init__(self, node: str, pods: Sequence[Obj], grace_seconds: int | None, timeout_seconds: float) -> None:
+        self._node = node
+        self._remaining = {_name(pod): pod for pod in pods}
+        self._grace_seconds = grace_seconds
+        self._timeout_seconds = timeout_seconds
+
+    async def run(self, client: Client) -> None:
+        """Return when the pods no longer exist. Raises WindlassError with those that still do."""
+        try:
+            async with asyncio.timeout(self._timeout_seconds), asyncio.TaskGroup() as group:
+                for pod in self._remaining.values():
+                    group.create_task(self._remove(client, pod))
+        except TimeoutError:
+            report(f"timed out after {self._timeout_seconds:g}s")
+        if self._remaining:
+            raise WindlassError(f"node/{self._node} was not drained; it still has {', '.join(self._remaining)}")
+
+    async def _remove(self, client: Client, pod: Obj) -> None:
+        try:
+            await self._evict(client, pod)
+            while await _exists(client, pod):  # noqa: ASYNC110 - polling needs no right to watch
+                await asyncio.sleep(POLL_SECONDS)
+        except ApiError as error:
+            report(f"pod {_name(pod)}: {error}")
+        else:
+            del self._remaining[_name(pod)]
+            click.echo(f"pod/{pod['metadata']['name']} evicted")
+
+    async def _evict(self, client: Client, pod: Obj) -> None:
+        metadata, reported = pod["metadata"], ""
+        while True:
+            try:
+                await client.evict(
+                    metadata["namespace"],
+                    metadata["name"],
+                    uid=metadata["uid"],
+                    grace_period_seconds=self._grace_seconds,
+                )
+            except (NotFoundError, ConflictError):  # it is deleted, or a new pod has its name
+                if not await _exists(client, pod):
+                    return
+            except ApiError as error:
+                if error.code != 429 and not error.namespace_is_going:
+                    raise
+                reason = " ".join([error.message, *(cause.message for cause in error.details.causes)])
+                if reason != reported:
+                    click.echo(f"waiting to evict pod {_name(pod)}: {reason}", err=True)
+                reported = reason
+            else:
+                return
+            await asyncio.sleep(RETRY_SECONDS)
+
+
+async def _exists(client: Client, pod: Obj) -> bool:
+    metadata = pod["metadata"]
+    try:
+        return bool(
+            (await client.get(PODS, metadata["name"], metadata["namespace"]))["metadata"]["uid"] == metadata["uid"]
+        )
+    except NotFoundError:
+        return False

@@ -1,0 +1,111 @@
+"""`windlass why`: prints the API server's diagnosis."""
+
+import json
+import sys
+from collections.abc import Sequence
+
+import click
+
+from windlass import ForbiddenError, NotFoundError, Obj, WindlassError
+from windlass.commands import echo_styled
+from windlass_cli.toolkit.command import all_namespaces_option, app_command
+from windlass_cli.toolkit.completion import complete_targets
+from windlass_cli.toolkit.scope import Scope
+from windlass_cli.toolkit.targets import Target, parse_targets
+
+PATH = "/windlass.dev/diagnosis"
+HAS_ERRORS, IS_INCOMPLETE = 1, 3
+COLOURS = {"error": "red", "warning": "yellow", "note": "cyan"}
+
+
+@app_command()
+@click.argument("arguments", nargs=-1, metavar="[KIND/NAME]", shell_complete=complete_targets)
+@all_namespaces_option
+@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format.")
+def why(scope: Scope, arguments: Sequence[str], output: str) -> None:
+    """Show why something does not work: the cause, the evidence and the fix.
+
+    Examines one object with what it depends on, a namespace, or with -A the whole cluster including its nodes.
+    Exits with 1 if it finds an error, and otherwise with 3 if something could not be checked.
+
+    \b
+      windlass why
+      windlass why deployment/web
+      windlass why -A -o json
+    """  # noqa: D301 - click's marker for a block that it must not wrap
+    target = _target(scope, arguments)
+    diagnosis = _request(scope, target)
+    if output == "json":
+        click.echo(json.dumps(diagnosis, indent=2))
+    else:
+        where = f"namespace {scope.namespace}" if scope.namespace else "the cluster"
+        _show(diagnosis, target.label if target else where, scope.namespace)
+    if any(problem["severity"] == "error" for problem in diagnosis["problems"]):
+        sys.exit(HAS_ERRORS)
+    sys.exit(IS_INCOMPLETE if diagnosis["skipped"] else 0)
+
+
+def _target(scope: Scope, arguments: Sequence[str]) -> Target | None:
+    if not arguments:
+        return None
+    target, *others = parse_targets(scope.kinds, arguments)
+    if others or not target.name:
+        raise click.UsageError("name one object, such as deployment/web, or none to examine the whole namespace")
+    if target.kind.resource.namespaced and not scope.namespace:
+        raise click.UsageError("an object is in one namespace: use -n instead of -A")
+    return target
+
+
+def _request(scope: Scope, target: Target | None) -> Obj:
+    params = {"namespace": scope.namespace} | ({"kind": target.kind.key, "name": target.name} if target else {})
+    try:
+        return scope.read(PATH, params)
+    except (ForbiddenError, NotFoundError) as error:
+        if error.details.name:  # it is about the object, not about the route
+            raise
+        raise WindlassError(
+            "the API server offers no diagnosis: it needs a newer Windlass, with the plugin windlass-diagnosis"
+        ) from error
+
+
+def _show(diagnosis: Obj, subject: str, namespace: str) -> None:
+    for index, problem in enumerate(diagnosis["problems"]):
+        if index:
+            click.echo()
+        _show_problem(problem, namespace)
+    if not diagnosis["problems"]:
+        _show_no_problem(diagnosis, subject, namespace)
+    for note in diagnosis.get("notes", ()):
+        click.echo()
+        _show_problem(note, namespace)
+    for skipped in diagnosis["skipped"]:
+        echo_styled(("not checked:", "yellow"), f" {skipped['resource']}: {skipped['message']}", err=True)
+    if diagnosis["simulated"]:
+        echo_styled(("note:", "cyan"), " this cluster only simulates containers, so no application runs", err=True)
+
+
+def _show_problem(problem: Obj, namespace: str) -> None:
+    severity = problem["severity"]
+    echo_styled((f"{severity}:", COLOURS[severity]), " ", (_label(problem["object"], namespace), "bold"))
+    echo_styled(("  cause: ", "bold"), problem["cause"])
+    for line in problem["evidence"]:
+        echo_styled(("         | ", "dim"), line)
+    echo_styled(("  fix:   ", "bold"), problem["fix"])
+
+
+def _show_no_problem(diagnosis: Obj, subject: str, namespace: str) -> None:
+    if diagnosis["pending"]:
+        click.echo("No problem is known, but not everything is ready:")
+        for pending in diagnosis["pending"]:
+            click.echo(f"  {_label(pending['object'], namespace)}: {pending['message']}")
+    elif diagnosis["skipped"]:
+        click.echo(f"No problems found in {subject}, as far as it could be checked.")
+    else:
+        echo_styled((f"No problems found in {subject}.", "green"))
+
+
+def _label(obj: Obj, namespace: str) -> str:
+    """Name an object as in a command, with its namespace if that is not the chosen one."""
+    return f"{obj['kind'].lower()}/{obj['name']}" + (
+        f" -n {obj['namespace']}" if obj["namespace"] not in ("", namespace) else ""
+    )

@@ -1,0 +1,146 @@
+"""Makes a click command behave like one of kubectl's: its spellings of options, and a quiet end when it is interrupted."""
+
+import functools
+import math
+import os
+import signal
+import sys
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import click
+
+from windlass import WindlassError
+from windlass.cli.connection import kubeconfig_options
+from windlass.cli.kubectl.spelling import KubectlCommand, split_leading_options
+from windlass.cli.manifest_files import path_options
+from windlass.commands import Seconds, connection_of, data_dir_option, submission_options
+from windlass_cli.toolkit.completion import complete_containers, complete_namespaces
+from windlass_cli.toolkit.scope import Scope
+
+SCOPE_PARAMETERS = ("namespace", "all_namespaces", "kubeconfig", "context", "data_dir")
+KILLED_BY = 128
+"""A shell reports this plus the number of the signal that terminated a process."""
+
+selector_option = click.option("-l", "--selector", default="", help="Label selector, such as app=web.")
+field_selector_option = click.option(
+    "--field-selector", default="", help="Field selector, such as status.phase=Running."
+)
+all_namespaces_option = click.option("-A", "--all-namespaces", is_flag=True, help="Look in every namespace.")
+container_option = click.option(
+    "-c", "--container", default="", shell_complete=complete_containers, help="Container.  [default: the first]"
+)
+no_headers_option = click.option("--no-headers", is_flag=True, help="Do not print the names of the columns.")
+dry_run_option = click.option("--dry-run", is_flag=True, help="Only print what would be done.")
+
+
+class Timeout(Seconds):
+    """A duration. As in kubectl, 0 means no limit."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
+        """Return the number of seconds."""
+        return math.inf if value in ("0", "0s") else super().convert(value, param, ctx)
+
+
+class AppGroup(click.Group):
+    """A group that accepts `-n` and the like before its subcommand, and other names for its subcommands."""
+
+    def __init__(self, *arguments: Any, aliases: Mapping[str, str] | None = None, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._aliases = aliases or {}
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Move the leading options behind the subcommand."""
+        leading, rest = split_leading_options(args)
+        return super().parse_args(ctx, [rest[0], *leading, *rest[1:]] if rest else [])
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        """Find a subcommand by any of its names."""
+        return super().get_command(ctx, self._aliases.get(cmd_name, cmd_name))
+
+
+class AppCommand(KubectlCommand):
+    """A command of this plugin. An expected error ends it with `error_exit_code`."""
+
+    error_exit_code = 1
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Run the command. After Ctrl-C or a closed pipe, exit without a message, as if the signal had been fatal."""
+        try:
+            return super().invoke(ctx)
+        except KeyboardInterrupt:
+            ctx.exit(KILLED_BY + signal.SIGINT)
+        except BrokenPipeError:
+            # Python flushes stdout at exit, which would fail again.
+            os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+            ctx.exit(KILLED_BY + signal.SIGPIPE)
+        except WindlassError as error:
+            report(error)
+            ctx.exit(self.error_exit_code)
+
+
+def app_command(
+    name: str | None = None, cls: type[AppCommand] = AppCommand, *, connects: bool = True
+) -> Callable[..., click.Command]:
+    """Declare a command like `click.command`, and pass it the `scope` that `-n`, `-A` and the kubeconfig select.
+
+    Without `connects`, the command works without a kubeconfig, and calls `current_scope` when it needs one.
+    """
+
+    def decorate(function: Callable[..., None]) -> click.Command:
+        def run(**arguments: Any) -> None:
+            own = {key: value for key, value in arguments.items() if key not in SCOPE_PARAMETERS}
+            if connects:
+                own["scope"] = current_scope()
+            function(**own)
+
+        namespace_option = click.option(
+            "-n",
+            "--namespace",
+            default="",
+            shell_complete=complete_namespaces,
+            help="Namespace.  [default: the context's]",
+        )
+        command = click.command(name, cls)(function)
+        command.params += click.command()(namespace_option(kubeconfig_options(data_dir_option(run)))).params
+        command.callback = run
+        return command
+
+    return decorate
+
+
+def current_scope() -> Scope:
+    """Return the scope that the command line selects. Raises ConfigError."""
+    ctx = click.get_current_context()
+    connection = connection_of(ctx)
+    if ctx.params.get("all_namespaces"):
+        return Scope(connection, "")
+    return Scope(connection, given_namespace() or connection.kubeconfig.namespace or "default")
+
+
+def file_options(*, required: bool) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """Add `-f` and `-k`, which are passed as `paths`, `-R`, and the options of `read_submission`."""
+    return lambda command: path_options(required=required)(submission_options(command))
+
+
+def naming_file_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add `-f` and `-k`, which are passed as `paths`, and `-R`, which `select` reads."""
+
+    @path_options(required=False, what="Instead of names: a manifest file")
+    @functools.wraps(command)
+    def run(*, recursive: bool, **arguments: Any) -> None:  # noqa: ARG001
+        command(**arguments)
+
+    return run
+
+
+def given_namespace() -> str:
+    """Return the value of `-n`, or ''. Unlike the context's namespace, it rejects manifests that name another."""
+    return str(click.get_current_context().params["namespace"])
+
+
+def report(error: object) -> None:
+    """Print an error in the form that `windlass` uses."""
+    click.echo(f"windlass: {error}", err=True)
+    for line in getattr(error, "hint", "").splitlines():
+        click.echo(f"hint: {line}", err=True)

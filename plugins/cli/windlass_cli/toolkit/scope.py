@@ -1,0 +1,92 @@
+"""The cluster and the namespace that a command works on."""
+
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from functools import cached_property
+from typing import TYPE_CHECKING, TypeVar
+
+import orjson
+
+from windlass import Obj, Resource
+from windlass.commands import Connection
+from windlass_cli.toolkit.kinds import Kinds, path_of
+from windlass_cli.toolkit.targets import Target
+
+if TYPE_CHECKING:
+    from windlass.client import Client
+
+T = TypeVar("T")
+PAGE_SIZE = 500
+
+
+class Scope:
+    """Reads objects with blocking requests. `namespace` is '' for all namespaces."""
+
+    def __init__(self, connection: Connection, namespace: str, timeout_seconds: float = 60.0) -> None:
+        self.connection = connection
+        self.namespace = namespace
+        self._timeout_seconds = timeout_seconds
+
+    @cached_property
+    def kinds(self) -> Kinds:
+        """The server's kinds."""
+        return Kinds(self.read)
+
+    def read(self, path: str, params: Mapping[str, str] | None = None, headers: Mapping[str, str] | None = None) -> Obj:
+        """Return the document at a path. Empty parameters are left out. Raises ApiError."""
+        return self.connection.get(path, params, headers, timeout_seconds=self._timeout_seconds)
+
+    def pages(self, path: str, params: Mapping[str, str], headers: Mapping[str, str] | None = None) -> Iterator[Obj]:
+        """Yield the pages of a list."""
+        token = ""
+        while True:
+            page = self.read(path, {**params, "limit": str(PAGE_SIZE), "continue": token}, headers)
+            yield page
+            if not (token := page.get("metadata", {}).get("continue", "")):
+                return
+
+    def get(self, resource: Resource, name: str) -> Obj:
+        """Return an object. Raises NotFoundError."""
+        return self.read(path_of(resource, self.namespace, name))
+
+    def items(self, resource: Resource, label_selector: str = "", field_selector: str = "") -> list[Obj]:
+        """Return the selected objects, each with its `apiVersion` and `kind`."""
+        params = {"labelSelector": label_selector, "fieldSelector": field_selector}
+        return [
+            {"apiVersion": resource.api_version, "kind": page["kind"].removesuffix("List"), **item}
+            for page in self.pages(path_of(resource, self.namespace), params)
+            for item in page.get("items") or ()
+        ]
+
+    def patch(
+        self, path: str, patch: object, field_manager: str, patch_type: str = "merge-patch", *, dry_run: bool = False
+    ) -> None:
+        """Patch an object. Raises ApiError."""
+        params = {"fieldManager": field_manager} | ({"dryRun": "All"} if dry_run else {})
+        headers = {"Content-Type": f"application/{patch_type}+json"}
+        self.write("PATCH", path, patch, params=params, headers=headers)
+
+    def write(self, method: str, path: str, body: object, **options: Mapping[str, str]) -> Obj:
+        """Send a request with the `params` and `headers` in `options`, and return the response. Raises ApiError."""
+        return dict(orjson.loads(self.run(lambda client: client.raw(method, path, body=body, **options)).body))
+
+    def within(self, namespace: str) -> "Scope":
+        """Return the scope of another namespace."""
+        return Scope(self.connection, namespace, self._timeout_seconds)
+
+    def of(self, target: Target) -> "Scope":
+        """Return the scope that contains a target."""
+        return self.within(target.namespace) if target.namespace else self
+
+    def path(self, target: Target, subresource: str = "") -> str:
+        """Return the URL path of a target."""
+        return target.kind.path(self.of(target).namespace, target.name, subresource)
+
+    def run(self, work: "Callable[[Client], Awaitable[T]]") -> T:
+        """Run a coroutine function with a client. If tasks of a TaskGroup fail, the first error is raised."""
+        try:
+            return self.connection.run(work)
+        except ExceptionGroup as group:
+            error: Exception = group
+            while isinstance(error, ExceptionGroup):
+                error = error.exceptions[0]
+            raise error from None

@@ -4,11 +4,11 @@ import base64
 import re
 import socket
 import ssl
-from pathlib import Path
 
 import pytest
 import yaml
 
+from tests.support.repository import ROOT
 from tests.support.trust import CASES, create_cases, serving
 from windlass.client.kubeconfig import load_kubeconfig
 from windlass.errors import WindlassError
@@ -19,8 +19,6 @@ from windlass_api.aggregation import front_proxy
 from windlass_api.webhooks import caller
 from windlass_network.acme import authority
 from windlass_oci.registries import transport
-
-ROOT = Path(__file__).parents[2]
 
 
 @pytest.fixture(scope="module")

@@ -13,10 +13,10 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
+from tests.support.repository import ROOT
 from windlass.cli.main import cli
 from windlass.client.rollout import diagnosis, tracking, waiting
 
-ROOT = Path(__file__).parents[3]
 DEPLOYMENT = """\
 apiVersion: apps/v1
 kind: Deployment

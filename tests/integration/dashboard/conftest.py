@@ -2,16 +2,16 @@
 
 import sys
 from importlib import import_module
-from pathlib import Path
 
 import pytest
 
 from tests.support.browser import chromium
 from tests.support.dashboard import gateway_thread
 from tests.support.dashboard_pages import MARKUP, SECONDS, logged_in
+from tests.support.repository import ROOT
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 
-EXAMPLES = Path(__file__).parents[3] / "examples/plugins/one-file"
+EXAMPLES = ROOT / "examples/plugins/one-file"
 
 
 @pytest.fixture(scope="module")

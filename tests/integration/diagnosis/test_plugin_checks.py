@@ -3,18 +3,18 @@
 import asyncio
 import importlib
 import sys
-from pathlib import Path
 from types import ModuleType
 
 import pytest
 
 import windlass
+from tests.support.repository import ROOT
 from tests.support.workloads import core, workload
 from windlass.apis.resources import DEPLOYMENTS, SERVICEACCOUNTS
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 from windlass_diagnosis import Check, Problem, examination
 
-EXAMPLES = Path(__file__).parents[3] / "examples/plugins/one-file"
+EXAMPLES = ROOT / "examples/plugins/one-file"
 plugin = ModuleType("more_checks")
 plugin.checks = list
 

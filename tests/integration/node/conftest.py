@@ -20,6 +20,7 @@ import pytest
 from tests.support.cluster import environment_for
 from tests.support.pods import pod_manifest
 from tests.support.processes import has_exited, kill
+from tests.support.repository import ROOT
 from tests.support.waiting import wait_until
 from windlass.cli.local.datadir import DataDir
 from windlass.testing.dockerd import PrivateDockerd
@@ -32,7 +33,6 @@ WAIT_SECONDS = 120.0
 REUSE_SECONDS = 20.0
 """Well below the time after which the API server closes an idle connection."""
 PODS = "/api/v1/namespaces/default/pods"
-ROOT = Path(__file__).parents[3]
 AGENT_MODULES = (
     "windlass_hostagent.main", "windlass_runtime.docker.driver", "windlass_runtime.process.driver",
     "windlass_network.bridge.driver", "windlass_network.nftables.driver",

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.cluster import SHORT_LIVED_GO
+from tests.support.repository import ROOT
 
 
 class SharedEnvironment:
@@ -65,7 +66,7 @@ def build_wheels(tmp_path_factory):
     def build(*sources):
         target = tmp_path_factory.mktemp("wheels")
         command = [sys.executable, "-m", "tests.support.wheels", target, *sources]
-        done = subprocess.run(command, cwd=Path(__file__).parents[3], capture_output=True, text=True, check=False)
+        done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
         return sorted(target.glob("*.whl"))
 

@@ -9,10 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.repository import ROOT
 from tests.support.waiting import wait_until
 from windlass.testing.netns import private_network
 
-EXAMPLES = Path(__file__).parents[3] / "examples/plugins"
+EXAMPLES = ROOT / "examples/plugins"
 OURS = ("windlass-runtime-docker", "windlass-runtime-process", "windlass-runtime-hollow", "windlass-network-bridge",
         "windlass-storage")  # fmt: skip
 THEIRS = {

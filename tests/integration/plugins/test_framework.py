@@ -13,10 +13,11 @@ from pathlib import Path
 import pytest
 
 from tests.support.manual import FILE, Shell, script_of, sections
+from tests.support.repository import ROOT
 from tests.support.waiting import wait_until
 from windlass.testing.ports import free_port
 
-EXAMPLE = Path(__file__).parents[3] / "examples/framework"
+EXAMPLE = ROOT / "examples/framework"
 GUIDE = sections("framework.md")
 DONE = "-- done --\n"
 SERVER = """

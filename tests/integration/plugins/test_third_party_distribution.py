@@ -9,15 +9,13 @@ import sys
 import urllib.error
 import urllib.request
 from importlib import metadata
-from pathlib import Path
 
 import pytest
 from packaging.requirements import Requirement
 
-from tests.support.repository import declared_dependencies
+from tests.support.repository import ROOT, declared_dependencies
 from windlass.testing.ports import free_port
 
-ROOT = Path(__file__).parents[3]
 EXAMPLE = ROOT / "examples/plugins/require-labels"
 SOURCES = ("core", "hostagent", "plugins")
 CONFIG = '[plugins.config.require-labels]\nlabels = ["team", "cost-centre"]\n'

@@ -1,13 +1,13 @@
 """The tutorial is followed word for word: its files written, its commands run, in one shell, as a new user would."""
 
 import re
-from pathlib import Path
 
 import pytest
 
+from tests.support.repository import ROOT
 from windlass.testing.netns import private_network
 
-PAGE = Path(__file__).parents[3] / "docs/writing_plugins.md"
+PAGE = ROOT / "docs/writing_plugins.md"
 BLOCK = re.compile(r"^```(sh|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 ENVIRONMENT = "python3 -m venv"
 """Begins the one block that is not run: the test has an environment, which needs no package index."""

@@ -2,11 +2,11 @@
 
 import re
 import sys
-from pathlib import Path
 from types import ModuleType
 
 import pytest
 
+from tests.support.repository import ROOT
 from windlass import hookimpl
 from windlass.errors import InvalidError
 from windlass.plugin.interfaces.scheduler import SUCCESS, SchedulerPluginRegistration
@@ -15,7 +15,7 @@ from windlass_kinds.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, 
 
 GPU = "nvidia.com/gpu"
 NODES = [NodeOptions("gpus", devices={GPU: 2})]
-GUIDE = (Path(__file__).parents[3] / "docs" / "node_plugins.md").read_text()
+GUIDE = (ROOT / "docs" / "node_plugins.md").read_text()
 
 
 def pod(name, share, count=1):

@@ -3,11 +3,12 @@
 import os
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
-EXAMPLE = Path(__file__).parents[3] / "examples/plugins/gang-scheduler"
+from tests.support.repository import ROOT
+
+EXAMPLE = ROOT / "examples/plugins/gang-scheduler"
 
 
 @pytest.mark.long

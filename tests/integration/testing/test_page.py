@@ -3,11 +3,12 @@
 import re
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
-PAGE = Path(__file__).parents[3] / "docs/testing.md"
+from tests.support.repository import ROOT
+
+PAGE = ROOT / "docs/testing.md"
 
 
 @pytest.mark.long

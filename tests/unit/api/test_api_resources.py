@@ -11,6 +11,7 @@ import pytest
 from marshmallow import Schema, fields, validate
 
 from tests.support.api_server import serving
+from tests.support.repository import ROOT
 from tests.support.server_parts import server_entry_points, server_over
 from tests.unit.api.custom_kinds.conftest import Custom, certificate, definition
 from tests.unit.api.test_extensions import EVE, grant
@@ -23,7 +24,7 @@ from windlass.plugin.files import PluginFile
 from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass.store.memory import MemoryStore
 
-PAGE = Path(__file__).parents[3] / "docs/server_plugins.md"
+PAGE = ROOT / "docs/server_plugins.md"
 CORE, OWN = "/api/v1/namespaces/default", "/apis/example.org/v1/namespaces/default"
 TABLE = {"accept": "application/json;as=Table;g=meta.k8s.io;v=v1"}
 CERTIFICATES = Resource("certs.example.org", "v1", "certificates")

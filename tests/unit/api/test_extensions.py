@@ -12,6 +12,7 @@ import falcon.asgi
 import pytest
 
 from tests.support import go_client
+from tests.support.repository import ROOT
 from tests.support.server_parts import build_app, server_entry_points
 from windlass import DriverRegistration, PluginError, hookimpl
 from windlass.api.config import ApiConfig
@@ -25,7 +26,7 @@ from windlass.store.memory import MemoryStore
 from windlass.testing.clock import FakeClock
 from windlass.testing.kinds import builtin_scheme
 
-EXAMPLES = Path(__file__).parents[3] / "examples/plugins/one-file"
+EXAMPLES = ROOT / "examples/plugins/one-file"
 CMS = "/api/v1/namespaces/default/configmaps"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 EVE = {"user": "eve", "groups": ()}

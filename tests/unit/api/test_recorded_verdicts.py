@@ -1,11 +1,11 @@
 """Windlass gives the answers that a real kube-apiserver gave. See tests/reference."""
 
 import re
-from pathlib import Path
 
 from tests.reference import known, recording, report, servers, verdicts
 from tests.reference.seeds import kinds
 from tests.reference.session import Session
+from tests.support.repository import ROOT
 
 
 async def test_windlass_gives_the_recorded_responses():
@@ -25,6 +25,6 @@ async def test_windlass_gives_the_recorded_responses():
 
 
 def test_the_manual_lists_the_known_differences():
-    page = (Path(__file__).parents[3] / "docs/limitations.md").read_text()
+    page = (ROOT / "docs/limitations.md").read_text()
     table = page.partition("## Differences from kube-apiserver")[2].partition("\n#")[0]
     assert set(re.findall(r"^\| (.+?) \|", table, re.MULTILINE)[1:]) == {one.name for one in known.KNOWN}

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from tests.support.repository import ROOT
 from windlass.cli.commands.plugins import plugins
 from windlass.config import PLUGINS_VARIABLE, load_config
 from windlass.manager.schedulers import build_schedulers
@@ -165,7 +166,7 @@ def test_a_profile_option_is_loaded_by_the_schema(check):
 
 
 def test_the_examples_have_no_mistakes(check, monkeypatch):
-    projects = sorted((Path(__file__).parents[3] / "examples").glob("**/windlass_*/plugin.py"))
+    projects = sorted((ROOT / "examples").glob("**/windlass_*/plugin.py"))
     projects = [module for module in projects if "build" not in module.parts]
     directory = Path(load_config(None).plugins.directories[-1])
     for module in projects:

@@ -1,11 +1,12 @@
 """Kind sources and asynchronous admission, as a third party writes them."""
 
 import re
-from pathlib import Path
 
 import pytest
 
-PAGE = (Path(__file__).parents[3] / "docs/server_plugins.md").read_text()
+from tests.support.repository import ROOT
+
+PAGE = (ROOT / "docs/server_plugins.md").read_text()
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 NOTES = "/apis/example.org/v1/namespaces/default/notes"
 NOTE = {"apiVersion": "example.org/v1", "kind": "Note", "metadata": {"name": "first"}, "text": "hello"}

@@ -4,7 +4,6 @@ import json
 import re
 from contextlib import asynccontextmanager
 from importlib import metadata
-from pathlib import Path
 
 import marshmallow
 import orjson
@@ -12,6 +11,7 @@ import pytest
 from falcon.testing import ASGIConductor
 from marshmallow import fields
 
+from tests.support.repository import ROOT
 from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.plain.schemas import translate
 from windlass.apimachinery.scheme import Resource
@@ -28,7 +28,7 @@ from windlass.testing.cluster.parts import chosen_plugins
 from windlass_kinds.core.v1.pods.pod import Pod
 
 POOLS, NOTES = (Resource("example.org", "v1", plural, namespaced=False) for plural in ("pools", "notes"))
-PAGE = Path(__file__).parents[3] / "docs/custom_kinds.md"
+PAGE = ROOT / "docs/custom_kinds.md"
 PLUGIN = """
 import dataclasses, enum
 import marshmallow

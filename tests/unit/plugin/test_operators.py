@@ -7,12 +7,13 @@ from types import ModuleType
 
 import pytest
 
+from tests.support.repository import ROOT
 from windlass import Resource, hookimpl
 from windlass.apis.resources import CONFIGMAPS
 from windlass.operators import Operator, PermanentError, TemporaryError
 
 BACKUPS = Resource("example.org", "v1", "backups")
-PAGE = Path(__file__).parents[3] / "docs" / "operators.md"
+PAGE = ROOT / "docs" / "operators.md"
 
 
 def definition(subresources):

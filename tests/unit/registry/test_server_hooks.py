@@ -6,13 +6,13 @@ import sys
 from contextlib import asynccontextmanager
 from functools import partial
 from importlib.metadata import EntryPoint
-from pathlib import Path
 from types import ModuleType
 
 import pytest
 from falcon.testing import ASGIConductor
 
 from tests.support.pods import pod_manifest
+from tests.support.repository import ROOT
 from tests.support.server_parts import server_entry_points
 from tests.support.waiting import eventually
 from windlass import (
@@ -47,7 +47,7 @@ from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass.store.memory import MemoryStore
 from windlass.testing.clock import FakeClock
 
-PAGE = Path(__file__).parents[3] / "docs" / "server_plugins.md"
+PAGE = ROOT / "docs" / "server_plugins.md"
 NAMESPACE = "default"
 SERVICE = {"metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}}
 

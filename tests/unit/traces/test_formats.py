@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.repository import ROOT
 from windlass.errors import WindlassError
 from windlass.plugin.traces import TraceNode, TraceTask
 from windlass_kinds.objects.devices import device_share
@@ -208,7 +209,7 @@ def test_a_nodes_file_replaces_the_header_and_splits_swf_jobs(load):
 
 
 def test_the_example_format_is_read_beside_the_built_in_ones(load):
-    example = runpy.run_path(str(Path(__file__).parents[3] / "examples/plugins/sacct_traces.py"))
+    example = runpy.run_path(str(ROOT / "examples/plugins/sacct_traces.py"))
     registrations = [*example["register_trace_formats"](), *register_trace_formats()]
     [task] = load(NODES, example["HEADER"] + "7|100|60|4\n", registrations=registrations).tasks
     assert task == TraceTask("7", 4000, arrival_seconds=100, duration_seconds=60)

@@ -4,13 +4,13 @@ import asyncio
 import runpy
 import sys
 import threading
-from pathlib import Path
 from queue import SimpleQueue
 from types import ModuleType
 
 import pytest
 
 from tests.support.agent import extension, make_pod
+from tests.support.repository import ROOT
 from windlass import DriverRegistration, hookimpl
 from windlass.apis.resources import PODS
 from windlass.config import PluginsConfig
@@ -24,7 +24,7 @@ from windlass_hostagent.extensions import build_extensions
 from windlass_hostagent.pods import listeners
 from windlass_hostagent.pods.listeners import ContainerListeners
 
-EXAMPLE = Path(__file__).parents[4] / "examples/plugins/one-file/container_log.py"
+EXAMPLE = ROOT / "examples/plugins/one-file/container_log.py"
 BROKEN = """
 from windlass import DriverRegistration, hookimpl
 

@@ -1,6 +1,6 @@
 """Requests of the node `n1`, each with the status code of a kube-apiserver that has NodeRestriction enabled.
 
-`test_node_access.py` checks the codes against that server, and `tests/unit/api/test_node_access.py` against Windlass.
+`test_node_access.py` checks the codes against that server, and `tests/unit/plugins/apiserver/api/test_node_access.py` against Windlass.
 Every write is a dry run, so the cases are independent.
 """
 

@@ -14,7 +14,7 @@ SHARED_ON_PURPOSE = {
     ("Service", "kube-system", "kube-dns"),
     ("IPAddress", "", "10.96.0.10"),
 }
-"""Manifests expect these names. `tests/unit/api/test_add_ons.py` applies CoreDNS's Service."""
+"""Manifests expect these names. `tests/unit/plugins/apiserver/api/test_add_ons.py` applies CoreDNS's Service."""
 NEEDS_CLIENT_CA = ("ConfigMap", "kube-system", "extension-apiserver-authentication")
 """Kubernetes has it too, but not the reference, which accepts no client certificates."""
 COMPARED = ("ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding", "FlowSchema", "PriorityLevelConfiguration")

@@ -1,6 +1,6 @@
 """Kubeconfigs, what a server sees of a client that uses each, and that server with its proxies.
 
-`tests/unit/client/test_kubeconfig_access.py` checks Windlass against `CASES`, and
+`tests/unit/core/client/test_kubeconfig_access.py` checks Windlass against `CASES`, and
 `tests/integration/test_like_kubectl.py` checks kubectl against them.
 """
 

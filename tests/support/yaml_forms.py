@@ -1,7 +1,7 @@
 """YAML, and the value of its field `v` for kubectl.
 
-`tests/unit/apimachinery/test_manifest_files.py` checks Windlass against this table, and
-`tests/integration/cli/test_like_kubectl.py` checks kubectl against it.
+`tests/unit/core/apimachinery/test_manifest_files.py` checks Windlass against this table, and
+`tests/integration/plugins/cli/test_like_kubectl.py` checks kubectl against it.
 """
 
 HEAD = "apiVersion: example.org/v1\nkind: Thing\nmetadata: {name: a}\n"

@@ -12,7 +12,7 @@ import click
 from windlass.cli import overview
 from windlass.cli.commands.version import version
 from windlass.cli.kubectl.spelling import split_leading_options
-from windlass.cli.own_commands import OWN_COMMANDS, Command, resolve
+from windlass.cli.own_commands import FALLBACK_COMMANDS, OWN_COMMANDS, Command, resolve
 from windlass.cli.terminal import filtered_output, report, unfiltered_output
 from windlass.errors import ConfigError, WindlassError
 from windlass.gc_tuning import seldom_collecting
@@ -87,8 +87,8 @@ class WindlassGroup(click.Group):
         """Find a command. Core's own come first; `resolve_command` makes the exceptions."""
         name = cmd_name.removeprefix(BUILT_IN)
         with seldom_collecting():
-            if name in OWN_COMMANDS:
-                return resolve(OWN_COMMANDS[name])
+            if own := self._own(ctx, name):
+                return resolve(own)
             plugins = self._from_plugins(ctx)
             found = plugins.get(name) if name == cmd_name else plugins.built_in(name)
             return resolve(found) if found else None
@@ -105,10 +105,16 @@ class WindlassGroup(click.Group):
         if not (ctx.resilient_parsing or args[0].startswith("-") or self.get_command(ctx, args[0])):
             ctx.fail(overview.unknown_command(args[0], self._visible(ctx)))
         name, command, rest = super().resolve_command(ctx, args)
-        is_own = not name or name in OWN_COMMANDS or name.startswith(BUILT_IN)
+        is_own = not name or name.startswith(BUILT_IN) or self._own(ctx, name)
         if not is_own and not self._from_plugins(ctx).is_built_in(args[0]):
             ctx.with_resource(unfiltered_output())
         return name, command, rest
+
+    def _own(self, ctx: click.Context, name: str) -> Command | None:
+        """Return core's command of this name, unless it is a fallback for a built-in plugin that is installed."""
+        if name in FALLBACK_COMMANDS and self._from_plugins(ctx).built_in(name) is None:
+            return FALLBACK_COMMANDS[name]
+        return OWN_COMMANDS.get(name)
 
     def _overriding(self, ctx: click.Context, name: str) -> click.Command | None:
         """Return a third party's command that has the name of a newer built-in one."""
@@ -116,7 +122,7 @@ class WindlassGroup(click.Group):
             return None
         with seldom_collecting():
             plugins = self._from_plugins(ctx)
-            is_built_in = name in OWN_COMMANDS or plugins.built_in(name) is not None
+            is_built_in = self._own(ctx, name) or plugins.built_in(name)
             owned = plugins.third_party(name) if is_built_in else None
         if owned is None:
             return None
@@ -130,7 +136,8 @@ class WindlassGroup(click.Group):
             enabled = self._from_plugins(ctx).enabled()
         found = {name: command for name, command in enabled.items() if " " not in name}  # see `ExtensibleGroup`
         first = {name: command for name, command in found.items() if self._from_plugins(ctx).is_cluster_managers(name)}
-        return {**first, **OWN_COMMANDS} | {name: one for name, one in found.items() if name not in OWN_COMMANDS}
+        own = {name: command for name in (*FALLBACK_COMMANDS, *OWN_COMMANDS) if (command := self._own(ctx, name))}
+        return {**first, **own} | {name: one for name, one in found.items() if name not in own}
 
     def _visible(self, ctx: click.Context) -> dict[str, Command]:
         return {name: command for name, command in self._all(ctx).items() if not getattr(command, "hidden", False)}

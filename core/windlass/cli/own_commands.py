@@ -21,6 +21,8 @@ OWN_COMMANDS = {
     **_own("daemons", "apiserver", "servers.apiserver", "Run the API server."),
     **_own("daemons", "manager", "servers.manager", "Run the controllers and the scheduler."),
 }
+FALLBACK_COMMANDS: dict[str, CommandRegistration] = {}
+"""Basic commands for core alone. Each gives way to a built-in plugin's command of its name, even to a blocked one."""
 
 
 def resolve(command: Command) -> click.Command:

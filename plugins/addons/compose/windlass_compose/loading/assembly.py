@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from windlass.apimachinery.parsing.yamlparse import Document
+from windlass.documents import Document
 from windlass_compose.loading.documents import Evaluation, File, Resets, parse_file
 from windlass_compose.loading.dotenv import read_variables
 from windlass_compose.loading.session import InvalidKeyError, Keys, Session, blaming, shown

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from windlass.apimachinery.parsing.yamlparse import Document, Position, parse_untyped_documents
+from windlass.documents import Document, Position, parse_untyped_documents
 from windlass.errors import BadRequestError, TooLargeError
 from windlass_compose.loading.interpolation import interpolate
 from windlass_compose.loading.scalars import typed_value

@@ -10,13 +10,14 @@ from datetime import datetime
 from decimal import Decimal
 from typing import Any
 
-from windlass.apimachinery.parsing.scalars import TAG, plain_value, scalar_value
+from windlass.documents import plain_value, scalar_value
 
+_TAG = "tag:yaml.org,2002:"
 _DATE = r"(\d{4})-(\d\d?)-(\d\d?)"
 _TIME = r"(\d\d?):(\d\d?):(\d\d?)(\.\d+)?"
 _TIMESTAMP = re.compile(rf"{_DATE}(?:(?:[Tt](?=.*[-+Z])| (?!.*[-+Z])){_TIME}(Z|[-+]\d\d:\d\d)?)?", re.ASCII)
 _WHOLE = re.compile(r"[-+]?(0[xX][0-9a-fA-F_]+|0[bBoO][0-7_]+|0[0-7_]*|[1-9][0-9_]*)")
-_TYPE_TAGS = frozenset(TAG + name for name in ("int", "float", "bool", "null", "binary"))
+_TYPE_TAGS = frozenset(_TAG + name for name in ("int", "float", "bool", "null", "binary"))
 # Go's %v prints a float with an exponent outside this range of decimal exponents.
 _PLAIN_EXPONENTS = range(-4, 6)
 
@@ -33,7 +34,7 @@ def typed_value(text: str, tag: str) -> Any:
     """Return the value of a scalar. `tag` is '' for a plain one. Raises ValueError."""
     if tag in _TYPE_TAGS:
         return scalar_value(text, tag, is_plain=True)
-    if tag not in ("", TAG + "timestamp"):
+    if tag not in ("", _TAG + "timestamp"):
         return scalar_value(text, None, is_plain=False)
     value = plain_value(text)
     if isinstance(value, str):

@@ -6,13 +6,13 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from windlass.apimachinery.parsing.yamlparse import MAX_BYTES, Budget, Position
-from windlass.config.text import EncodingError, decode_text
+from windlass.documents import Budget, EncodingError, Position, decode_text
 from windlass_compose.loading.source import ComposeError, Source
 
 Keys = tuple[str | int, ...]
 """The way to a value, such as `("services", "web", "ports", 0)`."""
 NEEDS_LOCAL_FILES = "needs files of your machine, which the server cannot read; use `windlass apply -f FILE`"
+MAX_BYTES = Budget().characters
 _MAX_READS = 2000
 _MAX_DOCUMENTS = 2000
 _MAX_COPIED_BYTES = 2 * MAX_BYTES

@@ -8,7 +8,7 @@ from typing import Any
 from marshmallow import Schema, ValidationError, fields, pre_load, validate
 
 from windlass import Obj, WindlassError
-from windlass.apimachinery.parsing.yamlparse import parse_yaml
+from windlass.documents import parse_yaml
 
 VERSIONS = ("0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "1.0.0", "1.1.0", "1.2.0")
 STAGES = ("prestart", "createRuntime", "createContainer", "startContainer", "poststart", "poststop")

@@ -1,0 +1,25 @@
+"""Read the files that users write: text in any usual encoding, and YAML with line numbers, within limits.
+
+`parse_yaml` gives every value the type that it has in a manifest. A format with other types, such as Compose's, starts
+from `parse_untyped_documents`, and converts its scalars with `plain_value` and `scalar_value`; these are provisional.
+"""
+
+from windlass.apimachinery.parsing.jsonparse import Parsed
+from windlass.apimachinery.parsing.scalars import plain_value, scalar_value
+from windlass.apimachinery.parsing.yamlparse import Budget, Document, Position, parse_untyped_documents, parse_yaml
+from windlass.apimachinery.parsing.yamlwrite import to_yaml
+from windlass.config.text import EncodingError, decode_text
+
+__all__ = [
+    "Budget",
+    "Document",
+    "EncodingError",
+    "Parsed",
+    "Position",
+    "decode_text",
+    "parse_untyped_documents",
+    "parse_yaml",
+    "plain_value",
+    "scalar_value",
+    "to_yaml",
+]

@@ -171,7 +171,8 @@ def test_all_machines_return_if_an_api_server_exits(fleet, tmp_path):
     with fleet.undisturbed():
         result = install(fleet, write_wheel(tmp_path, "exits", "1.0", plugin=EXITS_ON_MACHINE_2), check=False)
     assert result.returncode == 1
-    assert "machine2: " in result.stderr
+    assert "rolled back: machine2: " in result.stderr
+    assert "apiserver exited" in result.stderr
     assert {key for key, pid in fleet.pids().items() if before[key] != pid} == {(1, "apiserver"), (2, "apiserver")}
     assert installed(fleet) == {number: ["greeter"] for number in fleet.numbers}
     assert [fleet.machines.cluster(number).request("GET", "/greeting") for number in (1, 2, 3)] == ["ahoy"] * 3

@@ -7,8 +7,8 @@ image or process, whatever an admission plugin adds to it. It has the lowest pri
 import re
 import socket
 import time
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Callable
+from contextlib import closing, suppress
 from typing import TypeVar
 from uuid import uuid4
 
@@ -33,6 +33,8 @@ RETRY_SECONDS = 10.0
 """An API server that has just started may reject requests until its caches are synced."""
 NAMESPACE, LABEL, PREFIX = "kube-system", "windlass.dev/rollout-probe", "windlass-probe-"
 LOWEST_PRIORITY = -(2**31)
+MAX_TERMS = 3
+"""How often a probe runs if the manager keeps losing the Lease."""
 MIN_EXITS = 2
 """One exit of a controller may be due to an outage of the API server."""
 PLUGIN_FAILURE = re.compile(r"scheduler plugin \S+ failed in ")
@@ -122,20 +124,26 @@ class ControlPlane:
         labels = {LABEL: uuid4().hex}
         template = {"metadata": {"labels": labels}, "spec": _pod_spec()}
         spec = {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}
-        with self._probing("controllers/replicaset"):
+
+        def probe() -> None:
             path = self._create(REPLICASETS, "ReplicaSet", {"spec": spec})
             failure = f"it wrote no status within {PROBE_SECONDS:g} s"
             poll(lambda: self._read(path).get("status", {}).get("observedGeneration"), failure)
 
+        self._run_as_leader("controllers/replicaset", probe)
+
     def schedule(self) -> None:
         """Wait for the scheduler's decision on a pod. That no node fits is a valid one, and has called every filter."""
-        with self._probing("schedulers/"):
+
+        def probe() -> None:
             priority = {"value": LOWEST_PRIORITY, "preemptionPolicy": "Never"}
             name = self._create(PRIORITYCLASSES, "PriorityClass", priority).rpartition("/")[2]
             # Admission reads the classes from a cache, and denies the pod until that has the new one.
             path = poll(lambda: self._create_pod(name), f"the API server does not find the PriorityClass {name}")
             failure = f"it made no decision within {PROBE_SECONDS:g} s"
             poll(lambda: self._is_decided(path), failure)
+
+        self._run_as_leader("schedulers/", probe)
 
     def exiting_loops(self) -> set[str]:
         """Return the controllers and schedulers that this machine's manager has had to restart repeatedly."""
@@ -160,20 +168,27 @@ class ControlPlane:
             return [spec for spec in specs if spec["process"] == "manager"]
         return []
 
-    @contextmanager
-    def _probing(self, driver: str) -> Iterator[None]:
-        """Skip a probe of a driver that is turned off. Otherwise check that this manager has responded, and clean up."""
+    def _run_as_leader(self, driver: str, probe: Callable[[], None]) -> None:
+        """Run the probe of a driver unless that is turned off, and repeat it if another manager may have responded.
+
+        A healthy manager stops leading if its API server takes long to restart. The Lease names it until it expires, so
+        `lead` does not notice that, and a standby takes over during the probe.
+        """
         plugins = [plugin for report in self._manager_reports() for plugin in report.get("plugins") or ()]
         if plugins and not any(name.startswith(driver) for one in plugins for name in one.get("drivers", ())):
             raise SkippedError("that is turned off")
-        try:
-            yield
-            lease = self._connection.request(MANAGER_LEASE, retry_seconds=RETRY_SECONDS)
-            if lease["spec"].get("holderIdentity") != self._identity():
-                raise RolloutError("it lost the Lease meanwhile")
-        finally:
-            delete_probes(self._connection)
-            self._connection.close()
+        for term in range(MAX_TERMS):
+            if term:
+                self.lead()
+            try:
+                probe()
+                lease = self._connection.request(MANAGER_LEASE, retry_seconds=RETRY_SECONDS)
+            finally:
+                delete_probes(self._connection)
+                self._connection.close()
+            if lease["spec"].get("holderIdentity") == self._identity():
+                return
+        raise RolloutError(f"it lost the Lease {MAX_TERMS} times meanwhile")
 
     def _create(self, resource: Resource, kind: str, content: Obj, query: str = "") -> str:
         """Create an object and return its path. A denial skips the probe, whereas an error of the server fails it."""

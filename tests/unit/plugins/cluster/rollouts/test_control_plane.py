@@ -184,10 +184,20 @@ def test_an_object_that_another_client_deletes_is_no_failure(world):
         world.probes.reconcile()
 
 
-def test_another_managers_work_does_not_count(world):
+def test_another_managers_work_does_not_count(world, monkeypatch):
     (world.host.data_dir.run / "manager.identity").write_text(f"standby_{os.getpid()}_0")
+    monkeypatch.setattr(world.probes, "lead", lambda: None)
     with pytest.raises(RolloutError, match="lost the Lease"):
         world.probes.reconcile()
+
+
+@pytest.mark.parametrize(("probe", "kind"), [("reconcile", "ReplicaSet"), ("schedule", "Pod")])
+def test_a_manager_that_lost_the_lease_once_leads_and_is_probed_again(world, monkeypatch, probe, kind):
+    identity = world.host.data_dir.run / "manager.identity"
+    identity.write_text(f"standby_{os.getpid()}_0")
+    monkeypatch.setattr(world.probes, "lead", lambda: identity.write_text(world.identity))
+    getattr(world.probes, probe)()
+    assert len({obj["metadata"]["name"] for obj in world.faults.created if obj["kind"] == kind}) >= 2
 
 
 def test_the_lease_is_not_offered_to_the_previous_manager(world, impatient):

@@ -1,19 +1,20 @@
 """`windlass restart`."""
 
+from contextlib import suppress
 from pathlib import Path
 
 import click
 
 from windlass.cli.connection import connect, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.options import config_option, data_dir_option
+from windlass.cli.options import FILE, config_option, data_dir_option
 from windlass.errors import ConfigError
 from windlass_cluster.api_address.announced import extend_addresses
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.up import changed_options, plan_cluster, start, up
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
 from windlass_cluster.growth.lock import unchanged
-from windlass_cluster.lifecycle.rolling_restart import restart_member, restart_processes
+from windlass_cluster.lifecycle.rolling_restart import RestartError, restart_member, restart_processes
 from windlass_cluster.lifecycle.sequence import process_names
 from windlass_cluster.planning.command_lines import Options, arguments
 from windlass_cluster.planning.drivers import Drivers
@@ -37,6 +38,8 @@ CHANGEABLE = frozenset({"config", "plugins_dirs", "max_pods"})
     type=click.IntRange(0),
     help=f"With --cluster: how long a machine must stay healthy before the next one has its turn.  [default: {SETTLE_SECONDS}]",
 )
+# A rollout passes this to the next release too, so it must stay.
+@click.option("--reason-file", type=FILE, hidden=True, help="Write to this file why a process did not come back.")
 @kubeconfig_options
 @data_dir_option
 @config_option
@@ -47,6 +50,7 @@ def restart(  # noqa: PLR0913 - one per option
     *,
     is_cluster_wide: bool,
     settle_seconds: int | None,
+    reason_file: Path | None,
     kubeconfig: Path | None,
     context: str,
 ) -> None:
@@ -59,7 +63,13 @@ def restart(  # noqa: PLR0913 - one per option
     if not is_cluster_wide:
         if kubeconfig or context or settle_seconds is not None:
             raise click.UsageError("--kubeconfig, --context and --settle-seconds need --cluster")
-        _restart_machine(names, data_dir, config_path)
+        try:
+            _restart_machine(names, data_dir, config_path)
+        except RestartError as error:
+            if reason_file:
+                with suppress(OSError):  # a full disk may be the reason
+                    reason_file.write_text(error.reason, encoding="utf-8")
+            raise
         return
     if names or config_path:
         raise click.UsageError(

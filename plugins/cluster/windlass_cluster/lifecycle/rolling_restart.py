@@ -29,6 +29,17 @@ from windlass_cluster.processes.sockets import hold_sockets
 DNS_PORT = 53
 
 
+class RestartError(WindlassError):
+    """A process did not come back. The message adds advice for the command's user to the `reason`."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(
+            f"{reason}\nPods keep running, and no later process was restarted. "
+            "Fix the cause and run `windlass restart` again."
+        )
+        self.reason = reason
+
+
 def restart_processes(
     cluster: Cluster,
     data_dir: DataDir,
@@ -38,7 +49,7 @@ def restart_processes(
     *,
     extend_addresses: ExtendAddresses | None = None,
 ) -> None:
-    """Restart each process and wait until it is ready before the next. Raises WindlassError at the first that fails."""
+    """Restart each process and wait until it is ready before the next. Raises RestartError at the first that fails."""
     controllers = {ingress_process(member): member for member in members(cluster, data_dir)}
     for name in names:
         try:
@@ -50,10 +61,7 @@ def restart_processes(
                     processes.end(name, GRACE_SECONDS)
                     _start(cluster, data_dir, processes, drivers, name)
         except WindlassError as error:
-            raise WindlassError(
-                f"{error}\nPods keep running, and no later process was restarted. "
-                "Fix the cause and run `windlass restart` again."
-            ) from error
+            raise RestartError(str(error)) from error
         finally:
             processes.keep_running(name)
         report(f"restarted {name}")

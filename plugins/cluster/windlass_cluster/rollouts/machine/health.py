@@ -4,6 +4,7 @@ import time
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
+from tempfile import NamedTemporaryFile
 
 from windlass.apis.resources import PLUGINREPORTS
 from windlass.client.client import path_of
@@ -12,7 +13,7 @@ from windlass_cluster.lifecycle.ready import log_tail
 from windlass_cluster.planning.command_lines import WINDLASS
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.records import ZOOKEEPER
-from windlass_cluster.rollouts.machine.children import run_child
+from windlass_cluster.rollouts.machine.children import MAX_OUTPUT_CHARACTERS, run_child
 from windlass_cluster.rollouts.machine.connection import Connection, RequestError
 from windlass_cluster.rollouts.machine.control_plane import own_reports
 from windlass_cluster.rollouts.machine.step import Host
@@ -22,27 +23,25 @@ RESTART_SECONDS = 90.0
 """For each process."""
 POLL_SECONDS = 0.25
 RECENTLY = timedelta(minutes=2)
-ADVICE = "\nPods keep running, and no later process was restarted. Fix the cause and run `windlass restart` again."
 
 
 def restart(host: Host, names: Sequence[str]) -> None:
     """Restart processes, and wait until they are ready. Raises RolloutError."""
     if not names:
         return
-    # Unless it is named, a ZooKeeper member that the quorum needs is skipped.
-    command = [
-        *WINDLASS,
-        "builtin:restart",
-        "--data-dir",
-        str(host.data_dir.root),
-        *(() if ZOOKEEPER in names else names),
-    ]
-    try:
-        run_child(host, f"restarting {', '.join(names)}", command, RESTART_SECONDS * len(names))
-    except RolloutError as error:
-        raise RolloutError(str(error).replace(ADVICE, "")) from error
-    finally:
-        host.processes.keep_running(*names)  # the command may have been killed between a stop and a start
+    title = f"restarting {', '.join(names)}"
+    with NamedTemporaryFile("r", encoding="utf-8", errors="replace") as reason_file:
+        options = ["--data-dir", str(host.data_dir.root), "--reason-file", reason_file.name]
+        # Unless it is named, a ZooKeeper member that the quorum needs is skipped.
+        command = [*WINDLASS, "builtin:restart", *options, *(() if ZOOKEEPER in names else names)]
+        try:
+            run_child(host, title, command, RESTART_SECONDS * len(names))
+        except RolloutError as error:
+            if reason := reason_file.read():  # the output also has progress, and advice that does not suit a rollout
+                raise RolloutError(f"{title} failed: {reason[-MAX_OUTPUT_CHARACTERS:]}") from error
+            raise
+        finally:
+            host.processes.keep_running(*names)  # the command may have been killed between a stop and a start
 
 
 def restart_each(host: Host, names: Sequence[str]) -> list[str]:

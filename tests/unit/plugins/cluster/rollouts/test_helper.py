@@ -7,10 +7,14 @@ from itertools import count
 from types import SimpleNamespace
 
 import pytest
+from click.testing import CliRunner
 
 from windlass.cli.local.datadir import DataDir
 from windlass.clock import rfc3339
+from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands import restart as restart_command
+from windlass_cluster.lifecycle.rolling_restart import RestartError
 from windlass_cluster.rollouts import wire
 from windlass_cluster.rollouts.directory import Default, RolloutDir
 from windlass_cluster.rollouts.machine import control_plane, health, helper, probes, reporting
@@ -279,6 +283,26 @@ def test_a_process_that_exits_or_stops_does_not_settle(host):
 def test_a_child_that_fails_is_reported_with_its_output(host):
     with pytest.raises(RolloutError, match=r"^checking failed: the reason$"):
         run_child(host, "checking", ["sh", "-c", "echo the reason >&2; exit 1"], 600)
+
+
+@pytest.mark.parametrize(
+    ("error", "shown"),
+    [(RestartError("manager exited"), "manager exited"), (ConfigError("invalid file"), "the output")],
+    ids=["process", "other"],
+)
+def test_a_failed_restart_is_reported_without_the_commands_advice(host, monkeypatch, error, shown):
+    def fail(*_):
+        raise error
+
+    def run_in_process(_host, title, command, _seconds):
+        result = CliRunner().invoke(restart_command.restart, command[command.index("builtin:restart") + 1 :])
+        assert result.exception is error
+        raise RolloutError(f"{title} failed: the output")
+
+    monkeypatch.setattr(restart_command, "_restart_machine", fail)
+    monkeypatch.setattr(health, "run_child", run_in_process)
+    with pytest.raises(RolloutError, match=f"^restarting manager failed: {shown}$"):
+        health.restart(host, ["manager"])
 
 
 def test_a_heartbeat_must_change_while_the_process_runs(host, monkeypatch):

@@ -20,6 +20,7 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.resources import EVENTS, PLUGINREPORTS, PODS, PRIORITYCLASSES, REPLICASETS
 from windlass.client.client import path_of
 from windlass.client.election import offer_to
+from windlass.plugin.node_workers import holder_pod_spec
 from windlass_cluster.api import fetch
 from windlass_cluster.lifecycle.sequence import MANAGER_LEASE
 from windlass_cluster.rollouts.machine.connection import Connection, RequestError
@@ -237,15 +238,6 @@ class ControlPlane:
 
 def _pod_spec() -> Obj:
     """Return the spec of a holder without a volume. It meets Pod Security `restricted`."""
-    container = {
-        "name": "probe",
-        "image": "none.invalid/holder",
-        "command": ["hold-volumes.windlass.dev"],
-        "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
-    }
-    return {
-        "containers": [container],
-        "securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}},
-        "automountServiceAccountToken": False,
-        "terminationGracePeriodSeconds": 0,
-    }
+    spec = holder_pod_spec(claim="")
+    del spec["volumes"], spec["containers"][0]["volumeMounts"]
+    return {**spec, "terminationGracePeriodSeconds": 0}

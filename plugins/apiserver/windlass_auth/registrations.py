@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from windlass.auth.authenticators import CertificateAuthenticator, TokenFileAuthenticator
+from windlass.auth.authorizers import AdminAuthorizer, HealthAuthorizer
 from windlass.plugin.registration import DriverRegistration
-from windlass_auth.authenticators.authenticators import CertificateAuthenticator, TokenFileAuthenticator
 from windlass_auth.authenticators.bootstrap_tokens import BootstrapAuthorizer, BootstrapTokenAuthenticator
-from windlass_auth.authorizers.authorizers import AdminAuthorizer, HealthAuthorizer
 from windlass_auth.authorizers.node_authorizer import NodeAuthorizer
 from windlass_auth.rbac.authorizer import RbacAuthorizer
 from windlass_auth.service_accounts.authenticator import ServiceAccountAuthenticator

@@ -6,6 +6,7 @@ from typing import Any
 
 from windlass import NotFoundError, Obj, Resource
 from windlass.client import Client, Informer, own_key
+from windlass.controllers.batches import MANY_OBJECTS, compute
 from windlass.objects import (
     Selection,
     from_label_selector,
@@ -14,7 +15,6 @@ from windlass.objects import (
     labels_of,
     new_controller_ref,
 )
-from windlass_controllers.batches import MANY_OBJECTS, compute
 
 CONTROLLER_INDEX = "controller"
 SELECTOR_INDEX = "selector"

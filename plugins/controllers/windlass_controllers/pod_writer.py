@@ -4,11 +4,11 @@ from collections.abc import Callable, Sequence
 
 from windlass import AlreadyExistsError, ApiError, Obj, RequestTimeoutError, UnavailableError
 from windlass.apis.resources import PODS
+from windlass.controllers.batches import slow_start
+from windlass.controllers.keyed import delete_existing
 from windlass.objects import random_suffix
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import slow_start
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import delete_existing
 from windlass_controllers.ownership import is_owned_by
 
 Build = Callable[[str], Obj]

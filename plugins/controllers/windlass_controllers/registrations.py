@@ -1,5 +1,7 @@
 """The built-in controllers, under Kubernetes' names where it has them."""
 
+from windlass.controllers.garbagecollector.controller import GarbageCollector
+from windlass.controllers.namespace.controller import NamespaceController
 from windlass.plugin.interfaces.controller import ControllerRegistration
 from windlass_controllers.attachdetach.controller import AttachDetachController
 from windlass_controllers.clusterroleaggregation.controller import ClusterRoleAggregationController
@@ -11,10 +13,8 @@ from windlass_controllers.endpoints.controller import EndpointsController
 from windlass_controllers.endpointslice.controller import EndpointSliceController
 from windlass_controllers.endpointslicemirroring.controller import EndpointSliceMirroringController
 from windlass_controllers.ephemeralvolume.controller import EphemeralVolumeController
-from windlass_controllers.garbagecollector.controller import GarbageCollector
 from windlass_controllers.horizontalpodautoscaler.controller import HorizontalPodAutoscalerController
 from windlass_controllers.job.controller import JobController
-from windlass_controllers.namespace.controller import NamespaceController
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController
 from windlass_controllers.nodeipam.controller import NodeIpamController
 from windlass_controllers.nodelifecycle.controller import NodeLifecycleController

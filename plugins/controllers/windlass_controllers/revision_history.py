@@ -4,11 +4,11 @@ from collections.abc import Sequence
 
 from windlass import AlreadyExistsError, Obj, Resource
 from windlass.apis.resources import CONTROLLERREVISIONS
+from windlass.controllers.batches import compute
+from windlass.controllers.keyed import delete_existing
 from windlass.objects import labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import compute
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import delete_existing
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     claim_dependents,

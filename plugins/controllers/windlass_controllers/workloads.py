@@ -6,9 +6,9 @@ from collections.abc import Callable
 from windlass import Obj, Resource
 from windlass.apis.resources import PODS
 from windlass.client import own_key, split_key
+from windlass.controllers.keyed import KeyedController, is_same_status
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedController, is_same_status
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     controller_index,

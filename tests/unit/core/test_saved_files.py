@@ -6,10 +6,10 @@ import pytest
 
 from windlass.apimachinery.parsing.manifests import parse_manifests
 from windlass.apimachinery.parsing.yamlparse import Budget, parse_yaml
+from windlass.auth.token_file import read_token_file
 from windlass.client.kubeconfig import Kubeconfig
 from windlass.config import load_config
 from windlass.errors import ConfigError, WindlassError
-from windlass_auth.authenticators.token_file import read_token_file
 from windlass_hostagent.static.manifest import read_manifest
 
 POD = """\

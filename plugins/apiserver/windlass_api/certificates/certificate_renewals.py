@@ -15,12 +15,12 @@ from windlass.apimachinery.schema import Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apiserver.context import Server
+from windlass.auth.revocation import NODE_PREFIX, is_revoked, record_issue, revoked_message
 from windlass.errors import FieldError, ForbiddenError
 from windlass.registry.errors import invalid
 from windlass.registry.generic.decoding import decode_body
 from windlass_api.certificates.api_hosts import api_hosts, is_control_plane
 from windlass_api.certificates.authority import load_authority
-from windlass_auth.revocation import NODE_PREFIX, is_revoked, record_issue, revoked_message
 
 RESOLUTION = timedelta(seconds=1)
 """The resolution of a certificate's times. A renewal in the second of its Node's deletion must not escape revocation."""

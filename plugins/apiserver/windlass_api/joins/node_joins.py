@@ -25,6 +25,7 @@ from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apiserver.context import Server
+from windlass.auth.revocation import record_issue, revocation_time
 from windlass.certificates import is_rotating
 from windlass.errors import AlreadyExistsError, ConflictError, FieldError, UnavailableError
 from windlass.registry.errors import invalid
@@ -41,7 +42,6 @@ from windlass_api.certificates.api_hosts import (
     server_addresses,
 )
 from windlass_api.certificates.authority import load_authority
-from windlass_auth.revocation import record_issue, revocation_time
 from windlass_kinds.core.v1.nodes.annotations import JOIN_KEY
 
 

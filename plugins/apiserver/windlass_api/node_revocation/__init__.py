@@ -1,1 +1,1 @@
-"""Deleting a Node revokes its certificates; see `windlass_auth.revocation`."""
+"""Deleting a Node revokes its certificates; see `windlass.auth.revocation`."""

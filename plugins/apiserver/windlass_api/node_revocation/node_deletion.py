@@ -1,4 +1,4 @@
-"""Write the record that revokes a Node's certificates, before the Node is deleted; see `windlass_auth.revocation`."""
+"""Write the record that revokes a Node's certificates, before the Node is deleted; see `windlass.auth.revocation`."""
 
 from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
@@ -10,13 +10,13 @@ from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import ObjView
 from windlass.apiserver.context import Server
+from windlass.auth.revocation import ISSUE_TIME, NODE_KEY_PREFIX, PREFIX, time_in_effect
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.errors import GuardError, KeyExistsError, RevisionMismatchError
 from windlass.registry.backend import Backend
 from windlass.registry.commit import PendingWrite
 from windlass.store.interface import Guard
 from windlass_api.certificates.api_hosts import is_control_plane
-from windlass_auth.revocation import ISSUE_TIME, NODE_KEY_PREFIX, PREFIX, time_in_effect
 from windlass_kinds.core.v1.nodes.annotations import JOIN_KEY
 
 JOIN_DURATION = timedelta(minutes=1)

@@ -6,8 +6,8 @@ import falcon.asgi
 
 from windlass.api.http.request import ApiRequest
 from windlass.apiserver.context import Server
+from windlass.auth.revocation import NODE_PREFIX, check_certificate
 from windlass.serving.websocket import PEER_CERTIFICATE
-from windlass_auth.revocation import NODE_PREFIX, check_certificate
 
 
 class NodeWatches:

@@ -1,4 +1,4 @@
-"""Deletes the records of deleted Nodes once their certificates have expired; see `windlass_auth.revocation`."""
+"""Deletes the records of deleted Nodes once their certificates have expired; see `windlass.auth.revocation`."""
 
 from contextlib import suppress
 from datetime import timedelta
@@ -6,11 +6,11 @@ from datetime import timedelta
 import orjson
 
 from windlass.apiserver.context import Server
+from windlass.auth.revocation import ISSUE_TIME, PREFIX
 from windlass.certificates import LIFETIME_SECONDS
 from windlass.clock import parse_rfc3339
 from windlass.errors import RevisionMismatchError, StoreUnavailableError, UnknownOutcomeError
 from windlass.registry.backend import Backend
-from windlass_auth.revocation import ISSUE_TIME, PREFIX
 
 INTERVAL_SECONDS = 86400.0
 

@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 
 from windlass.apimachinery.types import Obj
 from windlass.auth.pki import certificate_key_hash
+from windlass.auth.revocation import NODE_PREFIX
 from windlass.cli.local.datadir import DataDir
 from windlass.client.failover import SELECTOR, servers_of
 from windlass.errors import ConfigError, WindlassError
@@ -22,7 +23,6 @@ from windlass.store.marker import MARKER_FILE
 from windlass.store.zookeeper.url import ENVIRONMENT
 from windlass_api.certificates.api_hosts import CONTROL_PLANE_LABEL
 from windlass_auth.ingress import INGRESS_NODE_ROLE
-from windlass_auth.revocation import NODE_PREFIX
 from windlass_cluster.api import Api, admin_context, error_message, fetch
 from windlass_cluster.api_access import ApiAccess
 from windlass_cluster.cluster import Cluster, write_user_kubeconfig

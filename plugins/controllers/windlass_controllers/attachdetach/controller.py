@@ -19,10 +19,10 @@ from windlass.apis.resources import (
     VOLUMEATTACHMENTS,
 )
 from windlass.client import own_key
+from windlass.controllers.keyed import KeyedController, delete_existing
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.attachdetach.plan import AttachPlan, is_managed, plan_attachments
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.storageprotection.controller import USED_CLAIMS, claim_keys
 from windlass_kinds.objects.volumes import claim_ref, claims_of, driver_of, is_attach_required, is_claimed_by, node_ids
 

@@ -6,8 +6,8 @@ from typing import Any
 
 from windlass import NotFoundError
 from windlass.apis.resources import CLUSTERROLES
+from windlass.controllers.keyed import KeyedController
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController
 from windlass_kinds.objects.access import aggregated_rules
 
 AGGREGATED = "aggregated"

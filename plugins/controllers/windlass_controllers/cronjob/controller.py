@@ -8,11 +8,11 @@ from windlass.aio import clock_jump
 from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import CRONJOBS, JOBS
 from windlass.client import own_key, split_key
+from windlass.controllers.keyed import KeyedController, delete_existing
 from windlass.objects import get_controller_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.cronjob.plan import CronPlan, plan_cron, reference
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.ownership import CONTROLLER_INDEX, controller_index, keys_of_owner
 from windlass_kinds.objects.workloads import ScheduleError
 

@@ -3,9 +3,9 @@
 from windlass import ApiError, Obj
 from windlass.apis.resources import DAEMONSETS, NODES, PODS
 from windlass.client import own_key
+from windlass.controllers.batches import compute, slow_start
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import compute, slow_start
 from windlass_controllers.daemonset.nodes import new_pod
 from windlass_controllers.daemonset.plan import DaemonPlan, plan_daemons, plan_status, view_nodes
 from windlass_controllers.ownership import candidates_for, claim_dependents, keys_of_owner

@@ -6,6 +6,7 @@ from typing import Any
 from windlass import AlreadyExistsError, ApiError, NotFoundError, Obj
 from windlass.apis.resources import DEPLOYMENTS, PODS, REPLICASETS
 from windlass.client import own_key, split_key
+from windlass.controllers.keyed import KeyedController, is_same_status
 from windlass.objects import annotations_of, get_controller_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.deployment.annotations import REVISION
@@ -13,7 +14,6 @@ from windlass_controllers.deployment.plan import DeploymentPlan, Observed, plan_
 from windlass_controllers.deployment.replicasets import find_new, old_sets
 from windlass_controllers.deployment.rolling import is_rolling
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedController, is_same_status
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     candidates_for,

@@ -14,11 +14,11 @@ from windlass.apis.resources import (
     STATEFULSETS,
 )
 from windlass.client import own_key, split_key
+from windlass.controllers.batches import POD_COST, compute
+from windlass.controllers.keyed import KeyedController, is_same_status
 from windlass.objects import format_label_selector, get_controller_of
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import POD_COST, compute
 from windlass_controllers.disruption.plan import failed_status, needs_scale, plan_budget
-from windlass_controllers.keyed import KeyedController, is_same_status
 from windlass_controllers.ownership import matching_owners, own_selection, without_controller
 from windlass_controllers.pods import wanted_replicas
 from windlass_controllers.scales import Scales

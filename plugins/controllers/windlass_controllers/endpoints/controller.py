@@ -4,12 +4,12 @@ from contextlib import suppress
 
 from windlass.apis.resources import ENDPOINTS, NODES, PODS, SERVICES
 from windlass.client import own_key, split_key
+from windlass.controllers.batches import compute
+from windlass.controllers.keyed import KeyedController, delete_existing
 from windlass.errors import AlreadyExistsError
 from windlass.objects import is_being_deleted, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import compute
 from windlass_controllers.endpoints.plan import MANAGED_BY, MANAGER, desired_object, is_same
-from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.service_selection import ServiceSelection, selects_pods
 
 

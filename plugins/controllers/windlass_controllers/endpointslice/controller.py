@@ -10,9 +10,10 @@ from windlass import Obj
 from windlass.aio import each
 from windlass.apis.resources import ENDPOINTSLICES, NODES, PODS, SERVICES
 from windlass.client import own_key, split_key
+from windlass.controllers.batches import compute
+from windlass.controllers.keyed import KeyedController
 from windlass.objects import is_being_deleted, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import compute
 from windlass_controllers.endpointslice.desired import desired_endpoints, families_of, trigger_time, with_trigger_time
 from windlass_controllers.endpointslice.hints import add_hints, is_automatic, weight_of, zone_of
 from windlass_controllers.endpointslice.plan import (
@@ -25,7 +26,6 @@ from windlass_controllers.endpointslice.plan import (
     service_owner,
 )
 from windlass_controllers.endpointslice.writer import SliceWriter
-from windlass_controllers.keyed import KeyedController
 from windlass_controllers.service_selection import ServiceSelection, selects_pods
 
 SERVICE_INDEX = "service"

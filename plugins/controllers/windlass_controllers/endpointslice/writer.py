@@ -3,9 +3,9 @@
 from windlass import Clock
 from windlass.apis.resources import ENDPOINTSLICES
 from windlass.client import Client, Informer
+from windlass.controllers.keyed import delete_existing, update_existing
 from windlass_controllers.endpointslice.plan import SlicePlan
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import delete_existing, update_existing
 
 
 class SliceWriter:

@@ -2,13 +2,13 @@
 
 from windlass.apis.resources import ENDPOINTS, ENDPOINTSLICES, SERVICES
 from windlass.client import own_key, split_key
+from windlass.controllers.keyed import KeyedController
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.endpointslice.controller import SERVICE_INDEX, slices_of
 from windlass_controllers.endpointslice.plan import SlicePlan, plan_slices
 from windlass_controllers.endpointslice.writer import SliceWriter
 from windlass_controllers.endpointslicemirroring.plan import MANAGER, is_mirrored, mirror_owner, mirrored_endpoints
-from windlass_controllers.keyed import KeyedController
 
 MIRROR_INDEX = f"mirror-{SERVICE_INDEX}"
 

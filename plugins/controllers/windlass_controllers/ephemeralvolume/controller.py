@@ -3,9 +3,9 @@
 from windlass import AlreadyExistsError, ApiError, Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PODS
 from windlass.client import own_key, split_key
+from windlass.controllers.keyed import KeyedController
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.ephemeralvolume.plan import ClaimNotOwnedError, ephemeral_volumes, missing_claim, needs_claims
-from windlass_controllers.keyed import KeyedController
 from windlass_controllers.storageprotection.controller import USED_CLAIMS, claim_keys
 
 BLOCKED_SECONDS = 60.0

@@ -8,9 +8,10 @@ from windlass import ApiError, Obj
 from windlass.aio import each
 from windlass.apis.resources import HORIZONTALPODAUTOSCALERS, PODS
 from windlass.client import own_key, split_key
+from windlass.controllers.batches import POD_COST
+from windlass.controllers.keyed import KeyedController
 from windlass.objects import Selection, SelectorIndex, normal_status, parse_label_selector
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import POD_COST
 from windlass_controllers.horizontalpodautoscaler.behavior import History
 from windlass_controllers.horizontalpodautoscaler.metric_reader import MetricReader, Target
 from windlass_controllers.horizontalpodautoscaler.plan import (
@@ -21,7 +22,6 @@ from windlass_controllers.horizontalpodautoscaler.plan import (
     decide_by_limits,
     status_of,
 )
-from windlass_controllers.keyed import KeyedController
 from windlass_controllers.scales import Scales
 
 PERIOD_SECONDS = 15.0

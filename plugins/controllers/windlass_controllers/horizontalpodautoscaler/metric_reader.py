@@ -11,10 +11,10 @@ from windlass import ApiError, Clock, Obj, Resource
 from windlass.aio import each
 from windlass.client import Client
 from windlass.clock import parse_rfc3339
+from windlass.controllers.batches import POD_COST, compute
 from windlass.objects import cpu_millis as thousandths
 from windlass.objects import format_label_selector, parse_duration
 from windlass.plugin.interfaces.metrics import MetricQuery, MetricsSource
-from windlass_controllers.batches import POD_COST, compute
 from windlass_controllers.horizontalpodautoscaler.plan import Failure, Proposal
 from windlass_controllers.horizontalpodautoscaler.replica_calculator import (
     AverageValue,

@@ -7,14 +7,14 @@ from typing import Any
 from windlass import ApiError, ConflictError, NotFoundError, Obj
 from windlass.apis.resources import JOBS, PODS
 from windlass.client import own_key, split_key
+from windlass.controllers.batches import compute, free, slow_start
+from windlass.controllers.keyed import KeyedController, is_same_status
 from windlass.objects import get_controller_of, is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import compute, free, slow_start
 from windlass_controllers.expectations import Expectations
 from windlass_controllers.job.plan import JobPlan, PodWanted, plan_job
 from windlass_controllers.job.tally import FINALIZER, is_open, is_tracked
 from windlass_controllers.job.template import new_pod
-from windlass_controllers.keyed import KeyedController, is_same_status
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     claim_dependents,

@@ -7,11 +7,11 @@ from windlass import Obj
 from windlass.aio import each
 from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, PODS
 from windlass.client import own_key, split_key
+from windlass.controllers.batches import POD_COST, compute
+from windlass.controllers.keyed import KeyedController
 from windlass.objects import Selection, from_label_selector, is_being_deleted, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import POD_COST, compute
 from windlass_controllers.endpointslice.writer import SliceWriter
-from windlass_controllers.keyed import KeyedController
 from windlass_controllers.networkpolicy.plan import PeerSelection, plan_policy
 from windlass_kinds.objects.access import POLICY_LABEL, all_pod_peers
 

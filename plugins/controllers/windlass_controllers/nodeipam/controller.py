@@ -7,8 +7,8 @@ includes every write of its predecessor, and the fence rejects later ones.
 from windlass import Obj
 from windlass.apis.resources import NODES
 from windlass.client import own_key
+from windlass.controllers.keyed import KeyedController, update_existing
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.nodeipam.plan import allocate_all, cluster_ranges, overlap
 
 DEFAULT_CLUSTER_CIDRS = ("10.244.0.0/16",)

@@ -16,8 +16,8 @@ from typing import Any
 from windlass import NotFoundError, Obj
 from windlass.apis.resources import LEASES, NODES, PODS
 from windlass.clock import housekeeping, rfc3339
+from windlass.controllers.keyed import KeyedController
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController
 from windlass_controllers.nodelifecycle.plan import (
     EvictionLimiter,
     eviction_rate,

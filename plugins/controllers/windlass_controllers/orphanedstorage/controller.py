@@ -11,9 +11,9 @@ from typing import Any
 from windlass import NotFoundError, Obj, Resource
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, VOLUMESNAPSHOTCONTENTS
 from windlass.client import own_key, split_key
+from windlass.controllers.keyed import KeyedController, update_existing
 from windlass.objects import annotations_of, is_being_deleted, is_condition_true
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.persistentvolume.placement import source_of_content
 from windlass_controllers.persistentvolume.steps import phase_of, with_annotations
 from windlass_kinds.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, PROVISIONER_FINALIZER, SELECTED_NODE

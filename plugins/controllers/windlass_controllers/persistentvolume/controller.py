@@ -16,10 +16,10 @@ from windlass.apis.resources import (
 )
 from windlass.client import own_key, split_key
 from windlass.clock import rfc3339
+from windlass.controllers.keyed import KeyedController, update_existing
 from windlass.objects import annotations_of, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.persistentvolume.placement import snapshot_key, source_of_content
 from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_volume
 from windlass_controllers.persistentvolume.steps import Step, StepEvent, class_key, phase_of

@@ -14,10 +14,10 @@ from windlass import ConflictError, NotFoundError, Obj
 from windlass.apis.resources import NODES, PODS
 from windlass.client import own_key, split_key
 from windlass.clock import housekeeping, rfc3339
+from windlass.controllers.batches import compute
+from windlass.controllers.keyed import KeyedController, delete_existing
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import compute
-from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.nodelifecycle.controller import NODE_INDEX, node_index
 from windlass_controllers.podgc.plan import (
     DEFAULT_MAX_TERMINATED_PODS,

@@ -4,9 +4,9 @@ from collections.abc import Callable
 
 from windlass import ApiError, Obj, Resource
 from windlass.apis.resources import PODS, REPLICASETS
+from windlass.controllers.batches import compute, free, slow_start
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import compute, free, slow_start
 from windlass_controllers.ownership import candidates_for, claim_dependents
 from windlass_controllers.replicaset.plan import ReplicaPlan, new_pod, plan_replicas, plan_status
 from windlass_controllers.workloads import WorkloadController

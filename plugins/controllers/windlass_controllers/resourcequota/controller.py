@@ -10,10 +10,10 @@ from windlass import Obj
 from windlass.aio import offload
 from windlass.apis.resources import RESOURCEQUOTAS
 from windlass.client import Informer, own_key, split_key
+from windlass.controllers.batches import MANY_OBJECTS
+from windlass.controllers.keyed import KeyedController, update_existing
 from windlass.objects import normal_status
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import MANY_OBJECTS
-from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.ownership import gather_seconds
 from windlass_controllers.resourcequota.monitors import DECREASED, Monitors
 from windlass_kinds.objects.quota import Sort, pending_charges, recount

@@ -3,9 +3,9 @@
 from windlass import AlreadyExistsError, ConflictError, ForbiddenError, NotFoundError, Obj
 from windlass.apis.resources import CONFIGMAPS, NAMESPACES
 from windlass.client import own_key
+from windlass.controllers.keyed import KeyedController
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController
 from windlass_controllers.serviceaccount.controller import is_active, namespace_key
 
 NAME, KEY = "kube-root-ca.crt", "ca.crt"

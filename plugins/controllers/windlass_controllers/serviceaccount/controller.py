@@ -3,8 +3,8 @@
 from windlass import AlreadyExistsError, ForbiddenError, NotFoundError, Obj
 from windlass.apis.resources import NAMESPACES, SERVICEACCOUNTS
 from windlass.client import own_key
+from windlass.controllers.keyed import KeyedController
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController
 
 DEFAULT = "default"
 

@@ -5,9 +5,9 @@ import base64
 from windlass import NotFoundError, Obj
 from windlass.apis.resources import SECRETS, SERVICEACCOUNTS
 from windlass.client import own_key, split_key
+from windlass.controllers.keyed import KeyedController
 from windlass.objects import annotations_of, is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController
 
 TYPE = "kubernetes.io/service-account-token"
 ACCOUNT_NAME, ACCOUNT_UID = "kubernetes.io/service-account.name", "kubernetes.io/service-account.uid"

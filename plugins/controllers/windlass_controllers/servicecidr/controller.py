@@ -3,9 +3,9 @@
 from windlass.apis.resources import SERVICECIDRS
 from windlass.client import own_key
 from windlass.clock import rfc3339
+from windlass.controllers.keyed import KeyedController
 from windlass.objects import set_condition
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController
 
 DEFAULT_NAME = "kubernetes"
 NOT_USED = {

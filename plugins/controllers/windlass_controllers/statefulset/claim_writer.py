@@ -5,10 +5,10 @@ from collections.abc import Sequence
 from windlass import AlreadyExistsError, ApiError, ConflictError, Obj
 from windlass.aio import each
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
+from windlass.controllers.batches import POD_COST
+from windlass.controllers.keyed import update_existing
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import POD_COST
-from windlass_controllers.keyed import update_existing
 from windlass_controllers.pods import phase_of
 from windlass_controllers.statefulset.claims import is_owned_by_former_pod, wanted_claims, wanted_owners
 from windlass_controllers.statefulset.identity import claim_templates, ordinal_of, pod_name

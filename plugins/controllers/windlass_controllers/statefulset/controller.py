@@ -4,9 +4,9 @@ from windlass import ApiError, Obj
 from windlass.aio import each
 from windlass.apis.resources import PODS, STATEFULSETS
 from windlass.client import own_key
+from windlass.controllers.batches import POD_COST, compute, free, slow_start
 from windlass.objects import is_being_deleted, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import POD_COST, compute, free, slow_start
 from windlass_controllers.ownership import CONTROLLER_INDEX, claim_dependents, keys_of_owner, orphans_for
 from windlass_controllers.revision_history import RevisionHistory
 from windlass_controllers.revisions import HASH_LABEL, hash_of

@@ -14,10 +14,10 @@ from windlass.apis.resources import (
     VOLUMESNAPSHOTS,
 )
 from windlass.client import Client, list_pages, own_key, split_key
+from windlass.controllers.keyed import KeyedController, update_existing
 from windlass.errors import HIDDEN_OBJECTS
 from windlass.objects import annotations_of, is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.persistentvolume.placement import awaited_sources
 from windlass_controllers.storageprotection.plan import (
     ATTRIBUTES_FINALIZER,

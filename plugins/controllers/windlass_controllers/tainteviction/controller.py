@@ -10,8 +10,8 @@ from windlass import ConflictError, Obj
 from windlass.apis.resources import NODES, PODS
 from windlass.client import own_key, split_key
 from windlass.clock import rfc3339_micro
+from windlass.controllers.keyed import KeyedController, delete_existing
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.nodelifecycle.controller import NODE_INDEX, node_index
 from windlass_controllers.tainteviction.plan import disruption_status, plan_eviction, taint_id
 from windlass_controllers.taints import no_execute

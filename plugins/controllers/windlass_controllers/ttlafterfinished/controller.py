@@ -6,9 +6,9 @@ from windlass import ConflictError, Obj
 from windlass.apis.resources import JOBS
 from windlass.client import own_key, split_key
 from windlass.clock import Age
+from windlass.controllers.keyed import KeyedController, delete_existing
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController, delete_existing
 
 
 def seconds_left(job: Obj, age: Age) -> float | None:

@@ -17,9 +17,9 @@ from windlass.apis.resources import (
 )
 from windlass.client import own_key, split_key
 from windlass.clock import rfc3339
+from windlass.controllers.keyed import KeyedController, update_existing
 from windlass.objects import annotations_of, is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.persistentvolume.placement import SNAPSHOT, awaited_sources, snapshot_key
 from windlass_controllers.volumesnapshot.other_controller import OtherController
 from windlass_controllers.volumesnapshot.plan import (

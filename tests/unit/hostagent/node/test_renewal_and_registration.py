@@ -9,10 +9,10 @@ import pytest
 from tests.support.waiting import eventually
 from windlass import ForbiddenError, NotFoundError, WindlassError
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
+from windlass.auth.revocation import revoked_message
 from windlass.certificates import read_validity
 from windlass.errors import UnauthorizedError
 from windlass.testing.clock import FakeClock
-from windlass_auth.revocation import revoked_message
 from windlass_hostagent.node.certificate import NodeCertificate
 from windlass_hostagent.node.network import address_problems
 from windlass_hostagent.node.peers import previous_pod_cidrs, remember_pod_cidrs

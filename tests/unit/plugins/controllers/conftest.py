@@ -7,6 +7,7 @@ import pytest
 from tests.support.waiting import eventually
 from windlass.apimachinery.meta import set_condition
 from windlass.apis.resources import NODES, PODS
+from windlass.auth.authenticators import CertificateAuthenticator
 from windlass.client.client import Client
 from windlass.client.informer import InformerFactory
 from windlass.client.recorder import EventRecorder
@@ -18,7 +19,6 @@ from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.store.cache.watchcache import WatchCache
 from windlass.store.memory import MemoryStore
 from windlass.testing.kinds import builtin_scheme
-from windlass_auth.authenticators.authenticators import CertificateAuthenticator
 from windlass_controllers.daemonset.nodes import node_of
 
 

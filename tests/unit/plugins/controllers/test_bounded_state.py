@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 from windlass.apimachinery.scheme import Resource
 from windlass.apis.resources import LEASES, NODES, PODS
+from windlass.controllers.garbagecollector.controller import GarbageCollector
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.garbagecollector.controller import GarbageCollector
 from windlass_controllers.nodelifecycle.controller import NodeLifecycleController
 from windlass_controllers.podgc.controller import PodGcController
 from windlass_controllers.tainteviction.controller import TaintEvictionController

@@ -4,11 +4,11 @@ import asyncio
 
 from windlass.apimachinery.meta import find_condition
 from windlass.apis.resources import CONFIGMAPS, DEPLOYMENTS, EVENTS, NAMESPACES, NODES, PODS, REPLICASETS
+from windlass.controllers.garbagecollector import controller
+from windlass.controllers.garbagecollector.controller import GarbageCollector
+from windlass.controllers.namespace.controller import NamespaceController
 from windlass.errors import UnavailableError
 from windlass_controllers.deployment.controller import DeploymentController
-from windlass_controllers.garbagecollector import controller
-from windlass_controllers.garbagecollector.controller import GarbageCollector
-from windlass_controllers.namespace.controller import NamespaceController
 from windlass_controllers.nodelifecycle.controller import NodeLifecycleController
 from windlass_controllers.replicaset.controller import ReplicaSetController
 from windlass_controllers.tainteviction.controller import TaintEvictionController

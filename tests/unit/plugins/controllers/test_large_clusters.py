@@ -25,6 +25,8 @@ from windlass.apis.resources import (
     STATEFULSETS,
 )
 from windlass.client import EventRecorder, InformerFactory, list_pages
+from windlass.controllers.garbagecollector.controller import GarbageCollector
+from windlass.controllers.garbagecollector.graph import FOREGROUND, node_of
 from windlass.objects import find_condition, new_controller_ref
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.testing.clock import FakeClock
@@ -35,8 +37,6 @@ from windlass_controllers.deployment.controller import DeploymentController
 from windlass_controllers.disruption.controller import DisruptionController
 from windlass_controllers.endpoints.controller import EndpointsController
 from windlass_controllers.endpointslice import controller as endpointslice
-from windlass_controllers.garbagecollector.controller import GarbageCollector
-from windlass_controllers.garbagecollector.graph import FOREGROUND, node_of
 from windlass_controllers.horizontalpodautoscaler.controller import AutoscalerState, HorizontalPodAutoscalerController
 from windlass_controllers.job.controller import JobController
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController

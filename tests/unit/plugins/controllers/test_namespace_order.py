@@ -2,10 +2,10 @@
 
 from tests.support.pods import pod_manifest
 from windlass.apis.resources import JOBS, NAMESPACES, NETWORKPOLICIES, PODS
+from windlass.controllers.namespace.controller import NamespaceController
 from windlass.objects import find_condition
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.job.controller import JobController
-from windlass_controllers.namespace.controller import NamespaceController
 from windlass_controllers.podgc.controller import PodGcController
 
 

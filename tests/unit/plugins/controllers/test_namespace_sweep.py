@@ -6,10 +6,10 @@ import pytest
 
 from windlass.api.config import ApiConfig
 from windlass.apis.resources import CONFIGMAPS, NAMESPACES
+from windlass.controllers.namespace.controller import SWEEP_SECONDS, NamespaceController
 from windlass.errors import UnavailableError
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.testing.clock import FakeClock
-from windlass_controllers.namespace.controller import SWEEP_SECONDS, NamespaceController
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from tests.support.pods import build_pod
 from windlass.clock import rfc3339, wall_age
-from windlass_controllers.namespace.plan import DeletionPass, finalized, needs_emptying, plan_status
+from windlass.controllers.namespace.plan import DeletionPass, finalized, needs_emptying, plan_status
 from windlass_controllers.nodelifecycle.plan import (
     EvictionLimiter,
     eviction_rate,

@@ -4,8 +4,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from windlass.auth.authenticators import CertificateAuthenticator
 from windlass.plugin.interfaces.authn import Credentials
-from windlass_auth.authenticators.authenticators import CertificateAuthenticator
 from windlass_kinds.rules.certificate_subject import subject_of
 
 

@@ -11,7 +11,9 @@ from structlog.testing import capture_logs
 from tests.support.waiting import eventually
 from windlass.admission.chain import AdmissionChain
 from windlass.api.config import ApiConfig
+from windlass.auth.authenticators import CertificateAuthenticator
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
+from windlass.auth.revocation import PREFIX, is_revoked, revocation_time
 from windlass.certificates import BACKDATE, LIFETIME_SECONDS, LONG_BACKDATE
 from windlass.client import Client
 from windlass.client.asgi import InProcessTransport, peer_certificate
@@ -23,8 +25,6 @@ from windlass.testing.kinds import builtin_scheme
 from windlass_api.certificates.api_hosts import CONTROL_PLANE_LABEL
 from windlass_api.node_revocation.node_deletion import deletion_time, record_deletion
 from windlass_api.node_revocation.pruning import INTERVAL_SECONDS, NodeRevocation
-from windlass_auth.authenticators.authenticators import CertificateAuthenticator
-from windlass_auth.revocation import PREFIX, is_revoked, revocation_time
 from windlass_hostagent.node.registration import RANGE_IN_USE, REVOKED, register_node
 from windlass_kinds.core.v1.nodes.annotations import JOIN_KEY
 

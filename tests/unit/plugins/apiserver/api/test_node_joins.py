@@ -8,7 +8,7 @@ import pytest
 
 from windlass.api.config import ApiConfig
 from windlass.auth.pki import CertificateAuthority, signing_request
-from windlass_auth.revocation import is_revoked
+from windlass.auth.revocation import is_revoked
 
 JOINS = "/apis/windlass.dev/v1/nodejoins"
 BOOTSTRAPPER = {"user": "system:bootstrap:abcdef", "groups": ("system:bootstrappers", "system:authenticated")}

@@ -5,9 +5,9 @@ import asyncio
 import pytest
 
 from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, PODS
+from windlass.controllers.garbagecollector.controller import GarbageCollector
 from windlass.errors import HIDDEN_OBJECTS, ErrorDetails, FieldError, NetworkDriverError, NotFoundError
 from windlass.testing.policy import FakePolicies
-from windlass_controllers.garbagecollector.controller import GarbageCollector
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController
 from windlass_hostagent.policies.enforcer import PolicyEnforcer, PolicySources
 from windlass_kinds.rules.policy_peers import PEER_LABEL, POLICY_LABEL, all_pod_peers

@@ -11,9 +11,9 @@ from windlass.apis.resources import (
     STORAGECLASSES,
     VOLUMESNAPSHOTCONTENTS,
 )
+from windlass.controllers.garbagecollector.controller import GarbageCollector
 from windlass.objects import annotations_of
 from windlass_controllers.ephemeralvolume.controller import EphemeralVolumeController
-from windlass_controllers.garbagecollector.controller import GarbageCollector
 from windlass_controllers.orphanedstorage.controller import OrphanedStorageController
 from windlass_controllers.persistentvolume.controller import PersistentVolumeBinder
 from windlass_controllers.storageprotection.controller import ClaimProtection, VolumeProtection

@@ -3,8 +3,8 @@
 import contextlib
 
 from windlass.apis.resources import PODS, REPLICATIONCONTROLLERS
+from windlass.controllers.garbagecollector.controller import GarbageCollector
 from windlass.errors import ForbiddenError
-from windlass_controllers.garbagecollector.controller import GarbageCollector
 from windlass_controllers.replicationcontroller.controller import ReplicationControllerController, as_replica_set
 
 LABELS = {"app": "old"}

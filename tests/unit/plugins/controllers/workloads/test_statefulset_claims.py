@@ -4,7 +4,7 @@ import pytest
 
 from tests.support.pods import build_pod
 from windlass.apis.resources import EVENTS, PERSISTENTVOLUMECLAIMS, PODS, STATEFULSETS
-from windlass_controllers.garbagecollector.controller import GarbageCollector
+from windlass.controllers.garbagecollector.controller import GarbageCollector
 from windlass_controllers.statefulset.claims import is_claim_of, wanted_claims, wanted_owners
 from windlass_controllers.statefulset.controller import StatefulSetController
 from windlass_controllers.statefulset.identity import new_pod

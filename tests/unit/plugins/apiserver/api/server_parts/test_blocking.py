@@ -8,7 +8,7 @@ from structlog.testing import capture_logs
 from tests.support.waiting import eventually
 from windlass import Resource
 from windlass.client import Client
-from windlass_controllers.garbagecollector.controller import GarbageCollector
+from windlass.controllers.garbagecollector.controller import GarbageCollector
 
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

@@ -1,8 +1,8 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from windlass_controllers.garbagecollector.graph import FOREGROUND, ORPHAN, Graph, Node, Owner, node_of
-from windlass_controllers.garbagecollector.plan import (
+from windlass.controllers.garbagecollector.graph import FOREGROUND, ORPHAN, Graph, Node, Owner, node_of
+from windlass.controllers.garbagecollector.plan import (
     OwnerState,
     is_blocked,
     plan_dependent,

@@ -9,15 +9,14 @@ from collections.abc import Callable, Hashable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from windlass import ApiError, ConflictError, NotFoundError, Obj, Resource
 from windlass.aio import each, within
+from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.types import Obj
 from windlass.apis.resources import CUSTOMRESOURCEDEFINITIONS
 from windlass.client import Informer, ServedResources, WorkQueue, list_pages, reconcile_loop
-from windlass.logs import get_logger
-from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import POD_COST
-from windlass_controllers.garbagecollector.graph import FOREGROUND, ORPHAN, Graph, Node, Owner, is_same_node, node_of
-from windlass_controllers.garbagecollector.plan import (
+from windlass.controllers.batches import POD_COST
+from windlass.controllers.garbagecollector.graph import FOREGROUND, ORPHAN, Graph, Node, Owner, is_same_node, node_of
+from windlass.controllers.garbagecollector.plan import (
     DEPENDENTS_OF,
     OwnerState,
     is_blocked,
@@ -26,6 +25,9 @@ from windlass_controllers.garbagecollector.plan import (
     unblocked,
     without_owners,
 )
+from windlass.errors import ApiError, ConflictError, NotFoundError
+from windlass.logs import get_logger
+from windlass.plugin.interfaces.controller import ControllerContext
 
 WORKERS = 16
 RETRY_SECONDS = 5.0

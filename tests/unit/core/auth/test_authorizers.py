@@ -1,7 +1,7 @@
 """The authorizers for administrators and for health checks."""
 
+from windlass.auth.authorizers import AdminAuthorizer, HealthAuthorizer
 from windlass.plugin.interfaces.authn import ANONYMOUS, Attributes, Rules, UserInfo
-from windlass_auth.authorizers.authorizers import AdminAuthorizer, HealthAuthorizer
 
 ADMIN, BOB = UserInfo("admin", ("system:masters",)), UserInfo("bob", ("system:authenticated",))
 

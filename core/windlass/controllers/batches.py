@@ -3,8 +3,9 @@
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import TypeVar, TypeVarTuple
 
-from windlass import ApiError, Obj
 from windlass.aio import every, offload, yield_to_loop
+from windlass.apimachinery.types import Obj
+from windlass.errors import ApiError
 
 T = TypeVar("T")
 Args = TypeVarTuple("Args")

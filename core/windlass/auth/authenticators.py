@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from windlass.auth.revocation import NODE_PREFIX, Lookup, check_certificate
+from windlass.auth.token_file import read_token_file
 from windlass.errors import UnauthorizedError
 from windlass.plugin.interfaces.authn import Credentials, UserInfo
-from windlass_auth.authenticators.token_file import read_token_file
-from windlass_auth.revocation import NODE_PREFIX, Lookup, check_certificate
 
 MAX_TOKEN_BYTES = 16 * 1024
 AUTHENTICATED = "system:authenticated"

@@ -2,10 +2,10 @@
 
 import pytest
 
+from windlass.auth.authorizers import AdminAuthorizer
 from windlass.auth.chain import AuthorizerChain
 from windlass.errors import UnavailableError
 from windlass.plugin.interfaces.authn import Attributes, Decision, Rules, UserInfo
-from windlass_auth.authorizers.authorizers import AdminAuthorizer
 
 ASKED = Attributes(UserInfo("ann"), "get", resource="pods")
 YES, NO, NOTHING = Decision(True, "yes"), Decision(False, "no"), Decision(None)

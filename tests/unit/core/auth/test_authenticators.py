@@ -1,8 +1,8 @@
 import pytest
 
+from windlass.auth.authenticators import CertificateAuthenticator, TokenFileAuthenticator
 from windlass.errors import ConfigError, UnauthorizedError
 from windlass.plugin.interfaces.authn import Credentials
-from windlass_auth.authenticators.authenticators import CertificateAuthenticator, TokenFileAuthenticator
 
 
 def certificate(*pairs):

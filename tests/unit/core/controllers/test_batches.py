@@ -1,7 +1,7 @@
 import asyncio
 
+from windlass.controllers.batches import MAX_CONCURRENT_WRITES, slow_start
 from windlass.errors import ForbiddenError
-from windlass_controllers.batches import MAX_CONCURRENT_WRITES, slow_start
 
 
 async def test_an_error_stops_after_its_batch():

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
-from windlass_controllers.garbagecollector.graph import FOREGROUND, ORPHAN, Graph, Node, Owner
+from windlass.controllers.garbagecollector.graph import FOREGROUND, ORPHAN, Graph, Node, Owner
 
 DEPENDENTS_OF = "dependents/"
 """The prefix of a key that stands for all dependents of a uid, which may be too many for an event handler."""

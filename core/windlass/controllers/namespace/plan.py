@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from windlass import Obj
+from windlass.apimachinery.types import Obj
 from windlass.objects import set_condition
 
 FINALIZER = "kubernetes"

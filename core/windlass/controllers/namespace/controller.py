@@ -8,16 +8,18 @@ process exits.
 import asyncio
 from functools import partial
 
-from windlass import ApiError, MethodNotAllowedError, NotFoundError, Obj, Resource
+from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NAMESPACES, PODS
 from windlass.client import DiscoveredResource, KeyedLoop, ServedResources, own_key
 from windlass.clock import rfc3339
+from windlass.controllers.batches import slow_start
+from windlass.controllers.keyed import KeyedController, delete_existing
+from windlass.controllers.namespace.plan import DeletionPass, finalized, needs_emptying, plan_status
+from windlass.errors import ApiError, MethodNotAllowedError, NotFoundError
 from windlass.logs import get_logger
 from windlass.objects import normal_status
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import slow_start
-from windlass_controllers.keyed import KeyedController, delete_existing
-from windlass_controllers.namespace.plan import DeletionPass, finalized, needs_emptying, plan_status
 
 CHUNK = 100
 CONCURRENCY = 16

@@ -92,7 +92,7 @@ def test_dependents_whose_kind_is_rolled_back_are_not_forgotten(tmp_path, monkey
 
 
 def test_an_owner_of_an_unwatched_kind_is_read_on_any_change_of_a_dependent(tmp_path, monkeypatch):
-    monkeypatch.setattr("windlass_controllers.garbagecollector.controller.IGNORED", {("", "configmaps")})
+    monkeypatch.setattr("windlass.controllers.garbagecollector.controller.IGNORED", {("", "configmaps")})
     with running(tmp_path, "garbagecollector") as cluster:
         (owner,) = cluster.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: owner}}")
         cluster.apply(secret_of(owner))

@@ -4,9 +4,11 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from typing import Any
 
-from windlass import NotFoundError, Obj, Resource
+from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.types import Obj
 from windlass.client import Client, Informer, KeyedLoop
 from windlass.clock import Ages
+from windlass.errors import NotFoundError
 from windlass.plugin.interfaces.controller import ControllerContext
 
 

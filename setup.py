@@ -19,13 +19,15 @@ def _read(path: Path) -> dict[str, Any]:
 
 
 def _metadata() -> dict[str, Any]:
-    tables = [_read(Path("pyproject.toml"))["tool"]["windlass"], *(_read(path)["project"] for path in PARTS)]
-    requirements, entry_points = set(), defaultdict(list)
+    # The root is last, because its `windlass-auth` takes the place of the core's.
+    tables = [*(_read(path)["project"] for path in PARTS), _read(Path("pyproject.toml"))["tool"]["windlass"]]
+    requirements, entry_points = set(), defaultdict(dict)
     for table in tables:
         requirements.update(table["dependencies"])
         for group, entries in {"console_scripts": table.get("scripts", {}), **table["entry-points"]}.items():
-            entry_points[group] += [f"{name} = {target}" for name, target in entries.items()]
-    return {"install_requires": sorted(requirements, key=str.lower), "entry_points": dict(entry_points)}
+            entry_points[group] |= {name: f"{name} = {target}" for name, target in entries.items()}
+    lines = {group: list(entries.values()) for group, entries in entry_points.items()}
+    return {"install_requires": sorted(requirements, key=str.lower), "entry_points": lines}
 
 
 def _write_commit(package: Path) -> None:

@@ -18,6 +18,12 @@ MOVED = {
     "registration windlass-admission register_admission_plugins ValidatingAdmissionPolicy": (
         "registration windlass-extensions-policies register_admission_plugins ValidatingAdmissionPolicy"
     ),
+    **{
+        f"registration windlass-controllers register_controllers {name}": (
+            f"registration windlass-garbage-collection register_controllers {name}"
+        )
+        for name in ("garbagecollector", "namespace")
+    },
 }
 """Registrations that moved to another built-in plugin. `disabled` and `replaces` name them as before."""
 KIND_OWNER = re.compile(r"windlass-[\w-]+(?= register_kinds )")

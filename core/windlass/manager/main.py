@@ -39,6 +39,11 @@ from windlass.serving.open_files import raise_open_files_limit
 DEFAULT_PORT = 10257
 PROCESS = "manager"
 CONTROLLERS = "windlass-controllers"
+WITHOUT = {
+    "controllers/garbagecollector": "dependents outlive their owners, and foreground and orphan deletions never finish",
+    "controllers/namespace": "the deletion of a Namespace never finishes",
+}
+"""What happens without each essential controller."""
 log = get_logger(__name__)
 
 
@@ -98,6 +103,14 @@ def build_manager(
     )
 
 
+def warn_about_missing_controllers(plugins: PluginManager) -> None:
+    """Log the consequence of each essential controller that this manager does not run."""
+    for name, consequence in WITHOUT.items():
+        if name not in plugins.built:
+            hint = f"unless another controller replaces it, {consequence}; see `windlass plugins list -o wide`"
+            log.warning("essential_controller_off", controller=name, hint=hint)
+
+
 def _plugins_config(options: ManagerOptions) -> PluginsConfig:
     """Read the configuration file; `--cluster-cidr` overrides the controllers' `cluster_cidrs`."""
     config = load_config(options.config).plugins
@@ -154,6 +167,7 @@ async def run_until_signal(options: ManagerOptions) -> None:
     with seldom_collecting():
         plugins.load()
         manager = build_manager(options, client, plugins)
+    warn_about_missing_controllers(plugins)
     if options.identity_file is not None:
         manager.elector.succeed(take_over(options.identity_file, manager.elector.identity))
     stop = stop_signal()

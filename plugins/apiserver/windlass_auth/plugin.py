@@ -1,4 +1,7 @@
-"""Registers the built-in authenticators and authorizers through the same hooks as third-party plugins."""
+"""The plugin `windlass-auth` of the whole: the core's authenticators and authorizers, and those of Kubernetes.
+
+It takes the place of `windlass.auth.essential`, so that one name blocks all of them.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING

@@ -4,25 +4,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from windlass.auth.authenticators import CertificateAuthenticator, TokenFileAuthenticator
-from windlass.auth.authorizers import AdminAuthorizer, HealthAuthorizer
+from windlass.auth.registrations import ADMIN, CERTIFICATE, HEALTH, TOKEN_FILE
 from windlass.plugin.registration import DriverRegistration
 from windlass_auth.authenticators.bootstrap_tokens import BootstrapAuthorizer, BootstrapTokenAuthenticator
 from windlass_auth.authorizers.node_authorizer import NodeAuthorizer
 from windlass_auth.rbac.authorizer import RbacAuthorizer
 from windlass_auth.service_accounts.authenticator import ServiceAccountAuthenticator
 from windlass_auth.service_accounts.tokens import ServiceAccountTokens
-
-
-def _build_certificates(config: Mapping[str, Any]) -> CertificateAuthenticator:
-    reader = config.get("reader")
-    serves_nodes = reader is None or reader.resource_of("v1", "Node") is not None
-    return CertificateAuthenticator(config.get("lookup"), accepts_nodes=serves_nodes)
-
-
-def _build_token_file(config: Mapping[str, Any]) -> TokenFileAuthenticator | None:
-    path = config.get("token_file")
-    return TokenFileAuthenticator(Path(path)) if path else None
 
 
 def _build_service_accounts(config: Mapping[str, Any]) -> ServiceAccountAuthenticator | None:
@@ -39,18 +27,14 @@ def _build_bootstrap_tokens(config: Mapping[str, Any]) -> BootstrapTokenAuthenti
 
 
 AUTHENTICATORS = (
-    DriverRegistration(
-        "certificate",
-        _build_certificates,
-        "client certificates: CN is the user, O the groups",
-    ),
+    CERTIFICATE,
     DriverRegistration("service-account", _build_service_accounts, "service account tokens issued by this cluster"),
-    DriverRegistration("token-file", _build_token_file, "static bearer tokens from a file"),
+    TOKEN_FILE,
     DriverRegistration("bootstrap-token", _build_bootstrap_tokens, "bootstrap tokens for joining nodes"),
 )
 AUTHORIZERS = (
-    DriverRegistration("admin", lambda _: AdminAuthorizer(), "allows all requests of the group system:masters"),
-    DriverRegistration("health", lambda _: HealthAuthorizer(), "allows anyone to read health and cluster-info"),
+    ADMIN,
+    HEALTH,
     # Without Nodes, a node's certificate could not be revoked, because that is done by deleting its Node.
     DriverRegistration(
         "node",

@@ -1,7 +1,5 @@
 """The built-in controllers, under Kubernetes' names where it has them."""
 
-from windlass.controllers.garbagecollector.controller import GarbageCollector
-from windlass.controllers.namespace.controller import NamespaceController
 from windlass.plugin.interfaces.controller import ControllerRegistration
 from windlass_controllers.attachdetach.controller import AttachDetachController
 from windlass_controllers.clusterroleaggregation.controller import ClusterRoleAggregationController
@@ -49,10 +47,8 @@ CONTROLLERS = (
     ControllerRegistration("endpointslice", EndpointSliceController),
     ControllerRegistration("endpointslicemirroring", EndpointSliceMirroringController),
     ControllerRegistration("ephemeral-volume", EphemeralVolumeController),
-    ControllerRegistration("garbagecollector", GarbageCollector),
     ControllerRegistration("horizontalpodautoscaler", HorizontalPodAutoscalerController),
     ControllerRegistration("job", JobController),
-    ControllerRegistration("namespace", NamespaceController),
     ControllerRegistration("networkpolicy", NetworkPolicyController),
     ControllerRegistration("nodeipam", NodeIpamController),
     ControllerRegistration("nodelifecycle", NodeLifecycleController),

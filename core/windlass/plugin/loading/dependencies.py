@@ -7,8 +7,10 @@ from windlass.logs import get_logger
 from windlass.plugin.loading.mistakes import suggestion
 from windlass.plugin.loading.records import PluginRecord, PluginState
 
-ESSENTIAL = ("windlass-auth", "windlass-kinds", "windlass-stores")
+ESSENTIAL = ("windlass-auth", "windlass-garbage-collection", "windlass-kinds", "windlass-stores")
 """The built-in plugins that are loaded whatever `[plugins] built_in` lists."""
+SPLIT_FROM = {"windlass-garbage-collection": "windlass-controllers"}
+"""A built-in plugin is blocked with the one that it was part of, so that released configurations keep their meaning."""
 NOT_LISTED = "not in the configuration's built_in list"
 ATTRIBUTE = "windlass_requires"
 log = get_logger(__name__)

@@ -13,7 +13,7 @@ from windlass.plugin.files import PluginFile
 from windlass.plugin.introspection import implementations
 from windlass.plugin.isolation.startup import call_with_deadline, probe_import
 from windlass.plugin.loading.contract import validate_hooks
-from windlass.plugin.loading.dependencies import ESSENTIAL, NOT_LISTED, drop_unsatisfied
+from windlass.plugin.loading.dependencies import ESSENTIAL, NOT_LISTED, SPLIT_FROM, drop_unsatisfied
 from windlass.plugin.loading.dispatch import Dispatcher
 from windlass.plugin.loading.minimum_version import ATTRIBUTE, minimum_in_source, version_error
 from windlass.plugin.loading.records import FILE, OWN_DISTRIBUTION, PluginRecord, PluginState
@@ -60,6 +60,8 @@ def _may_load(record: PluginRecord, config: PluginsConfig) -> bool:
     """Return whether a plugin may be imported. If not, its record gets the reason."""
     if record.name in config.blocked:
         record.state, record.reason = PluginState.BLOCKED, "blocked by the configuration"
+    elif not record.is_third_party and SPLIT_FROM.get(record.name) in config.blocked:
+        record.state, record.reason = PluginState.BLOCKED, f"blocked together with {SPLIT_FROM[record.name]}"
     elif (
         not record.is_third_party and config.built_in is not None and record.name not in (*ESSENTIAL, *config.built_in)
     ):

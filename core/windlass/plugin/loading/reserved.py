@@ -1,7 +1,8 @@
 """The names that a third party cannot take: those that were built in in 0.1.0.
 
 A built-in with any other name came later, when a plugin may already have had that name, so it gives way to the plugin.
-The table therefore never changes, and a new built-in needs no entry.
+A new built-in therefore needs no entry. The controllers `garbagecollector` and `namespace` give way too, because
+their names were free under `built_in = []` until they became essential.
 """
 
 PLUGINS = "plugins"
@@ -22,7 +23,7 @@ _RESERVED = {
     """,
     "controllers": """
         attachdetach clusterrole-aggregation cronjob daemonset deployment disruption endpoints endpointslice
-        endpointslicemirroring ephemeral-volume garbagecollector horizontalpodautoscaler job loadbalancer namespace
+        endpointslicemirroring ephemeral-volume horizontalpodautoscaler job loadbalancer
         networkpolicy nodeipam nodelifecycle persistentvolume-binder persistentvolume-protection
         persistentvolumeclaim-protection podgc replicaset replicationcontroller resourcequota
         root-ca-certificate-publisher serviceaccount statefulset tainteviction ttlafterfinished volumesnapshot

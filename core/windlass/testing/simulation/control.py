@@ -63,7 +63,7 @@ class SimulatedCluster:
         self._others = [
             owned.value.name
             for owned in self._plugins.drivers(hookspecs.register_controllers).values()
-            if owned.owner != "windlass-controllers"
+            if owned.owner not in ("windlass-controllers", "windlass-garbage-collection")
         ]
         self._tasks: list[asyncio.Task[None]] = []
         self._planes: list[CrashingTransport] = []

@@ -99,7 +99,14 @@ def test_a_missing_registration_leaves_out_its_dependents_with_a_warning(install
 def test_the_list_folds_unlisted_built_ins_and_ends_with_third_parties(installation):
     installation.add("mine")
     names = list(installation.rows())
-    assert names[1:-1] == ["windlass-auth", "windlass-kinds", "windlass-kinds-batch", "windlass-stores", "mine"]
+    assert names[1:-1] == [
+        "windlass-auth",
+        "windlass-garbage-collection",
+        "windlass-kinds",
+        "windlass-kinds-batch",
+        "windlass-stores",
+        "mine",
+    ]
     assert installation.rows("-o", "wide")["windlass-kinds-apps"] == "skipped not in the configuration's built_in list"
 
 

@@ -19,8 +19,8 @@ from windlass.config import PluginsConfig
 from windlass.plugin.loading.manager import PluginManager
 from windlass.serving.api_servers import SERVER_NAME
 from windlass.testing.cluster.serving import listening_socket, served
+from windlass_images.image import Blob, Image
 from windlass_images.server.activation import DIRECTORY
-from windlass_oci.image import Blob, Image
 
 HOST = "127.0.0.1"
 

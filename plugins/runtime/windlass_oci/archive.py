@@ -24,6 +24,8 @@ from windlass_oci.formats.streams import MAGIC, MAGIC_BYTES, BoundedReader, as_a
 from windlass_oci.formats.streams import ArchiveError as ArchiveError  # noqa: PLC0414 - part of this interface
 from windlass_oci.formats.tars import TarReader
 
+MAX_UNPACKED_BYTES = 64 << 30
+"""The maximum decompressed size of one stream in a user's own archive."""
 MAX_MEMBERS = 20_000
 MAX_NAMES = 10_000
 MAX_NAME_LENGTH = 512
@@ -322,3 +324,10 @@ def normal_name(image: str) -> str:
     if "@" in name or ":" in name.rpartition("/")[2]:
         return name
     return f"{name}:latest"
+
+
+def add_file(tar: tarfile.TarFile, name: str, size: int, content: IO[bytes]) -> None:
+    """Add a file to an image archive."""
+    info = tarfile.TarInfo(name)
+    info.size = size
+    tar.addfile(info, content)

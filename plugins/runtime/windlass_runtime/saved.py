@@ -9,8 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
-from windlass_oci.archive import ArchivedImage, ImageArchive, normal_name
-from windlass_oci.image import MAX_UNPACKED_BYTES, add_file
+from windlass_oci.archive import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive, add_file, normal_name
 
 
 @contextmanager

@@ -12,13 +12,13 @@ from windlass.client import Client, HttpRequest
 from windlass.commands import Connection, plugin_options
 from windlass_images.building.bases import Bases, archive_path
 from windlass_images.building.cache import Cache, default_directory
+from windlass_images.image import Image
 from windlass_images.options import namespace_option, reference_for
 from windlass_images.pushing import push_image
 from windlass_images.references import REGISTRY
 from windlass_images.remote import repository_path, send
 from windlass_oci import platforms
-from windlass_oci.archive import ImageArchive
-from windlass_oci.image import MAX_UNPACKED_BYTES, Image
+from windlass_oci.archive import MAX_UNPACKED_BYTES, ImageArchive
 
 
 def default_name(image: str) -> str:

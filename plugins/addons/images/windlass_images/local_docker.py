@@ -11,8 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass.errors import WindlassError
-from windlass_oci.archive import ArchivedImage, ImageArchive
-from windlass_oci.image import MAX_UNPACKED_BYTES
+from windlass_oci.archive import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive
 
 INSPECT_SECONDS = 30
 SAVE_SECONDS = 3600

@@ -3,8 +3,8 @@
 from windlass_images.building.bases import archive_path
 from windlass_images.building.builder import PythonBuild
 from windlass_images.building.session import Builder, image_name
+from windlass_images.image import Image
 from windlass_images.pushing import push_image
 from windlass_images.references import PushedReference
-from windlass_oci.image import Image
 
 __all__ = ["Builder", "Image", "PushedReference", "PythonBuild", "archive_path", "image_name", "push_image"]

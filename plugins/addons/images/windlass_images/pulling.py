@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 from windlass.aio import shielded
 from windlass.client import HttpRequest, Transport
+from windlass_images.image import digest_of
 from windlass_images.references import DIGEST
 from windlass_images.remote import OWNER_HEADER, repository_path, responding, send
 from windlass_oci.archive import MAX_INDEX_DEPTH
 from windlass_oci.formats.documents import MAX_JSON
-from windlass_oci.image import digest_of
 from windlass_oci.registries.errors import RegistryError
 from windlass_oci.registries.manifests import Descriptor, Manifest, parse_configuration, parse_manifest
 from windlass_oci.registries.repository import Download

@@ -8,9 +8,9 @@ from windlass import AlreadyExistsError, ConfigError, ForbiddenError, NotFoundEr
 from windlass.aio import every
 from windlass.apis.resources import NAMESPACES
 from windlass.client import Client, HttpRequest, Transport
+from windlass_images.image import MANIFEST_TYPE, Blob, Image
 from windlass_images.references import MAX_NAME_LENGTH, PushedReference
 from windlass_images.remote import REPLICATION_SECONDS, repository_path, send
-from windlass_oci.image import MANIFEST_TYPE, Blob, Image
 
 CHUNK_BYTES = 1 << 20
 """aiohttp warns about a larger body."""

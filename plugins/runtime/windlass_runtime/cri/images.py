@@ -14,10 +14,9 @@ from windlass import RuntimeDriverError
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth
-from windlass_oci.archive import ArchiveError, ImageArchive, LayerBlob, normal_name
+from windlass_oci.archive import MAX_UNPACKED_BYTES, ArchiveError, ImageArchive, LayerBlob, normal_name
 from windlass_oci.disk import sync_daemon
 from windlass_oci.formats.streams import as_archive_errors
-from windlass_oci.image import MAX_UNPACKED_BYTES
 from windlass_oci.registries.credentials import node_credentials
 from windlass_oci.registries.reference import Reference
 from windlass_oci.registries.settings import RegistrySettings

@@ -8,7 +8,6 @@ from windlass import Obj, ObjView
 from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.objects import annotations_of, int_value, is_being_deleted
 from windlass_backups.builtin_objects import is_short_lived
-from windlass_backups.cluster.objects import Objects
 from windlass_backups.last_good import LastGood, last_good
 from windlass_backups.moves.model import locked_claims
 from windlass_backups.names import (
@@ -21,6 +20,7 @@ from windlass_backups.names import (
     exclude_free_volumes,
     phase_of,
 )
+from windlass_cluster.backup_contents import Objects
 from windlass_kinds.objects.volumes import (
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,

@@ -17,7 +17,7 @@ from windlass.plugin.hostfs.files import read_or_empty
 from windlass.plugin.interfaces.proxy import BALANCER_RECORDS
 from windlass.store.backup.files import CONFIG_FILE
 from windlass_backups.cluster.claims import LOST, SHARED, mark_lost
-from windlass_backups.cluster.objects import Objects
+from windlass_cluster.backup_contents import Objects
 from windlass_kinds.objects.volumes import claim_ref
 
 INHERITED_FILE = "inherited.json"

@@ -4,9 +4,9 @@ from windlass import Obj, Resource
 from windlass.apis import resources
 from windlass.objects import get_controller_of, is_being_deleted, labels_of
 from windlass_backups.builtin_objects import has_ended
-from windlass_backups.cluster.objects import Objects
 from windlass_backups.moves.model import GATE
 from windlass_backups.names import BACKUPS, FINISHED, MOVES, RESTORES, TEMPORARY, phase_of
+from windlass_cluster.backup_contents import Objects
 
 OF_MACHINES = (
     resources.NODES,

@@ -21,7 +21,6 @@ from windlass_backups.cluster.choosing import Choice
 from windlass_backups.cluster.claims import replace_volumes
 from windlass_backups.cluster.drill import isolate
 from windlass_backups.cluster.machines import forget_machines
-from windlass_backups.cluster.objects import Objects
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
 from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE
 from windlass_backups.restic.locations import PASSWORD
@@ -29,6 +28,7 @@ from windlass_backups.restic.repository import Repository, Snapshot
 from windlass_backups.tags import backup_of
 from windlass_backups.writers.home import HOME_FILE
 from windlass_backups.writers.identity import DRILL, Writer
+from windlass_cluster.backup_contents import Objects
 
 LOCAL_STORES = ("sqlite", "zookeeper")
 

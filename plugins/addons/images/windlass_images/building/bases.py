@@ -9,10 +9,10 @@ from windlass.client import Client
 from windlass_images import local_docker
 from windlass_images.building.cache import Cache, Entry
 from windlass_images.building.errors import BuildError, Report
+from windlass_images.image import Blob, copy_layer
 from windlass_images.references import PushedReference
 from windlass_oci import platforms
-from windlass_oci.archive import ArchivedImage, ImageArchive, LayerBlob
-from windlass_oci.image import MAX_UNPACKED_BYTES, Blob, copy_layer
+from windlass_oci.archive import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive, LayerBlob
 
 DOCKER_PREFIX = "docker-daemon:"
 ARCHIVE = re.compile(r"(?:oci|docker)-archive:(.+)|([./].*|.*\.(?:tar|tgz|tar\.\w+))")

@@ -17,9 +17,9 @@ from windlass_images.building.interpreter import DEFAULT_PATH, ENVIRONMENT, PYTH
 from windlass_images.building.layers import CREATED, Directory, Member, write_layer
 from windlass_images.building.packages import Package, normalized
 from windlass_images.building.sources import select_files
+from windlass_images.image import Blob, Image, Layer, canonical_json
 from windlass_oci import platforms
 from windlass_oci.formats import documents
-from windlass_oci.image import Blob, Image, Layer, canonical_json
 
 WORKING_DIRECTORY = "/app"
 MAIN_MODULES = ("main.py", "app.py")

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass.files import write_atomically
-from windlass_oci.image import Blob, blob_path, canonical_json, digest_of
+from windlass_images.image import Blob, blob_path, canonical_json, digest_of
 
 FORMAT = 1
 """Part of every key. Increase it when the same key would give other content."""

@@ -15,10 +15,10 @@ from windlass.files import atomic_file
 from windlass_images.building.bases import archive_path
 from windlass_images.building.builder import PythonBuild
 from windlass_images.building.session import Builder, image_name
+from windlass_images.image import write_archive
 from windlass_images.options import namespace_option, reference_for
 from windlass_images.pushing import parse_reference, push_image
 from windlass_images.references import PushedReference
-from windlass_oci.image import write_archive
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from pathlib import Path
 from windlass_images.building.errors import BuildError, Report
 from windlass_images.building.packages import Document, Package
 from windlass_images.building.sources import read_text
-from windlass_oci.image import digest_of
+from windlass_images.image import digest_of
 
 UV_LOCK = "uv.lock"
 PYLOCK = "pylock.toml"

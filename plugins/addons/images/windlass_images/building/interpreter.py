@@ -8,9 +8,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from windlass_images.building.errors import BuildError
+from windlass_images.image import Blob
+from windlass_oci.archive import MAX_UNPACKED_BYTES
 from windlass_oci.formats.streams import BoundedReader, as_archive_errors, decompressed
 from windlass_oci.formats.tars import Entry, TarReader
-from windlass_oci.image import MAX_UNPACKED_BYTES, Blob
 
 ENVIRONMENT = "/venv"
 """The image's virtual environment. It is outside the code's directory, so that a volume there does not hide it."""

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from windlass_oci.image import Layer, LayerWriter
+from windlass_images.image import Layer, LayerWriter
 
 MTIME = 315_619_200
 """1980-01-02. Python cannot put an older file into a zip archive."""

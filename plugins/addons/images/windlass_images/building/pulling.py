@@ -12,9 +12,10 @@ from windlass.files import atomic_file
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_images.building.cache import Cache, Entry
 from windlass_images.building.errors import BuildError
+from windlass_images.image import Blob, blob_path
 from windlass_images.pulling import PushedRepository
 from windlass_images.references import PushedReference
-from windlass_oci.image import MAX_UNPACKED_BYTES, Blob, blob_path
+from windlass_oci.archive import MAX_UNPACKED_BYTES
 from windlass_oci.registries.checks import DOCKER_CERTS
 from windlass_oci.registries.credentials import node_credentials
 from windlass_oci.registries.errors import RegistryError

@@ -16,9 +16,9 @@ from windlass_images.building.bases import Bases
 from windlass_images.building.builder import PythonBuild, build_python
 from windlass_images.building.cache import Cache, default_directory
 from windlass_images.building.errors import BuildError, Report
+from windlass_images.image import Image
 from windlass_images.references import MAX_NAME_LENGTH
 from windlass_oci import platforms
-from windlass_oci.image import Image
 
 ARCHITECTURE_LABEL = "kubernetes.io/arch"
 SAMPLED_NODES = 100

@@ -15,10 +15,10 @@ from windlass.logs import get_logger
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.pulls import ImageRequest
 from windlass.plugin.interfaces.runtime import RuntimeDriver
-from windlass_images.node.archives import ArchiveWriter
 from windlass_images.node.inventory import Inventory
 from windlass_images.pulling import PushedContent, PushedRepository
 from windlass_images.references import REGISTRY, PushedReference
+from windlass_oci.archive_writer import ArchiveWriter
 from windlass_oci.disk import check_free_space
 from windlass_oci.registries.errors import REASON
 from windlass_oci.registries.repository import Download

@@ -20,8 +20,8 @@ from windlass import ConflictError, TooLargeError
 from windlass.aio import shielded
 from windlass.files import make_directories, sync_directory
 from windlass.plugin.hostfs.threads import in_own_thread
+from windlass_images.image import blob_path
 from windlass_images.server.errors import InvalidContentError, NoSpaceError, UnknownContentError
-from windlass_oci.image import blob_path
 
 T = TypeVar("T")
 UPLOAD = "upload-"

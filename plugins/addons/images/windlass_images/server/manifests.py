@@ -4,10 +4,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from windlass import RuntimeDriverError
+from windlass_images.image import MANIFEST_TYPE
 from windlass_images.references import DIGEST
 from windlass_images.server.errors import InvalidContentError
 from windlass_oci.formats import documents
-from windlass_oci.image import MANIFEST_TYPE
 from windlass_oci.registries.errors import quoted
 from windlass_oci.registries.manifests import MEDIA_TYPES, Descriptor, Manifest, parse_manifest
 

@@ -9,6 +9,7 @@ from windlass import AlreadyExistsError, ConflictError, NotFoundError, Obj, ObjV
 from windlass.apis.resources import NAMESPACES
 from windlass.clock import rfc3339
 from windlass.plugin.apiserver import ServerContext
+from windlass_images.image import digest_of
 from windlass_images.references import PUSHED_IMAGES, PushedReference
 from windlass_images.server.blobs import Blobs, on_disk
 from windlass_images.server.errors import InvalidContentError, UnknownContentError
@@ -17,7 +18,6 @@ from windlass_images.server.manifests import MAX_MANIFEST_BYTES, contents_of
 from windlass_images.server.replicas import Replicas
 from windlass_images.server.uploads import as_chunks, receive
 from windlass_images.server.usage import find_references
-from windlass_oci.image import digest_of
 from windlass_oci.registries.manifests import Descriptor
 
 MAX_BLOBS = 1000

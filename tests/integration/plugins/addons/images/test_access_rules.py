@@ -9,10 +9,10 @@ from tests.support.pushed import image_of
 from windlass import InvalidError, TooLargeError
 from windlass.apis.resources import NAMESPACES, PODS
 from windlass.client import HttpRequest
+from windlass_images.image import digest_of
 from windlass_images.pushing import push_image
 from windlass_images.references import PUSHED_IMAGES
 from windlass_images.server import blobs, repositories, routes
-from windlass_oci.image import digest_of
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 ABSENT = digest_of(b"absent")

@@ -12,11 +12,11 @@ from tests.support.waiting import eventually
 from windlass import ApiError, ConfigError, ConflictError, ForbiddenError, NotFoundError, Resource, TooLargeError
 from windlass.apis.resources import NAMESPACES, NODES, PODS
 from windlass.client import HttpRequest
+from windlass_images.image import canonical_json, digest_of
 from windlass_images.pulling import PushedRepository
 from windlass_images.pushing import push_image
 from windlass_images.references import PUSHED_IMAGES
 from windlass_images.server import routes
-from windlass_oci.image import canonical_json, digest_of
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 ROLEBINDINGS = Resource("rbac.authorization.k8s.io", "v1", "rolebindings")

@@ -26,7 +26,6 @@ from windlass_backups.cluster import drill
 from windlass_backups.cluster.claims import replace_volumes
 from windlass_backups.cluster.drill import isolate
 from windlass_backups.cluster.machines import forget_machines
-from windlass_backups.cluster.objects import Objects
 from windlass_backups.cluster.snapshots import REPOSITORY
 from windlass_backups.cluster.timing import is_due
 from windlass_backups.controllers.cluster_backups import expired_ids
@@ -42,6 +41,7 @@ from windlass_backups.names import (
 )
 from windlass_backups.restic.repository import Snapshot
 from windlass_backups.tags import CLUSTER, NAME, STATUS, backup_of, tags_of
+from windlass_cluster.backup_contents import Objects
 from windlass_kinds.objects.volumes import SELECTED_NODE, fits_node
 
 EARLIEST, EARLIER, MADE, LATER = (f"2026-01-01T0{hour}:00:00Z" for hour in range(4))

@@ -13,7 +13,6 @@ from windlass.store.backup import encryption
 from windlass.store.backup.format import BackupWriter
 from windlass_backups.cluster.choosing import Choice
 from windlass_backups.cluster.claims import LOST, RESTORED, SHARED
-from windlass_backups.cluster.objects import Objects
 from windlass_backups.cluster.preparing import download, prepare
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
 from windlass_backups.commands import restored_claims
@@ -22,6 +21,7 @@ from windlass_backups.names import REPOSITORIES, RESTORES
 from windlass_backups.restic.repository import Repository, Snapshot
 from windlass_backups.writers.home import HOME_FILE
 from windlass_backups.writers.identity import CONFIG_MAP, DRILL, STANDBY, Writer
+from windlass_cluster.backup_contents import Objects
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 SNAPSHOT = Snapshot("a" * 64, NOW, {REPOSITORY: "main"})

@@ -11,7 +11,7 @@ from windlass_images.building.installing import uv_platform
 from windlass_images.building.interpreter import find_interpreter
 from windlass_images.building.packages import Package
 from windlass_images.building.versions import default_base
-from windlass_oci.image import Blob
+from windlass_images.image import Blob
 
 
 def link(name, target):

@@ -10,11 +10,11 @@ import pytest
 from windlass import NotFoundError
 from windlass.client import HttpRequest
 from windlass.errors import HIDDEN_OBJECTS
+from windlass_images.image import digest_of
 from windlass_images.references import PushedReference
 from windlass_images.server import activation, replicas
 from windlass_images.server.blobs import Blobs
 from windlass_images.server.usage import find_references
-from windlass_oci.image import digest_of
 
 DIGEST = digest_of(b"layer")
 

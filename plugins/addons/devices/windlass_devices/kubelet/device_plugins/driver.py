@@ -22,9 +22,9 @@ from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.devices import DeviceAccess, DeviceAllocation, DeviceInfo
 from windlass_devices.kubelet.device_plugins.connection import Connection, connect, methods
-from windlass_devices.kubelet.sockets import DEVICE_PLUGINS, POD_RESOURCES, KubeletSocket
 from windlass_hostlib.kubelet.calls import RpcError
 from windlass_hostlib.kubelet.directory import KUBELET_SOCKET, OWN_SOCKET, KubeletDirectory
+from windlass_hostlib.kubelet.sockets import DEVICE_PLUGINS, POD_RESOURCES, KubeletSocket
 from windlass_hostlib.kubelet.watcher import Plugin, watcher_of
 
 TYPE, VERSION = "DevicePlugin", "v1beta1"

@@ -7,9 +7,9 @@ from typing import Any
 
 from windlass import Clock, RuntimeDriverError
 from windlass_devices.kubelet.dra.records import Record
-from windlass_devices.kubelet.sockets import POD_RESOURCES
 from windlass_hostlib.kubelet.calls import UNREACHABLE, RpcError, call
 from windlass_hostlib.kubelet.directory import PLUGINS, REGISTRY, KubeletDirectory
+from windlass_hostlib.kubelet.sockets import POD_RESOURCES
 from windlass_hostlib.kubelet.watcher import Plugin, watcher_of
 
 TYPE = "DRAPlugin"

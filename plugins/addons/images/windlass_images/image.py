@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import IO, Any, Self, cast
 
 from windlass.files import atomic_file
-from windlass_oci.archive import IMAGE_NAME, REF_NAME, ArchiveError, ImageArchive, LayerBlob
+from windlass_oci.archive import IMAGE_NAME, REF_NAME, ArchiveError, ImageArchive, LayerBlob, add_file
 from windlass_oci.formats.streams import MAGIC, MAGIC_BYTES, PIECE_BYTES, as_archive_errors
 
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
@@ -22,8 +22,6 @@ CONFIG_TYPE = "application/vnd.oci.image.config.v1+json"
 LAYER_TYPE = "application/vnd.oci.image.layer.v1.tar"
 GZIP_LEVEL = 4
 """Much faster than the usual level 6, and only a little larger."""
-MAX_UNPACKED_BYTES = 64 << 30
-"""The maximum decompressed size of one stream in a user's own archive."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -182,10 +180,3 @@ def write_archive(image: Image, name: str, file: IO[bytes]) -> None:
 
 def _member_name(digest: str) -> str:
     return f"blobs/{digest.replace(':', '/')}"
-
-
-def add_file(tar: tarfile.TarFile, name: str, size: int, content: IO[bytes]) -> None:
-    """Add a file to an image archive."""
-    info = tarfile.TarInfo(name)
-    info.size = size
-    tar.addfile(info, content)

@@ -97,7 +97,7 @@ class KubeletSocket:
                 return self._listen()
 
         listener = await asyncio.to_thread(listen)
-        from windlass_devices.kubelet.server import start_server  # noqa: PLC0415 - gRPC only where it is used
+        from windlass_hostlib.kubelet.server import start_server  # noqa: PLC0415 - gRPC only where it is used
 
         self._server = await start_server(listener, *self._service())
         log.info("kubelet_socket_served", path=str(self.folder / KUBELET_SOCKET))

@@ -1,5 +1,5 @@
 """What the host agent shares with its drivers. It imports neither of them.
 
-`hostnet` is public: IP addresses and firewalls. `kubelet` and `grpc_calls` talk to CSI drivers, device plugins and CRI
-runtimes. `reachability` probes the other machines.
+Two packages are public: `hostnet` has IP addresses and firewalls, and `kubelet` talks to CSI drivers and device plugins.
+`grpc_calls` sends their requests and those for CRI runtimes. `reachability` probes the other machines.
 """

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 from windlass.apimachinery.types import Obj
 from windlass.errors import WindlassError
@@ -133,6 +133,12 @@ class KubeletDirectory:
     def __init__(self, root: Path, state_dir: Path, node_name: str, user: User) -> None:
         self.root, self.node_name, self._user = root, node_name, user
         self.state_dir = state_dir.absolute()
+
+    @classmethod
+    def of_device_driver(cls, root: Path, state_dir: Path, node_name: str, user: User) -> Self:
+        """Return the directory for the device driver that has `state_dir`. All drivers of a node share one claim."""
+        # Stored claims identify a node by the state of its CSI plugin, whose cleanup releases them.
+        return cls(root, state_dir.parent.parent / "volumes" / "csi", node_name, user)
 
     def sockets(self) -> set[Socket]:
         """Return the registration sockets; none if they are meant for a kubelet or another node."""

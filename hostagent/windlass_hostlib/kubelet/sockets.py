@@ -47,6 +47,9 @@ class KubeletSocket:
     `before_open` is called in a thread before each creation of the socket.
     """
 
+    FILE_NAMES = (KUBELET_SOCKET, OWN_SOCKET)
+    """The files that it creates."""
+
     def __init__(
         self,
         directory: KubeletDirectory,

@@ -1,4 +1,8 @@
-"""The objects of a cluster's backup, for editing. They are parsed only when they are asked for."""
+"""Edit a file of `windlass backup` before `windlass restore` reads it. Public and provisional. The calls block.
+
+`decrypt` returns the plain backup, and the files of the data directory by name. Of these, `OPTIONS_FILE` has the options
+of `up` as JSON, `CONFIG_FILE` the configuration, and `INHERITED_FILE` the sections that a joined machine has received.
+"""
 
 import io
 import uuid
@@ -7,11 +11,18 @@ from typing import IO
 import orjson
 
 from windlass import Obj, ObjView, Resource
+from windlass.store.backup.encryption import decrypt, encrypt
+from windlass.store.backup.files import CONFIG_FILE, INHERITED_FILE, OPTIONS_FILE
 from windlass.store.backup.format import DELETE, OBJECT, BackupReader, BackupWriter, Record
+
+__all__ = ["CONFIG_FILE", "INHERITED_FILE", "OPTIONS_FILE", "Objects", "decrypt", "encrypt"]
 
 
 class Objects:
-    """Change the objects that `of` and `get` return in place. `made` is when the backup was taken."""
+    """The objects of a plain backup, parsed on first use. `made` is when it was taken. Raises BackupError if it is damaged.
+
+    Change the objects that `of` and `get` return in place.
+    """
 
     def __init__(self, backup: IO[bytes]) -> None:
         self._values: dict[str, bytes] = {}

@@ -8,14 +8,13 @@ from typing import IO
 from windlass_oci.archive import PARTIAL
 from windlass_oci.disk import check_free_space
 from windlass_oci.formats.streams import ArchiveError, as_archive_errors, decompressed
-from windlass_oci.registries.repository import Download
 
 MAX_UNPACKED_BYTES = 20 << 30
 """For all layers together, as for `windlass images import`."""
 
 
 class ArchiveWriter:
-    """Takes an image's layers from the lowest up. They are stored uncompressed, which every runtime can read."""
+    """Writes an image for a runtime to import. Takes its layers from the lowest up, and stores them uncompressed."""
 
     def __init__(self, file: IO[bytes]) -> None:
         self._file = file
@@ -41,11 +40,11 @@ class ArchiveWriter:
             self._add(PARTIAL, ())
             self._layers += [PARTIAL] * count
 
-    def add_layer(self, download: Download, diff_id: str) -> None:
-        """Append a downloaded layer. Raises ArchiveError unless its content has the digest `diff_id`."""
+    def add_layer(self, file: IO[bytes], size: int, diff_id: str) -> None:
+        """Append a layer, which may be compressed. Raises ArchiveError unless its content has the digest `diff_id`."""
         name = f"{len(self._layers)}.layer"
         with as_archive_errors():
-            tar = decompressed(download.file, 0, download.size, MAX_UNPACKED_BYTES - self._file.tell())
+            tar = decompressed(file, 0, size, MAX_UNPACKED_BYTES - self._file.tell())
             self._add(name, iter(tar.read, b""))
         if (found := f"sha256:{tar.hash.hexdigest()}") != diff_id:
             raise ArchiveError(f"digest mismatch: layer {diff_id} has digest {found}")

@@ -5,6 +5,8 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+__all__ = ["machine_of", "native", "preference"]
+
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "i386": "386", "i686": "386", "loongarch64": "loong64"}
 """The kernel's names where they differ from those of OCI."""
 ARM_VARIANTS = {

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from windlass.files import sync_directory, sync_file
 from windlass.plugin.hostfs import trees
+from windlass.plugin.hostfs.files import sync_directory, sync_file
 from windlass_storage.commands import run_blocking
 
 

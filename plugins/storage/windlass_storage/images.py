@@ -9,9 +9,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from windlass import VolumeDriverError
-from windlass.files import make_directories
 from windlass.plugin.hostfs import mounts
-from windlass.plugin.hostfs.files import read_or_empty
+from windlass.plugin.hostfs.files import make_directories, read_or_empty
 
 EXHAUSTED = "ResourceExhausted"
 MEBIBYTE = 1 << 20

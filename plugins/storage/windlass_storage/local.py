@@ -16,9 +16,8 @@ from pathlib import Path
 from weakref import WeakValueDictionary
 
 from windlass import Obj, VolumeDriverError
-from windlass.files import make_directories, sync_directory
 from windlass.plugin.hostfs import trees
-from windlass.plugin.hostfs.files import write_atomically
+from windlass.plugin.hostfs.files import make_directories, sync_directory, write_atomically
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.volume import (
     CreatedSnapshot,

@@ -12,9 +12,9 @@ from pathlib import Path
 from weakref import WeakValueDictionary
 
 from windlass import Obj, VolumeDriverError
-from windlass.files import make_directories, sync_directory, sync_file
 from windlass.logs import get_logger
 from windlass.plugin.hostfs import mounts
+from windlass.plugin.hostfs.files import make_directories, sync_directory, sync_file
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.volume import (
     CreatedSnapshot,

@@ -6,8 +6,8 @@ Before 0.3.0, pods went on writing to the directory that was copied. Following t
 from pathlib import Path
 
 from windlass import VolumeDriverError
-from windlass.files import write_atomically
 from windlass.plugin.hostfs import trees
+from windlass.plugin.hostfs.files import write_atomically
 
 FOLLOWED = ".followed"
 """A folder with an empty file for each volume that was checked. Afterwards, the original may be another cluster's."""

@@ -1,10 +1,18 @@
-"""Read and write small files. The functions block."""
+"""Read small files, and write files so that they survive a crash. The functions block."""
 
 from pathlib import Path
 
-from windlass.files import write_atomically
+from windlass.files import atomic_file, make_directories, short_path, sync_directory, sync_file, write_atomically
 
-__all__ = ["read_or_empty", "write_atomically"]
+__all__ = [
+    "atomic_file",
+    "make_directories",
+    "read_or_empty",
+    "short_path",
+    "sync_directory",
+    "sync_file",
+    "write_atomically",
+]
 
 
 def read_or_empty(path: str | Path) -> str:

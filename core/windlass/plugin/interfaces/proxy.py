@@ -25,6 +25,7 @@ NODE_ADDRESSES = "windlass.dev/node-addresses"
 A driver finds the records among the annotations of the Service that the agent passes to it.
 """
 BALANCER_RECORDS = (ANNOUNCED_BY, STANDBY_NODES, NODE_ADDRESSES)
+"""The conditions, and former annotations, in which a Service records where its load balancer runs."""
 COPIED_TO_ANNOTATION = "CopiedToAnnotation"
 
 

@@ -20,7 +20,8 @@ from windlass.store.zookeeper.url import CREDENTIALS_FILE, ENVIRONMENT
 CA_FILE = "pki/ca.crt"
 OPTIONS_FILE = "cluster.json"
 CONFIG_FILE = "config.toml"
-PLAIN_FILES = (CREDENTIALS_FILE, OPTIONS_FILE, "inherited.json")
+INHERITED_FILE = "inherited.json"
+PLAIN_FILES = (CREDENTIALS_FILE, OPTIONS_FILE, INHERITED_FILE)
 
 
 def collect_keys(data_dir: Path, config: Path | None) -> dict[str, bytes]:

@@ -18,7 +18,7 @@ from windlass_images.pushing import push_image
 from windlass_images.references import REGISTRY
 from windlass_images.remote import repository_path, send
 from windlass_oci import platforms
-from windlass_oci.archive import MAX_UNPACKED_BYTES, ImageArchive
+from windlass_oci.content import MAX_UNPACKED_BYTES, ImageArchive
 
 
 def default_name(image: str) -> str:

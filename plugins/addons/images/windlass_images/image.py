@@ -13,13 +13,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any, Self, cast
 
-from windlass.files import atomic_file
-from windlass_oci.archive import IMAGE_NAME, REF_NAME, ArchiveError, ImageArchive, LayerBlob, add_file
-from windlass_oci.formats.streams import MAGIC, MAGIC_BYTES, PIECE_BYTES, as_archive_errors
+from windlass.plugin.hostfs.files import atomic_file
+from windlass_oci.content import ArchiveError, ImageArchive, LayerBlob, as_archive_errors, compression_of
 
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
 CONFIG_TYPE = "application/vnd.oci.image.config.v1+json"
 LAYER_TYPE = "application/vnd.oci.image.layer.v1.tar"
+NAME_ANNOTATIONS = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
+PIECE_BYTES = 1 << 20
 GZIP_LEVEL = 4
 """Much faster than the usual level 6, and only a little larger."""
 
@@ -98,8 +99,8 @@ def _descriptor(blob: Blob, media_type: str) -> dict[str, Any]:
 
 def _layer_type(layer: Blob) -> str:
     with layer.open() as file:
-        compression = MAGIC.match(file.read(MAGIC_BYTES))
-    return f"{LAYER_TYPE}+{compression.lastgroup}" if compression else LAYER_TYPE
+        compression = compression_of(file)
+    return f"{LAYER_TYPE}+{compression}" if compression else LAYER_TYPE
 
 
 class _HashingWriter:
@@ -161,7 +162,7 @@ def write_archive(image: Image, name: str, file: IO[bytes]) -> None:
         "mediaType": MANIFEST_TYPE,
         "digest": image.digest,
         "size": len(image.manifest),
-        "annotations": {IMAGE_NAME: name, REF_NAME: name},
+        "annotations": dict.fromkeys(NAME_ANNOTATIONS, name),
     }
     config, *layers = (_member_name(blob.digest) for blob in image.blobs)
     documents: Mapping[str, bytes] = {
@@ -172,11 +173,17 @@ def write_archive(image: Image, name: str, file: IO[bytes]) -> None:
     }
     with tarfile.open(fileobj=file, mode="w") as tar:
         for member_name, data in documents.items():
-            add_file(tar, member_name, len(data), io.BytesIO(data))
+            tar.addfile(_header(member_name, len(data)), io.BytesIO(data))
         for blob in dict.fromkeys(image.blobs):
             with blob.open() as content:
-                add_file(tar, _member_name(blob.digest), blob.size, content)
+                tar.addfile(_header(_member_name(blob.digest), blob.size), content)
 
 
 def _member_name(digest: str) -> str:
     return f"blobs/{digest.replace(':', '/')}"
+
+
+def _header(name: str, size: int) -> tarfile.TarInfo:
+    header = tarfile.TarInfo(name)
+    header.size = size
+    return header

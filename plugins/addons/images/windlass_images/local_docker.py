@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass.errors import WindlassError
-from windlass_oci.archive import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive
+from windlass_oci.content import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive
 
 INSPECT_SECONDS = 30
 SAVE_SECONDS = 3600

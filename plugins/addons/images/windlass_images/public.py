@@ -1,4 +1,4 @@
-"""All that `windlass_compose` may import from this package."""
+"""What other add-ons may import: build an image, and push it to the cluster. Provisional."""
 
 from windlass_images.building.bases import archive_path
 from windlass_images.building.builder import PythonBuild

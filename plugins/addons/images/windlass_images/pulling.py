@@ -1,7 +1,6 @@
 """Reads images from the cluster's registry. All content is verified against its digest."""
 
 import asyncio
-import io
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -10,11 +9,8 @@ from windlass.client import HttpRequest, Transport
 from windlass_images.image import digest_of
 from windlass_images.references import DIGEST
 from windlass_images.remote import OWNER_HEADER, repository_path, responding, send
-from windlass_oci.archive import MAX_INDEX_DEPTH
-from windlass_oci.formats.documents import MAX_JSON
-from windlass_oci.registries.errors import RegistryError
-from windlass_oci.registries.manifests import Descriptor, Manifest, parse_configuration, parse_manifest
-from windlass_oci.registries.repository import Download
+from windlass_oci.content import Descriptor
+from windlass_oci.pulls import Download, RegistryError, resolve_image
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,19 +48,12 @@ class PushedRepository:
 
     async def resolve(self, root: PushedManifest, machine: str = "") -> PushedContent:
         """Return the image for a kind of machine, by default this one."""
-        found = parse_manifest(root.data, machine)
-        check_platform = isinstance(found, Manifest)
-        for _ in range(MAX_INDEX_DEPTH):
-            if isinstance(found, Descriptor):
-                found = parse_manifest((await self.manifest(found.digest)).data, machine)
-        if isinstance(found, Descriptor):
-            raise RegistryError(f"the image's indexes are nested more than {MAX_INDEX_DEPTH} deep")
-        if found.config.size > MAX_JSON:
-            raise RegistryError(f"the image's configuration exceeds the limit of {MAX_JSON} bytes")
-        config = io.BytesIO()
-        await self.download(Download(found.config, config))
-        parsed = parse_configuration(config.getvalue(), found, check_platform=check_platform)
-        return PushedContent(config.getvalue(), found.layers, parsed.diff_ids)
+
+        async def read_manifest(digest: str) -> bytes:
+            return (await self.manifest(digest)).data
+
+        image = await resolve_image(root.data, root.digest, read_manifest, self.download, machine)
+        return PushedContent(image.config_data, image.manifest.layers, image.configuration.diff_ids)
 
     async def download(self, download: Download) -> None:
         """Download a blob. Raises OSError if its file cannot be written."""

@@ -12,6 +12,7 @@ REPLICATION_SECONDS = 1800.0
 """How long the control planes may take to copy an image to each other."""
 MAX_DOCUMENT_BYTES = 4 << 20
 MAX_ATTEMPTS = 10
+DIGEST_HEADER = "Docker-Content-Digest"
 OWNER_HEADER = "windlass-namespace-uid"
 NOT_SERVED = "the cluster has no image registry: upgrade it, or unblock its plugin windlass-images"
 

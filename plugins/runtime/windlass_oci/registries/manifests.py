@@ -11,9 +11,11 @@ from windlass_oci.formats import documents
 from windlass_oci.registries.errors import RegistryError, quoted
 from windlass_oci.registries.reference import DIGEST
 
+INDEX_TYPE = "application/vnd.oci.image.index.v1+json"
+MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
 MEDIA_TYPES = (
-    "application/vnd.oci.image.index.v1+json",
-    "application/vnd.oci.image.manifest.v1+json",
+    INDEX_TYPE,
+    MANIFEST_TYPE,
     "application/vnd.docker.distribution.manifest.list.v2+json",
     "application/vnd.docker.distribution.manifest.v2+json",
 )
@@ -53,6 +55,15 @@ class Configuration:
     platform: Mapping[str, str]
 
 
+@dataclass(frozen=True, slots=True)
+class Contents:
+    """What a manifest or an index refers to."""
+
+    media_type: str
+    blobs: Sequence[Descriptor] = ()
+    manifests: Sequence[Descriptor] = ()
+
+
 @contextmanager
 def _validating(what: str) -> Iterator[None]:
     try:
@@ -78,6 +89,28 @@ def parse_manifest(data: bytes, machine: str = "") -> Manifest | Descriptor:
         if any(str(layer.get("mediaType")).endswith("+encrypted") for layer in layers):
             raise RegistryError("the image has encrypted layers, which are not supported")
         return Manifest(Descriptor.parse(found["config"]), [Descriptor.parse(layer) for layer in layers])
+
+
+def parse_contents(data: bytes) -> Contents:
+    """Return all that a manifest or an index refers to. Raises ValueError, whose message is safe to print."""
+    try:
+        contents = _contents_of(data)
+    except (ValueError, KeyError, RegistryError) as error:
+        why = f"it has no {error}" if isinstance(error, KeyError) else error
+        raise ValueError(f"the manifest is invalid: {quoted(why)}") from error
+    if contents.media_type not in MEDIA_TYPES:
+        raise ValueError(f"the media type {quoted(contents.media_type)} is not supported")
+    return contents
+
+
+def _contents_of(data: bytes) -> Contents:
+    found = documents.parse(data, {**documents.MANIFEST, "mediaType": str})
+    if "manifests" in found:
+        entries = [Descriptor.parse(entry) for entry in found["manifests"]]
+        return Contents(found.get("mediaType") or INDEX_TYPE, manifests=entries)
+    manifest = parse_manifest(data)
+    assert isinstance(manifest, Manifest)
+    return Contents(found.get("mediaType") or MANIFEST_TYPE, blobs=[manifest.config, *manifest.layers])
 
 
 def _best_entry(entries: Sequence[Mapping[str, Any]], machine: str) -> Descriptor:

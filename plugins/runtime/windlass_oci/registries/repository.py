@@ -59,6 +59,8 @@ class RemoteImage:
     digest: str
     manifest: Manifest
     configuration: Configuration
+    config_data: bytes
+    """The configuration as it was received."""
 
 
 class Download:
@@ -130,32 +132,24 @@ class Repository:
 
     async def resolve(self, machine: str = "") -> RemoteImage:
         """Return the image that the name refers to, for a `uname -m` that is by default this machine's."""
-        digest, found = await self._retrying(partial(self._manifest, self._reference.version, machine))
-        # Cross-built images often have the builder's platform in their configuration, so an index takes precedence.
-        check_platform = isinstance(found, Manifest)
-        for _ in range(MAX_INDEX_DEPTH):
-            if isinstance(found, Descriptor):
-                found = (await self._retrying(partial(self._manifest, found.digest, machine)))[1]
-        if isinstance(found, Descriptor):
-            raise RegistryError(f"the image's indexes are nested more than {MAX_INDEX_DEPTH} deep")
-        if found.config.size > MAX_JSON:
-            raise RegistryError(f"the image's configuration exceeds the limit of {MAX_JSON} bytes")
-        config = io.BytesIO()
-        await self.download(Download(found.config, config))
-        configuration = parse_configuration(config.getvalue(), found, check_platform=check_platform)
-        return RemoteImage(_digest_of(config.getvalue()), digest, found, configuration)
 
-    async def _manifest(self, version: str, machine: str) -> tuple[str, Manifest | Descriptor]:
+        async def read_manifest(version: str) -> bytes:
+            return (await self._retrying(partial(self._manifest, version, machine)))[1]
+
+        digest, root = await self._retrying(partial(self._manifest, self._reference.version, machine))
+        return await resolve_image(root, digest, read_manifest, self.download, machine)
+
+    async def _manifest(self, version: str, machine: str) -> tuple[str, bytes]:
         async with self._request("GET", "manifests", version, ACCEPT) as response:
             data = await read_at_most(response, MAX_JSON + 1)
         if len(data) > MAX_JSON:
             raise RegistryError(f"the image's manifest exceeds the limit of {MAX_JSON} bytes")
-        parsed = parse_manifest(data, machine)  # first, because the digest of schema 1 never matches
+        parse_manifest(data, machine)  # first, because the digest of schema 1 never matches
         claims = (version, response.headers.get(DIGEST_HEADER, ""), _digest_of(data))
         expected = next(filter(DIGEST.fullmatch, claims))
         if (found := _digest_of(data, expected.partition(":")[0])) != expected:
             raise RegistryError(f"manifest {expected} is corrupt: digest mismatch, received {found}")
-        return found, parsed
+        return found, data
 
     async def download(self, download: Download) -> None:
         """Download a blob, and resume it after an interruption. Raises OSError if its file cannot be written."""
@@ -212,6 +206,34 @@ class Repository:
             return await self._attempt(attempt)
         self._has_responded = True
         return result
+
+
+async def resolve_image(
+    root: bytes,
+    digest: str,
+    read_manifest: Callable[[str], Awaitable[bytes]],
+    download: Callable[[Download], Awaitable[None]],
+    machine: str = "",
+) -> RemoteImage:
+    """Return the image that a manifest or an index has for a `uname -m`, by default this one. Raises RegistryError.
+
+    `digest` is that of `root`. `read_manifest` takes a digest. It and `download` must verify what they receive.
+    """
+    found = parse_manifest(root, machine)
+    # Cross-built images often have the builder's platform in their configuration, so an index takes precedence.
+    check_platform = isinstance(found, Manifest)
+    for _ in range(MAX_INDEX_DEPTH):
+        if isinstance(found, Descriptor):
+            found = parse_manifest(await read_manifest(found.digest), machine)
+    if isinstance(found, Descriptor):
+        raise RegistryError(f"the image's indexes are nested more than {MAX_INDEX_DEPTH} deep")
+    if found.config.size > MAX_JSON:
+        raise RegistryError(f"the image's configuration exceeds the limit of {MAX_JSON} bytes")
+    config = io.BytesIO()
+    await download(Download(found.config, config))
+    data = config.getvalue()
+    configuration = parse_configuration(data, found, check_platform=check_platform)
+    return RemoteImage(_digest_of(data), digest, found, configuration, data)
 
 
 def _digest_of(data: bytes, algorithm: str = "sha256") -> str:

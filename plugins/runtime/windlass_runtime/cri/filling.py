@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from windlass import RuntimeDriverError
-from windlass.files import write_atomically
+from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import ContainerConfig, Mount, SandboxConfig
 from windlass_runtime import pause

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from windlass import VolumeDriverError
-from windlass.files import short_path
 from windlass.plugin.hostfs import mounts
+from windlass.plugin.hostfs.files import short_path
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_hostlib.kubelet.directory import REGISTRY, User, conflict, find_sockets, read_claim
 

@@ -9,7 +9,7 @@ from weakref import WeakValueDictionary
 from windlass import Obj, VolumeDriverError
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.volume import BrokerAccess, Published, PublishRequest, VolumeAccess, VolumeUsage
-from windlass_hostlib.kubelet.directory import KubeletDirectory, is_driver_pod
+from windlass_hostlib.kubelet import KubeletDirectory, is_driver_pod
 from windlass_storage.binding import UnstagedDriver, driver_errors
 from windlass_storage.csi.checks import CSI
 from windlass_storage.csi.endpoint import Endpoint

@@ -5,7 +5,7 @@ from enum import IntEnum
 from typing import Any
 
 from windlass import VolumeDriverError
-from windlass_hostlib.kubelet.calls import RpcError, call
+from windlass_hostlib.kubelet import RpcError, call
 
 CALL_SECONDS = 120.0
 """The kubelet's timeout. Drivers receive it as the call's deadline."""

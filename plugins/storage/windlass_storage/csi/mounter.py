@@ -10,7 +10,7 @@ from windlass import Obj
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.volume import VolumeAccess
-from windlass_hostlib.kubelet.directory import KubeletDirectory
+from windlass_hostlib.kubelet import KubeletDirectory
 from windlass_storage.csi import mount_points, ownership
 from windlass_storage.csi.arguments import read_secrets, read_tokens
 from windlass_storage.csi.endpoint import CallError, Capability, Endpoint

@@ -15,12 +15,10 @@ from windlass.errors import BackupError
 from windlass.objects import annotations_of, is_condition_true
 from windlass.plugin.hostfs.files import read_or_empty
 from windlass.plugin.interfaces.proxy import BALANCER_RECORDS
-from windlass.store.backup.files import CONFIG_FILE
 from windlass_backups.cluster.claims import LOST, SHARED, mark_lost
-from windlass_cluster.backup_contents import Objects
+from windlass_cluster.backup_contents import CONFIG_FILE, INHERITED_FILE, Objects
 from windlass_kinds.objects.volumes import claim_ref
 
-INHERITED_FILE = "inherited.json"
 OUTWARD_SECTIONS = ("windlass-network-acme", "windlass-network-loadbalancer")
 """They order certificates with the original's account, and announce its addresses."""
 DEFAULT_POD_RANGE = "10.244.0.0/16"

@@ -15,8 +15,6 @@ from pathlib import Path
 from windlass import Obj
 from windlass.apis.resources import CONFIGMAPS, SECRETS
 from windlass.errors import BackupError
-from windlass.store.backup.encryption import decrypt, encrypt
-from windlass.store.backup.files import OPTIONS_FILE
 from windlass_backups.cluster.choosing import Choice
 from windlass_backups.cluster.claims import replace_volumes
 from windlass_backups.cluster.drill import isolate
@@ -28,7 +26,7 @@ from windlass_backups.restic.repository import Repository, Snapshot
 from windlass_backups.tags import backup_of
 from windlass_backups.writers.home import HOME_FILE
 from windlass_backups.writers.identity import DRILL, Writer
-from windlass_cluster.backup_contents import Objects
+from windlass_cluster.backup_contents import OPTIONS_FILE, Objects, decrypt, encrypt
 
 LOCAL_STORES = ("sqlite", "zookeeper")
 

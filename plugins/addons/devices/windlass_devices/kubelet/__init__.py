@@ -4,7 +4,7 @@
 - `dra` has DRA drivers prepare the ResourceClaims of pods.
 - `pod_resources` reports to monitoring agents which container has which device.
 
-As for CSI, nothing is created in the kubelet's directory and gRPC is not loaded before a program needs it (`sockets`).
+As for CSI, nothing is created in the kubelet's directory and gRPC is not loaded before a program needs it.
 
 A program that runs outside a pod needs `device-plugins` or `pod-resources` to be created by hand.
 """

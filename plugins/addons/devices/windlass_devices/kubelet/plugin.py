@@ -44,12 +44,11 @@ def _build_pod_resources(config: Mapping[str, Any]) -> Any:
 
 
 def _directory(config: Mapping[str, Any], title: str) -> Any:
-    from windlass_hostlib.kubelet.directory import KubeletDirectory, User  # noqa: PLC0415 - only the agent needs it
+    from windlass_hostlib.kubelet import KubeletDirectory, User  # noqa: PLC0415 - only the agent needs it
 
     root = Path(config.get("kubelet_dir", KUBELET_DIR))
-    # Stored claims on the directory identify a node by the state of its CSI plugin, whose cleanup releases them.
-    identity = Path(config["state_dir"]).parent.parent / "volumes" / "csi"
-    return KubeletDirectory(root, identity, config["node_name"], User(title, SECTION, RuntimeDriverError))
+    user = User(title, SECTION, RuntimeDriverError)
+    return KubeletDirectory.of_device_driver(root, Path(config["state_dir"]), config["node_name"], user)
 
 
 @hookimpl

@@ -12,7 +12,7 @@ from windlass_images.building.errors import BuildError, Report
 from windlass_images.image import Blob, copy_layer
 from windlass_images.references import PushedReference
 from windlass_oci import platforms
-from windlass_oci.archive import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive, LayerBlob
+from windlass_oci.content import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive, LayerBlob
 
 DOCKER_PREFIX = "docker-daemon:"
 ARCHIVE = re.compile(r"(?:oci|docker)-archive:(.+)|([./].*|.*\.(?:tar|tgz|tar\.\w+))")

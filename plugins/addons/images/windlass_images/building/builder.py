@@ -1,7 +1,6 @@
 """Puts a base image, the dependency layer and the code layer together."""
 
 import asyncio
-import json
 import posixpath
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass
@@ -19,7 +18,7 @@ from windlass_images.building.packages import Package, normalized
 from windlass_images.building.sources import select_files
 from windlass_images.image import Blob, Image, Layer, canonical_json
 from windlass_oci import platforms
-from windlass_oci.formats import documents
+from windlass_oci.content import parse_base_configuration
 
 WORKING_DIRECTORY = "/app"
 MAIN_MODULES = ("main.py", "app.py")
@@ -64,17 +63,10 @@ def _default_base(project: Package) -> str:
 
 
 def _read_config(blob: Blob, machine: str) -> dict[str, Any]:
-    """Return a base image's whole configuration, in which the fields that a build changes have their proper types."""
-    data = blob.path.read_bytes()
     try:
-        checked = documents.parse(data, {**documents.CONFIGURATION, "history": [{}]})
-        defaults = documents.defaults_of(data)
-        config: dict[str, Any] = json.loads(data)
+        return parse_base_configuration(blob.path.read_bytes(), machine)
     except ValueError as error:
-        raise BuildError(f"its configuration is invalid: {error}") from error
-    if platforms.preference(checked, machine) is None:
-        raise BuildError(f"it is for {platforms.describe(checked)}, but the build is for {platforms.native(machine)}")
-    return config | {"rootfs": checked["rootfs"], "config": {**(config.get("config") or {}), **defaults}}
+        raise BuildError(str(error)) from error
 
 
 def _variables_of(config: Mapping[str, Any]) -> dict[str, str]:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from windlass.files import write_atomically
+from windlass.plugin.hostfs.files import write_atomically
 from windlass_images.image import Blob, blob_path, canonical_json, digest_of
 
 FORMAT = 1

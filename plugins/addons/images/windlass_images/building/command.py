@@ -11,7 +11,7 @@ import click
 
 from windlass.client import Client
 from windlass.commands import Connection, plugin_options
-from windlass.files import atomic_file
+from windlass.plugin.hostfs.files import atomic_file
 from windlass_images.building.bases import archive_path
 from windlass_images.building.builder import PythonBuild
 from windlass_images.building.session import Builder, image_name

@@ -4,14 +4,12 @@ import os
 import posixpath
 import re
 import tarfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from windlass_images.building.errors import BuildError
 from windlass_images.image import Blob
-from windlass_oci.archive import MAX_UNPACKED_BYTES
-from windlass_oci.formats.streams import BoundedReader, as_archive_errors, decompressed
-from windlass_oci.formats.tars import Entry, TarReader
+from windlass_oci.content import Entry, as_archive_errors, layer_entries
 
 ENVIRONMENT = "/venv"
 """The image's virtual environment. It is outside the code's directory, so that a volume there does not hide it."""
@@ -89,15 +87,14 @@ def _with_layer(lower: Mapping[str, _File], layer: Blob) -> dict[str, _File]:
     removed_trees = []
     replaced = set()
     with layer.open() as file, as_archive_errors():
-        stream = decompressed(file, 0, layer.size, MAX_UNPACKED_BYTES)
-        for entry in TarReader(stream):
+        for entry, read in layer_entries(file, layer.size):
             path = _absolute(entry.name)
             parent, name = posixpath.split(path)
             if name == OPAQUE:
                 removed_trees.append(posixpath.join(parent, ""))
             elif name.startswith(WHITEOUT):
                 removed_trees.append(posixpath.join(parent, name.removeprefix(WHITEOUT), ""))
-            elif found := _describe(entry, name, stream, added):
+            elif found := _describe(entry, name, read, added):
                 added[path] = found
             elif path in lower:
                 replaced.add(path)
@@ -110,7 +107,7 @@ def _absolute(name: bytes) -> str:
     return posixpath.normpath("/" + os.fsdecode(name).lstrip("/"))
 
 
-def _describe(entry: Entry, name: str, stream: BoundedReader, earlier: Mapping[str, _File]) -> _File | None:
+def _describe(entry: Entry, name: str, read: Callable[[int], bytes], earlier: Mapping[str, _File]) -> _File | None:
     if entry.kind == tarfile.SYMTYPE:
         return _File(link=os.fsdecode(entry.link))
     if entry.kind == tarfile.LNKTYPE:
@@ -118,10 +115,10 @@ def _describe(entry: Entry, name: str, stream: BoundedReader, earlier: Mapping[s
     if entry.kind != tarfile.REGTYPE or entry.extents is not None:
         return None
     if PYTHON.fullmatch(name):
-        return _File(uses_musl=b"ld-musl" in stream.read(min(entry.size, ELF_HEADER_BYTES)))
+        return _File(uses_musl=b"ld-musl" in read(min(entry.size, ELF_HEADER_BYTES)))
     if GLIBC.fullmatch(name):
         # Wheels need symbol versions, so the newest of those is what counts.
-        versions = re.findall(rb"GLIBC_2\.(\d{1,3})\b", stream.read(min(entry.size, MAX_GLIBC_BYTES)))
+        versions = re.findall(rb"GLIBC_2\.(\d{1,3})\b", read(min(entry.size, MAX_GLIBC_BYTES)))
         return _File(glibc_minor=max(map(int, versions), default=0))
     return _File() if name == "pyvenv.cfg" else None
 

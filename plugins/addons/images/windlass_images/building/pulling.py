@@ -1,56 +1,32 @@
 """Downloads a base image into the cache, from a registry or from the cluster. Only missing blobs are requested."""
 
 import asyncio
-import os
-import re
 from collections.abc import Awaitable, Callable, Sequence
-from pathlib import Path
 
 from windlass.client import Client
-from windlass.clock import SystemClock
-from windlass.files import atomic_file
-from windlass.plugin.hostfs.threads import in_own_thread
+from windlass.plugin.hostfs.files import atomic_file
 from windlass_images.building.cache import Cache, Entry
 from windlass_images.building.errors import BuildError
 from windlass_images.image import Blob, blob_path
 from windlass_images.pulling import PushedRepository
 from windlass_images.references import PushedReference
-from windlass_oci.archive import MAX_UNPACKED_BYTES
-from windlass_oci.registries.checks import DOCKER_CERTS
-from windlass_oci.registries.credentials import node_credentials
-from windlass_oci.registries.errors import RegistryError
-from windlass_oci.registries.manifests import Descriptor
-from windlass_oci.registries.reference import Reference
-from windlass_oci.registries.repository import Download, Repository
-from windlass_oci.registries.settings import CONFIG_KEY, RegistrySettings
-from windlass_oci.registries.transport import Network
+from windlass_oci.content import (
+    MAX_UNPACKED_BYTES,
+    Descriptor,
+)
+from windlass_oci.pulls import Download, RegistryError, open_repository
 
 Receive = Callable[[Download], Awaitable[None]]
-NODE_ADVICE = {
-    "`registries.ca_files`": f"{DOCKER_CERTS}/HOST/ca.crt or $SSL_CERT_FILE",
-    "a registry without TLS belongs in `registries.plain_http`": "without TLS, use `docker pull` or an archive",
-}
-"""The client's errors refer to a node's settings, which a build does not read."""
 
 
 async def pull_from_registry(name: str, machine: str, cache: Cache) -> Entry:
-    """Pull with the user's `docker login`, Docker's CA for the registry and the proxy variables. Raises WindlassError."""
-    reference = Reference.parse(name)
-    settings = await asyncio.to_thread(_settings_for, reference.registry)
-    (endpoint,) = settings.endpoints(reference.registry)
-    login = await in_own_thread(node_credentials, endpoint.host)
+    """Pull an image with the user's settings. Raises WindlassError."""
     try:
-        async with Repository.opened(Network(settings, SystemClock()), endpoint, reference, login) as repository:
+        async with open_repository(name) as repository:
             manifest = (await repository.resolve(machine)).manifest
             return Entry(await _store([manifest.config, *manifest.layers], repository.download, cache))
     except RegistryError as error:
-        raise BuildError(re.sub("|".join(NODE_ADVICE), lambda found: NODE_ADVICE[found[0]], str(error))) from error
-
-
-def _settings_for(registry: str) -> RegistrySettings:
-    ca_file = Path(DOCKER_CERTS, registry, "ca.crt")
-    ca_files = {registry: str(ca_file)} if os.access(ca_file, os.R_OK) else {}
-    return RegistrySettings.from_config({CONFIG_KEY: {"ca_files": ca_files}}, os.environ)
+        raise BuildError(str(error)) from error
 
 
 async def pull_from_cluster(client: Client, reference: PushedReference, machine: str, cache: Cache) -> Entry:

@@ -18,10 +18,8 @@ from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass_images.node.inventory import Inventory
 from windlass_images.pulling import PushedContent, PushedRepository
 from windlass_images.references import REGISTRY, PushedReference
-from windlass_oci.archive_writer import ArchiveWriter
-from windlass_oci.disk import check_free_space
-from windlass_oci.registries.errors import REASON
-from windlass_oci.registries.repository import Download
+from windlass_oci.content import ArchiveWriter, check_free_space
+from windlass_oci.pulls import Download, RegistryError
 
 PARALLEL_PULLS = 4
 PARALLEL_LOOKUPS = 8
@@ -54,7 +52,7 @@ class _Pull:
                 with tempfile.TemporaryFile(dir=self.scratch) as packed:
                     download = _LayerDownload(blob, packed)
                     await self.repository.download(download)
-                    await shielded(in_own_thread(archive.add_layer, download, diff_id))
+                    await shielded(in_own_thread(archive.add_layer, packed, download.size, diff_id))
             await shielded(in_own_thread(archive.finish, self.name, self.image.configuration))
             await shielded(self.runtime.import_images(file.name))
         log.info("image_received", image=self.name, layers=len(layers), bytes=sum(blob.size for blob, _ in layers))
@@ -93,11 +91,11 @@ class PushedImages:
         if reference.namespace != request.namespace:
             advice = f"push it with `windlass images push -n {request.namespace}`"
             message = f"access denied: the image belongs to the namespace {reference.namespace}; {advice}"
-            raise RuntimeDriverError(message, reason=REASON)
+            raise RegistryError(message)
         try:
             return await self._provide(reference, request)
         except (ApiError, OSError) as error:
-            raise RuntimeDriverError(str(error), reason=REASON) from error
+            raise RegistryError(str(error)) from error
 
     async def _provide(self, reference: PushedReference, request: ImageRequest) -> str:
         repository = PushedRepository(request.client.transport, reference.namespace, reference.name)

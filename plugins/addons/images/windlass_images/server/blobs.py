@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 
 from windlass import ConflictError, TooLargeError
 from windlass.aio import shielded
-from windlass.files import make_directories, sync_directory
+from windlass.plugin.hostfs.files import make_directories, sync_directory
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_images.image import blob_path
 from windlass_images.server.errors import InvalidContentError, NoSpaceError, UnknownContentError

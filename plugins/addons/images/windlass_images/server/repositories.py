@@ -18,7 +18,7 @@ from windlass_images.server.manifests import MAX_MANIFEST_BYTES, contents_of
 from windlass_images.server.replicas import Replicas
 from windlass_images.server.uploads import as_chunks, receive
 from windlass_images.server.usage import find_references
-from windlass_oci.registries.manifests import Descriptor
+from windlass_oci.content import Descriptor
 
 MAX_BLOBS = 1000
 """For one image with all its platforms. A PushedImage lists them."""

@@ -24,7 +24,7 @@ from windlass.errors import BadRequestError, TooManyRequestsError
 from windlass.plugin.apiserver import ServerContext
 from windlass_images.image import digest_of
 from windlass_images.references import CONTENT, DIGEST, PUSHED_IMAGES, PushedReference
-from windlass_images.remote import OWNER_HEADER, read_limited, repository_path, without_stalls
+from windlass_images.remote import DIGEST_HEADER, OWNER_HEADER, read_limited, repository_path, without_stalls
 from windlass_images.server.access import is_node, node_needs
 from windlass_images.server.blobs import Blobs, Upload, on_disk
 from windlass_images.server.errors import (
@@ -38,7 +38,6 @@ from windlass_images.server.manifests import MAX_MANIFEST_BYTES, contents_of
 from windlass_images.server.replicas import Replicas
 from windlass_images.server.repositories import Repositories
 from windlass_images.server.uploads import read_pieces, receive
-from windlass_oci.registries.repository import DIGEST_HEADER
 
 ENDPOINT = re.compile(
     r"(?P<namespace>[^/]+)/(?P<name>[^:@]+)/(?:"

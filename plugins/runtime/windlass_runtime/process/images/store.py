@@ -21,7 +21,7 @@ from urllib.parse import quote, unquote
 
 from windlass import RuntimeDriverError
 from windlass.apimachinery.parsing import go_json
-from windlass.files import sync_directory, write_atomically
+from windlass.plugin.hostfs.files import sync_directory, write_atomically
 from windlass.plugin.interfaces.runtime import HOST_IMAGE, Image, is_host_image
 from windlass_oci import platforms
 from windlass_oci.archive import ArchivedImage, ArchiveError, ImageArchive, normal_name

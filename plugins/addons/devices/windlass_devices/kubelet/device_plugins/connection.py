@@ -7,7 +7,7 @@ from typing import Any
 from windlass import Clock, RuntimeDriverError
 from windlass.plugin.interfaces.devices import DeviceAllocation, DeviceInfo
 from windlass.plugin.interfaces.runtime import Device, Mount
-from windlass_hostlib.kubelet.calls import UNREACHABLE, Methods, RpcError, call, follow
+from windlass_hostlib.kubelet import UNREACHABLE, Methods, RpcError, call, follow
 
 CONNECT_SECONDS, CONNECT_RETRY_SECONDS = 10.0, 0.25
 """Like the kubelet, wait for a plugin that registers before it listens."""

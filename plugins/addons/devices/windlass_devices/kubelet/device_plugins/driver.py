@@ -22,10 +22,15 @@ from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.devices import DeviceAccess, DeviceAllocation, DeviceInfo
 from windlass_devices.kubelet.device_plugins.connection import Connection, connect, methods
-from windlass_hostlib.kubelet.calls import RpcError
-from windlass_hostlib.kubelet.directory import KUBELET_SOCKET, OWN_SOCKET, KubeletDirectory
-from windlass_hostlib.kubelet.sockets import DEVICE_PLUGINS, POD_RESOURCES, KubeletSocket
-from windlass_hostlib.kubelet.watcher import Plugin, watcher_of
+from windlass_hostlib.kubelet import (
+    DEVICE_PLUGINS,
+    POD_RESOURCES,
+    KubeletDirectory,
+    KubeletSocket,
+    Plugin,
+    RpcError,
+    watcher_of,
+)
 
 TYPE, VERSION = "DevicePlugin", "v1beta1"
 GRACE_SECONDS = 300.0
@@ -191,7 +196,7 @@ class DevicePlugins:
 
 def _socket_name(endpoint: str) -> str:
     path = Path(endpoint.lstrip("/"))
-    if ".." in path.parts or "\0" in endpoint or path.name in ("", KUBELET_SOCKET, OWN_SOCKET):
+    if ".." in path.parts or "\0" in endpoint or path.name in ("", *KubeletSocket.FILE_NAMES):
         raise RuntimeDriverError(f"the endpoint {endpoint!r} must be the plugin's own socket in {DEVICE_PLUGINS}")
     return str(path)
 

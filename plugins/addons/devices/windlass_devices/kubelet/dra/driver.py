@@ -16,7 +16,7 @@ from windlass_devices.kubelet.dra.records import PreparedDevice, Record, Records
 from windlass_devices.kubelet.dra.registry import TYPE, DriverRegistry
 from windlass_devices.kubelet.dra.slices import SliceWiper
 from windlass_devices.kubelet.no_devices import NoDevices
-from windlass_hostlib.kubelet.directory import KubeletDirectory, is_driver_pod
+from windlass_hostlib.kubelet import KubeletDirectory, is_driver_pod
 
 PREPARE, UNPREPARE = "NodePrepareResources", "NodeUnprepareResources"
 

@@ -6,7 +6,7 @@
 import proto
 
 from windlass_devices.kubelet.fields import by_name, repeated, text
-from windlass_hostlib.kubelet.calls import Methods
+from windlass_hostlib.kubelet import Methods
 
 __protobuf__ = proto.module(package="windlass.dra")
 

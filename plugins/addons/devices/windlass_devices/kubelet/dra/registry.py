@@ -7,10 +7,17 @@ from typing import Any
 
 from windlass import Clock, RuntimeDriverError
 from windlass_devices.kubelet.dra.records import Record
-from windlass_hostlib.kubelet.calls import UNREACHABLE, RpcError, call
-from windlass_hostlib.kubelet.directory import PLUGINS, REGISTRY, KubeletDirectory
-from windlass_hostlib.kubelet.sockets import POD_RESOURCES
-from windlass_hostlib.kubelet.watcher import Plugin, watcher_of
+from windlass_hostlib.kubelet import (
+    PLUGINS,
+    POD_RESOURCES,
+    REGISTRY,
+    UNREACHABLE,
+    KubeletDirectory,
+    Plugin,
+    RpcError,
+    call,
+    watcher_of,
+)
 
 TYPE = "DRAPlugin"
 VERSIONS = ("v1.DRAPlugin", "v1beta1.DRAPlugin")

@@ -12,9 +12,8 @@ from pathlib import Path
 
 from windlass import ApiError
 from windlass.apis.resources import RESOURCESLICES
-from windlass.files import short_path
 from windlass.logs import get_logger
-from windlass.plugin.hostfs.files import read_or_empty, write_atomically
+from windlass.plugin.hostfs.files import read_or_empty, short_path, write_atomically
 from windlass.plugin.interfaces.devices import DeviceAccess
 from windlass_devices.kubelet.dra.registry import DriverRegistry
 

@@ -7,9 +7,7 @@ from typing import Any
 from windlass import Obj, RuntimeDriverError
 from windlass.plugin.interfaces.devices import DeviceAccess, DeviceInfo
 from windlass_devices.kubelet.no_devices import NoDevices
-from windlass_hostlib.kubelet.calls import Methods
-from windlass_hostlib.kubelet.directory import KubeletDirectory
-from windlass_hostlib.kubelet.sockets import POD_RESOURCES, Handlers, KubeletSocket
+from windlass_hostlib.kubelet import POD_RESOURCES, Handlers, KubeletDirectory, KubeletSocket, Methods
 from windlass_kinds.objects.pods import is_sidecar
 
 

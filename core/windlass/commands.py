@@ -11,7 +11,7 @@ from windlass.cli.connection import Connection, Seconds, connect, connection_of,
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
 from windlass.cli.manifest_files import read_files
-from windlass.cli.options import config_option, data_dir_option, log_level_option
+from windlass.cli.options import config_option, data_dir_option, log_level_option, plugins_dir_option
 from windlass.cli.results import show_results
 from windlass.cli.submission import read_submission, submission_options
 from windlass.cli.terminal import echo_styled, unfiltered_output
@@ -94,7 +94,7 @@ def plugin_options(plugin: str) -> Callable[[Callable[..., Any]], Callable[..., 
                 call()
 
         decorated: Callable[..., None] = data_dir_option(run)
-        decorated = config_option(decorated) if configures else decorated
+        decorated = config_option(decorated) if configures else plugins_dir_option(decorated)
         return kubeconfig_options(decorated) if connects else decorated
 
     return decorate

@@ -2,7 +2,7 @@
 
 import os
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -57,26 +57,38 @@ def path_options(*, required: bool, what: str = "A manifest or Compose file") ->
 def read_files(paths: Sequence[str], *, recursive: bool = False) -> dict[str, bytes]:
     """Return the contents of files, directories and `-`, by name and in order. Raises ConfigError."""
     files = {}
-    for name in dict.fromkeys(paths):
-        if isinstance(name, Kustomization):
-            from windlass.cli.kubectl.kustomize import build  # noqa: PLC0415 - only -k needs it
-
-            files["<kustomize>"] = build(name)
-            continue
-        if name == "-":
-            files["<stdin>"] = sys.stdin.buffer.read()
-            continue
-        if name.startswith(("http://", "https://")):
-            raise ConfigError(f"{name}: URLs are not fetched; download the file, or pipe it to `-f -`")
-        try:
-            found = _manifests_in(Path(name), recursive=recursive) if Path(name).is_dir() else [Path(name)]
-            files |= {str(path): path.read_bytes() for path in found}
-        except OSError as error:
-            raise ConfigError(f"{os.fsdecode(error.filename or name)}: {error.strerror}") from error
+    for path in dict.fromkeys(paths):
+        found = read_path(path, recursive=recursive)
         if not found:
             hint = "" if recursive else "; -R reads subdirectories"
-            raise ConfigError(f"{name}: the directory contains no .yaml, .yml or .json files{hint}")
+            raise ConfigError(f"{path}: the directory contains no .yaml, .yml or .json files{hint}")
+        files |= found
     return files
+
+
+def read_path(path: str, *, recursive: bool) -> dict[str, bytes]:
+    """Return the files of one path. A directory may have none. Raises ConfigError."""
+    if isinstance(path, Kustomization):
+        from windlass.cli.kubectl.kustomize import build  # noqa: PLC0415 - only -k needs it
+
+        return {"<kustomize>": build(path)}
+    if path == "-":
+        return {"<stdin>": sys.stdin.buffer.read()}
+    if path.startswith(("http://", "https://")):
+        raise ConfigError(f"{path}: URLs are not fetched; download the file, or pipe it to `-f -`")
+    try:
+        found = _manifests_in(Path(path), recursive=recursive) if Path(path).is_dir() else [Path(path)]
+        return {str(file): file.read_bytes() for file in found}
+    except OSError as error:
+        raise ConfigError(f"{os.fsdecode(error.filename or path)}: {error.strerror}") from error
+
+
+def subdirectories(directory: Path) -> Iterator[Path]:
+    """Yield the directories below one that `-R` reads."""
+    for entry in sorted(directory.iterdir()):
+        if entry.is_dir() and not entry.is_symlink() and not entry.name.startswith("."):
+            yield entry
+            yield from subdirectories(entry)
 
 
 def parse_files(files: Mapping[str, bytes]) -> "list[Manifest]":

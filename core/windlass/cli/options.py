@@ -57,7 +57,9 @@ def config_option(function: F, *, sets_options: bool = False) -> F:
 
 
 def plugins_dir_option(function: F) -> F:
-    """Add `--plugins-dir`, for this process and those that it starts."""
+    """Add `--plugins-dir`, for this process and those that it starts, unless the command has it already."""
+    if any("--plugins-dir" in param.opts for param in getattr(function, "__click_params__", ())):
+        return function
     return click.option(
         "--plugins-dir",
         type=click.Path(path_type=Path, exists=True, file_okay=False),

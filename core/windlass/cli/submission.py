@@ -3,9 +3,11 @@
 import hashlib
 import os
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import partial, wraps
+from functools import cache, partial, wraps
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -13,14 +15,15 @@ import click
 
 from windlass.cli.connection import Connection
 from windlass.cli.local.recall import recall_plugins
-from windlass.cli.manifest_files import Kustomization, read_files
+from windlass.cli.manifest_files import Kustomization, read_files, read_path, subdirectories
+from windlass.cli.options import plugins_dir_option
 from windlass.cli.plugin_commands import has_third_parties
 from windlass.cli.terminal import report
-from windlass.config import load_config
-from windlass.errors import ConfigError
+from windlass.config import PluginsConfig, load_config
+from windlass.errors import ConfigError, WindlassError
 from windlass.gc_tuning import seldom_collecting
-from windlass.plugin.converting import choose_format, converted_name, is_manifest, parse_options
-from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
+from windlass.plugin.converting import Formats, is_manifest, named_failure, parse_options
+from windlass.plugin.formats import Conversion, FormatRequest
 
 if TYPE_CHECKING:
     from windlass.client.manifests import ApplySet
@@ -55,7 +58,7 @@ class Submission:
 
 
 def submission_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add `--option`, `--applyset`, `--delete-data` and `--take-over`. Only `read_submission` gets their values."""
+    """Add the options that `read_submission` reads: `-O`, `--applyset`, `--delete-data`, `--take-over`, `--plugins-dir`."""
 
     @wraps(command)
     def run(*, options: Sequence[str], applyset: str, delete_data: bool, take_over: bool, **arguments: Any) -> None:  # noqa: ARG001
@@ -63,7 +66,7 @@ def submission_options(command: Callable[..., None]) -> Callable[..., None]:
 
     for option in reversed(_OPTIONS):
         run = option(run)
-    return run
+    return plugins_dir_option(run)
 
 
 def read_submission(  # noqa: PLR0913 - each by keyword
@@ -87,7 +90,7 @@ def read_submission(  # noqa: PLR0913 - each by keyword
         raise click.UsageError("--delete-data needs --prune")
     requested = ApplySet(given["applyset"], prune, prune and given["delete_data"], take_over=given["take_over"])
     request = FormatRequest(
-        read_files(paths, recursive=recursive),
+        {},
         namespace,
         parse_options(given["options"]),
         is_local=True,
@@ -97,7 +100,7 @@ def read_submission(  # noqa: PLR0913 - each by keyword
         apply_set=requested,
     )
     with seldom_collecting():  # most of its work is importing
-        files, conversion = _convert(paths, request, connection)
+        files, conversion = _convert(paths, request, connection, recursive=recursive)
     name = given["applyset"] or conversion.apply_set or _name_of_paths(paths, recursive=recursive)
     apply_set = replace(requested, name=name, origin=conversion.origin)
     if is_deletion and conversion.apply_set:
@@ -110,29 +113,37 @@ def read_submission(  # noqa: PLR0913 - each by keyword
 
 
 def _convert(
-    paths: Sequence[str], request: FormatRequest, connection: Connection | None
+    paths: Sequence[str], request: FormatRequest, connection: Connection | None, *, recursive: bool
 ) -> tuple[Mapping[str, bytes], Conversion]:
     """Return the manifests by file name, and the conversion that produced them. It is empty if there was none."""
-    if any(isinstance(path, Kustomization) for path in paths):
-        return request.files, Conversion(())
-    if not request.options and all(is_manifest(content) or not content.strip() for content in request.files.values()):
-        return request.files, Conversion(())
-    formats = _load_formats()
-    request = replace(request, files=_with_directories_resolved(paths, request.files, formats))
-    chosen = choose_format(formats, request.files, request.options)
-    if chosen is None:
-        return request.files, Conversion(())
+    formats = cache(_load_formats)
+    files: dict[str, bytes] = {}
+    for path in dict.fromkeys(paths):
+        if isinstance(path, Kustomization):
+            return read_files(paths), Conversion(())
+        is_directory = path != "-" and os.path.isdir(path)  # noqa: PTH112 - Path.is_dir raises if a parent is unreadable
+        files |= _read_directory(path, formats, recursive=recursive) if is_directory else read_files([path])
+    name = None if _are_manifests(files) and not request.options else formats().choose(files, request.options)
+    if name is None:
+        return files, Conversion(())
+    request = replace(request, files=files)
     if connection is None:
         import asyncio  # noqa: PLC0415 - `windlass get` imports this module, and needs no event loop
 
-        conversion = asyncio.run(chosen.convert(request))
+        converted, conversion = asyncio.run(formats().convert(name, request))
     else:
-        conversion = connection.run(lambda client: chosen.convert(replace(request, client=client)))
+        converted, conversion = connection.run(lambda client: formats().convert(name, replace(request, client=client)))
     for warning in conversion.warnings:
-        report(f"warning: {warning}", err=True)
-    from windlass.apimachinery.parsing.yamlwrite import to_yaml_stream  # noqa: PLC0415 - manifests are sent unparsed
+        _warn(warning)
+    return converted, conversion
 
-    return {converted_name(request.files): to_yaml_stream(conversion.objects).encode()}, conversion
+
+def _are_manifests(files: Mapping[str, bytes]) -> bool:
+    return all(is_manifest(content) or not content.strip() for content in files.values())
+
+
+def _warn(message: str) -> None:
+    report(f"warning: {message}", err=True)
 
 
 def _name_of_paths(paths: Sequence[str], *, recursive: bool) -> str:
@@ -147,50 +158,57 @@ def _name_of_paths(paths: Sequence[str], *, recursive: bool) -> str:
     return "-".join([*words, digest])
 
 
-def _load_formats() -> dict[str, ManifestFormat]:
+def _plugins_config() -> PluginsConfig:
+    return load_config(recall_plugins(click.get_current_context().params["data_dir"])).plugins
+
+
+def _load_formats() -> Formats:
     from importlib import metadata  # noqa: PLC0415 - manifests need no plugin
 
     from windlass.plugin import hookspecs  # noqa: PLC0415
     from windlass.plugin.loading.manager import PluginManager  # noqa: PLC0415
 
-    data_dir = click.get_current_context().params["data_dir"]
-    plugins = PluginManager(load_config(recall_plugins(data_dir)).plugins)
+    plugins = PluginManager(_plugins_config())
     own = metadata.distribution(hookspecs.PROJECT).entry_points
     # A third party's format may depend on any other plugin.
     plugins.load(None if has_third_parties(plugins.config.directories) else own.select(group=BUILT_IN_FORMATS))
-    return plugins.build_all(hookspecs.register_manifest_formats, {})
+    with named_failure("building a manifest format"):
+        return Formats(plugins.build_all(hookspecs.register_manifest_formats, {}), cache(_warn))
 
 
-def _with_directories_resolved(
-    paths: Sequence[str],
-    files: Mapping[str, bytes],
-    formats: Mapping[str, ManifestFormat],
-) -> dict[str, bytes]:
-    """Let formats choose the files of directories. A project's other files, such as `package.json`, are not input."""
-    resolved: dict[str, bytes] = {}
-    for path in paths:
-        if path == "-" or not Path(path).is_dir():
-            name = "<stdin>" if path == "-" else str(Path(path))
-            resolved[name] = files[name]
-            continue
-        listed = {name: content for name, content in files.items() if Path(name).is_relative_to(path)}
-        resolved |= _files_of_directory(Path(path), listed, formats)
-    return resolved
-
-
-def _files_of_directory(
-    directory: Path, listed: Mapping[str, bytes], formats: Mapping[str, ManifestFormat]
-) -> Mapping[str, bytes]:
+def _read_directory(path: str, formats: Callable[[], Formats], *, recursive: bool) -> Mapping[str, bytes]:
+    """Return a directory's manifests, or the files that a format chooses. Others, such as `package.json`, are not input."""
+    directory, listed = Path(path), read_path(path, recursive=recursive)
     manifests = [name for name, content in listed.items() if is_manifest(content)]
-    claimed = [name for name, content in listed.items() if choose_format(formats, {name: content}, {})]
-    if manifests and not claimed:
+    if manifests and (_are_manifests(listed) or not formats().claims(listed)):
+        # The built-in formats' files are YAML, so only a third party's can have been overlooked.
+        with suppress(WindlassError):
+            if has_third_parties(_plugins_config().directories):
+                for skipped in _format_files(directory, formats(), recursive=recursive):
+                    _warn(f"{skipped} is skipped; submit it with a separate command")
         return listed
-    chosen = [str(file) for candidate in formats.values() for file in candidate.files_in(directory)]
-    if claimed and not chosen:  # files that only happen to share a directory must not be merged
-        raise ConfigError(f"{claimed[0]} is not a manifest; submit it separately, with `-f {claimed[0]}`")
-    if not chosen:
-        return listed
-    report(f"using {', '.join(chosen)}", err=True)
-    for skipped in manifests:
-        report(f"warning: {skipped} is skipped; submit manifests with a separate command", err=True)
-    return read_files(chosen)
+    if chosen := _chosen_files(directory, formats()):
+        report(f"using {', '.join(chosen)}", err=True)
+        for skipped in manifests:
+            _warn(f"{skipped} is skipped; submit manifests with a separate command")
+        return read_files(chosen)
+    # Files that only happen to share a directory must not be merged.
+    claimed = chain(*formats().claims(listed).values(), _format_files(directory, formats(), recursive=recursive))
+    if first := next(claimed, None):
+        raise ConfigError(f"{first} is not a manifest; submit it separately, with `-f {first}`")
+    return listed or read_files([path], recursive=recursive)
+
+
+def _chosen_files(directory: Path, formats: Formats) -> list[str]:
+    """Return the files that one format has in a directory. Raises ConfigError if formats have different ones."""
+    found = formats.files_in(directory)
+    if len({frozenset(files) for files in found.values()}) > 1:
+        choices = " or ".join(f"`-f {' -f '.join(files)}` ({name})" for name, files in found.items())
+        raise ConfigError(f"{directory}: the directory has files of several formats; choose {choices}")
+    return next(iter(found.values()), [])
+
+
+def _format_files(directory: Path, formats: Formats, *, recursive: bool) -> Iterator[str]:
+    """Yield the files that any format has in a directory, and with `recursive` below it."""
+    for one in (directory, *(subdirectories(directory) if recursive else ())):
+        yield from (file for file in chain(*formats.files_in(one).values()) if Path(file).is_file())

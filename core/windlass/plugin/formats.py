@@ -67,7 +67,7 @@ class ManifestFormat(Protocol):
     """The description of each option, by name."""
 
     def claims(self, name: str, content: bytes) -> bool:
-        """Return whether a file has this format. A format that claims one file of a request gets them all."""
+        """Return whether a file has this format. It then also gets the request's files that no format claims."""
         ...
 
     def files_in(self, directory: Path) -> Sequence[Path]:

@@ -10,14 +10,15 @@ import falcon.media
 
 from windlass.apimachinery.parsing.manifests import Manifest, parse_manifests
 from windlass.apimachinery.parsing.yamlparse import Budget
-from windlass.apimachinery.parsing.yamlwrite import to_yaml_stream
-from windlass.errors import ApiError, BadRequestError, TooLargeError, WindlassError
-from windlass.plugin.converting import choose_format, converted_name, is_manifest
+from windlass.errors import ApiError, BadRequestError, InternalServerError, PluginError, TooLargeError, WindlassError
+from windlass.logs import get_logger
+from windlass.plugin.converting import Formats, is_manifest
 from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
 
 MAX_OBJECTS = 2000
 MAX_NODES = 600_000
 CURL_HINT = "; with curl, use --data-binary @FILE, because -d removes line breaks"
+log = get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,19 +30,25 @@ class Converter:
     authorize: Callable[[], None]
     """Raises ApiError if the user could change no object. It is called before any format sees the files."""
 
-    def convert(self, files: Mapping[str, bytes]) -> Conversion | None:
-        """Return the conversion of the files, or None if they are manifests. Blocks. Raises ApiError."""
+    def convert(self, files: Mapping[str, bytes]) -> tuple[Mapping[str, bytes], Conversion] | None:
+        """Return the converted files and the conversion, or None if they are manifests. Blocks. Raises ApiError."""
         if not all(map(is_manifest, files.values())):
             self.authorize()
+        warnings: list[str] = []
+        formats = Formats(self.formats, warnings.append)
         try:
-            chosen = choose_format(self.formats, files, self.request.options)
-            if chosen is None:
+            name = formats.choose(files, self.request.options)
+            if name is None:
                 return None
-            return asyncio.run(chosen.convert(replace(self.request, files=files)))
+            converted, conversion = asyncio.run(formats.convert(name, replace(self.request, files=files)))
         except ApiError:
             raise
+        except PluginError as error:
+            log.warning("manifest_format_failed", exc_info=error)
+            raise InternalServerError(str(error)) from None
         except WindlassError as error:
             raise BadRequestError(str(error)) from None
+        return converted, replace(conversion, warnings=[*warnings, *conversion.warnings])
 
 
 def read_body(
@@ -53,15 +60,15 @@ def read_body(
     """
     hint = CURL_HINT if b"\n" not in body and content_type.startswith(falcon.MEDIA_URLENCODED) else ""
     files = list(_files(body, content_type))
-    conversion = converter.convert(dict(files))
-    if conversion is None:
+    result = converter.convert(dict(files))
+    if result is None:
         return _parse(files, max_bytes, hint), None
+    converted, conversion = result
     if len(dict(files)) < len(files):
         raise BadRequestError("two files have the same name; give each part its own `filename`")
     if converter.request.is_deletion and conversion.apply_set:
         return [], conversion
-    text = to_yaml_stream(conversion.objects)
-    return _parse([(converted_name(dict(files)), text.encode())], max_bytes, ""), conversion
+    return _parse(list(converted.items()), max_bytes, ""), conversion
 
 
 def _parse(files: Sequence[tuple[str, bytes]], max_bytes: int, hint: str) -> list[Manifest]:

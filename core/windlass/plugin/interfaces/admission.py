@@ -36,11 +36,13 @@ class AdmissionPlugin(Protocol):
 
     Either method may be `async def`, to wait for a service. It then runs on the event loop and must not block.
 
-    Optional class attributes, which only take effect for built-in plugins:
+    Optional class attributes:
 
+    - `admits = ("pods", "pods/binding", "jobs.batch")` and `validates = ()` limit the resources that each method is called
+      for. A name includes its API group, unless that is the core group.
     - `keeps_schema = True` declares that `admit` leaves the object valid and defaulted. The API server then does not decode
-      it again, and calls its synchronous `admit` a second time if others have changed the object.
-    - `admits = ("pods", "pods/binding")` and `validates = ()` limit the resources that each method is called for.
+      it again, and calls its synchronous `admit` a second time if others have changed the object. It only takes effect for
+      built-in plugins.
     """
 
     name: str

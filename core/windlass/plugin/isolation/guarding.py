@@ -166,6 +166,10 @@ class GuardedAdmission:
         self.name = str(getattr(plugin, "name", calls.name))
         self._plugin = plugin
         self._calls = calls
+        for name in ("admits", "validates"):
+            # A string would match parts of names, and a method of that name means something else.
+            if isinstance(resources := getattr(plugin, name, None), tuple | list | set | frozenset):
+                setattr(self, name, resources)
 
     async def admit(self, request: AdmissionRequest) -> None:
         """See `AdmissionPlugin.admit`."""

@@ -78,3 +78,23 @@ async def test_a_third_party_plugin_cannot_change_what_is_stored(method):
         SimpleNamespace(old=stored)
     )
     assert stored == {"spec": {"priority": 1}}
+
+
+@pytest.mark.parametrize(
+    ("declared", "called_for"),
+    [
+        (("pods", "jobs.batch"), ["pods", "jobs"]),
+        ((), []),
+        ("pods", ["pods", "jobs", "secrets"]),
+        (lambda: None, ["pods", "jobs", "secrets"]),
+    ],
+)
+def test_a_third_party_plugin_is_called_only_for_the_resources_that_it_lists(declared, called_for):
+    plugin = SimpleNamespace(admits=declared, validates=declared)
+    chain = AdmissionChain([GuardedAdmission(plugin, SimpleNamespace(name="limited"))])
+    requests = [
+        SimpleNamespace(operation="CREATE", resource=resource, group=group, subresource="")
+        for resource, group in [("pods", ""), ("jobs", "batch"), ("secrets", "")]
+    ]
+    for phase in (chain.admitting, chain.validating):
+        assert [request.resource for request in requests if phase(request)] == called_for

@@ -23,7 +23,10 @@ host ports, so that pods with other labels, owners and images share those result
 
 `replaces_default_scores = True` makes a plugin the placement policy for the pods that it does not skip. That turns off
 the scores of NodeResourcesFit, NodeResourcesBalancedAllocation, SelectorSpread, ImageLocality and DevicePacking, except
-those that the configuration gives a weight or a scoring option.
+those that the configuration gives a weight or a scoring option. `has_default_score = True` adds a plugin to that list.
+
+A third party's synchronous methods run in another thread, while the event loop waits. To start a task from one, keep
+the loop in `start`, and use its `call_soon_threadsafe`.
 
 Only implementations import NumPy, so that processes that do not schedule never load it. The array types are in
 `windlass.plugin.interfaces.arrays`.

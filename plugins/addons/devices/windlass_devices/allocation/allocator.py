@@ -40,8 +40,10 @@ class PodClaim(NamedTuple):
 class Allocator:
     """Implements the extension points of `DynamicResources` for pods that have claims."""
 
-    def __init__(self, handle: SchedulerHandle) -> None:
+    def __init__(self, handle: SchedulerHandle, loop: asyncio.AbstractEventLoop) -> None:
         self._handle = handle
+        self._loop = loop
+        self._is_closed = False
         self._pods = handle.informers.informer(PODS)
         self._pods.add_index(POD_INDEX, references.index_pod)
         self._claims = handle.informers.informer(RESOURCECLAIMS)
@@ -61,6 +63,7 @@ class Allocator:
 
     def close(self) -> None:
         """Cancel the background work. Holds whose writes may still take effect stay in the ledger."""
+        self._is_closed = True
         for pod_uid in list(self._holds_by_pod):
             self.release(pod_uid)
         for task in self._tasks:
@@ -70,7 +73,13 @@ class Allocator:
         self._inventory.close()
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        # The extension points that start background work are synchronous, and get no task group.
+        # The extension points that start background work are synchronous: they get no task group, and may run in a thread.
+        self._loop.call_soon_threadsafe(self._start_task, work)
+
+    def _start_task(self, work: Coroutine[Any, Any, None]) -> None:
+        if self._is_closed:
+            work.close()
+            return
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)

@@ -1,5 +1,6 @@
 """The scheduler plugin. It skips pods without claims, and leaves the others to the `Allocator`."""
 
+import asyncio
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -37,6 +38,7 @@ class DynamicResources:
     async def start(self, handle: SchedulerHandle) -> None:
         """See `StartPlugin`."""
         self._handle = handle
+        self._loop = asyncio.get_running_loop()
         self._informers = [handle.informers.informer(resource) for resource in RESOURCES]
         for informer in self._informers:
             await informer.wait_settled()
@@ -50,7 +52,7 @@ class DynamicResources:
         if self._allocator is None:
             from windlass_devices.allocation.allocator import Allocator  # noqa: PLC0415 - free while it is unused
 
-            self._allocator = Allocator(self._handle)
+            self._allocator = Allocator(self._handle, self._loop)
         return self._allocator
 
     def equivalence_key(self, pod: ObjView) -> str:

@@ -2,14 +2,17 @@
 
 import contextlib
 import random
+from dataclasses import replace
 
 import pytest
 
+from tests.support import claim_cluster
 from tests.support import device_claims as build
-from tests.support.claim_cluster import PLUGINS, ClaimCluster
+from tests.support.claim_cluster import ALLOCATION, PLUGINS, ClaimCluster
 from tests.support.device_claims import DRIVER, allocated, claim, demand, device_class, node, pod, resource_slice
 from windlass.apis.resources import NODES, PODS, RESOURCECLAIMS, RESOURCESLICES
 from windlass.errors import ApiError, ConflictError, ForbiddenError, RequestTimeoutError
+from windlass.plugin.isolation.guarding import GuardedMethods, PluginCalls
 from windlass_devices.allocation import inventory, ledger, surveyor
 from windlass_scheduler.framework.explain.explanation import explain
 from windlass_scheduler.framework.loop import Scheduler
@@ -343,6 +346,19 @@ async def test_a_long_search_lets_other_pods_pass_and_then_places_its_pod(monkey
     async with cluster.running():
         assert "continues in the background" in cluster.message("slow")
         assert cluster.node_of("plain")
+        await cluster.settle(1)
+    assert cluster.node_of("slow") == "n0"
+
+
+async def test_a_long_search_continues_when_the_plugin_is_guarded_as_a_third_partys(monkeypatch):
+    calls = PluginCalls("devices", 60, lambda why, _hangs: pytest.fail(why))
+    guarded = replace(ALLOCATION, build=lambda options: GuardedMethods(ALLOCATION.build(options), calls))
+    monkeypatch.setattr(claim_cluster, "PLUGINS", [guarded if one is ALLOCATION else one for one in PLUGINS])
+    monkeypatch.setattr(surveyor, "CALL_ALLOWANCE", 200)
+    cluster = cluster_of(3, *[2] * 9)
+    cluster.add(*with_claim("slow", demand(f"{INDEX} == 2")))
+    async with cluster.running():
+        assert "continues in the background" in cluster.message("slow")
         await cluster.settle(1)
     assert cluster.node_of("slow") == "n0"
 

@@ -4,6 +4,7 @@ import json
 import re
 from dataclasses import replace
 from functools import partial
+from importlib.util import find_spec
 from pathlib import Path
 
 from windlass.client.manifests import ApplySet, apply_manifests
@@ -22,6 +23,7 @@ from windlass_compose.translation import (
 )
 
 UNBUILT_IMAGE = "unbuilt"
+NEEDS_IMAGES = "building needs the add-on windlass-images, which is not installed; install it, or use `image` instead"
 
 
 def files_in(directory: Path) -> list[Path]:
@@ -44,6 +46,8 @@ async def convert(request: FormatRequest) -> Conversion:
     # Projects with equal files may still build different code.
     origin = origin_of(project, request, () if built else translation.manifests)
     if built:
+        if find_spec("windlass_images") is None:
+            raise ComposeError(_located(project, f"services.{built[0]}.build: {NEEDS_IMAGES}"))
         from windlass_compose.builds import build_images  # noqa: PLC0415 - the API server never builds
 
         selector = _enabled_services(project)

@@ -28,7 +28,7 @@ from windlass_cluster.doctor.drivers import check_drivers
 from windlass_cluster.doctor.ensemble import check_ensemble
 from windlass_cluster.doctor.peers import check_peers
 from windlass_cluster.doctor.problems import read_diagnosis
-from windlass_cluster.doctor.volume_backups import CLAIMS, check_backups
+from windlass_cluster.doctor.volume_backups import BACKUPS_API, CLAIMS, check_backups
 from windlass_cluster.expiry import describe_expiry
 from windlass_cluster.growth.conversion import check_retired_database
 from windlass_cluster.images.busybox import ensure_busybox, usable_nodes
@@ -99,7 +99,8 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
 def _backups(cluster: Cluster, data_dir: DataDir) -> Iterator[Finding]:
     if not cluster.joined:  # a joined machine has only its node's permissions
         with closing(Api.of(cluster, data_dir)) as api:
-            yield from check_backups(read_diagnosis(api), api.visible(CLAIMS, cluster))
+            if api.get(BACKUPS_API):
+                yield from check_backups(read_diagnosis(api), api.visible(CLAIMS, cluster))
 
 
 def _rollouts(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Iterator[Finding]:

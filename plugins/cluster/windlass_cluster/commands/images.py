@@ -15,7 +15,7 @@ from windlass.cli.connection import Connection, connect, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.main import ExtensibleGroup
 from windlass.cli.options import data_dir_option
-from windlass.errors import ConfigError
+from windlass.errors import ConfigError, NotFoundError
 from windlass_cluster.api import admin_context, error_message, fetch
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.images.upload import ImagesError, images_path, send_archive
@@ -140,7 +140,12 @@ def list_images(nodes: Sequence[str], data_dir: DataDir, *, pushed: bool, namesp
 
 def _list_pushed(connection: Connection, namespace: str) -> None:
     namespace = namespace or connection.kubeconfig.namespace or "default"
-    table = connection.get(PUSHED_PATH.format(quote(namespace, safe="")), headers=AS_TABLE)
+    try:
+        table = connection.get(PUSHED_PATH.format(quote(namespace, safe="")), headers=AS_TABLE)
+    except NotFoundError:
+        raise NotFoundError(
+            "the cluster has no pushed images, because its plugin windlass-images is not loaded"
+        ) from None
     # The first column is the name of the object, which no command for images takes.
     header = [column["name"].upper() for column in table["columnDefinitions"][1:]]
     rows = [[cell or "<none>" for cell in row["cells"][1:]] for row in table.get("rows") or ()]

@@ -9,6 +9,7 @@ from windlass_cluster.api import Api, error_message
 
 PATH = "/windlass.dev/diagnosis"
 RESPONSE_SECONDS = 20.0
+WHOLE_CLUSTER = "the cluster"
 MAX_LINES = 5
 
 
@@ -18,7 +19,7 @@ def read_diagnosis(api: Api) -> Obj:
     if code == 200:
         return dict(orjson.loads(body))
     message = "the API server has no diagnosis plugin" if code == 404 else error_message(code, body)
-    return {"problems": [], "skipped": [{"resource": "the cluster", "message": message}]}
+    return {"problems": [], "skipped": [{"resource": WHOLE_CLUSTER, "message": message}]}
 
 
 def listed_problems(diagnosis: Obj) -> list[Obj]:

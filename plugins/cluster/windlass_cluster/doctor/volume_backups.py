@@ -7,8 +7,10 @@ from collections.abc import Iterator, Sequence
 
 from windlass.apimachinery.types import Obj
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass_cluster.doctor.problems import MAX_LINES, describe_problem, listed_problems
+from windlass_cluster.doctor.problems import MAX_LINES, WHOLE_CLUSTER, describe_problem, listed_problems
 
+BACKUPS_API = "/apis/backup.windlass.dev/v1"
+"""Not served without that plugin."""
 CLAIMS = "/api/v1/persistentvolumeclaims"
 AGE, MISSING = "BackupAge", "BackupMissing"
 MAX_CLAIMS = 10
@@ -31,6 +33,9 @@ def describe_backups(diagnosis: Obj) -> Iterator[str]:
 
 def check_backups(diagnosis: Obj, claims: Sequence[Obj]) -> Iterator[Finding]:
     """Mention the claims that have no backup, which may be intended, and warn of failures."""
+    if unknown := [one["message"] for one in diagnosis.get("skipped", ()) if one["resource"] == WHOLE_CLUSTER]:
+        yield Finding(Level.SKIPPED, "backups", unknown[0])
+        return
     for problem in diagnosis["problems"]:
         if problem["reason"].startswith("Backup"):
             yield Finding(Level.WARNING, "backups", describe_problem(problem).strip(), problem["fix"])

@@ -176,6 +176,18 @@ def test_a_file_of_any_name_is_recognized(text, encoding):
 
 
 @pytest.mark.usefixtures("no_cluster")
+def test_only_a_build_needs_the_images_add_on(monkeypatch):
+    monkeypatch.setitem(sys.modules, "windlass_images", None)
+    write("shop/compose.yaml", WEB)
+    assert printed("-f", "shop") == [("shop", "app:1")]
+    write("shop/compose.yaml", WEB + "  worker: {build: .}\n")
+    error = error_of("apply", "--print", "-f", "shop")
+    assert error.startswith(
+        "shop/compose.yaml: line 3: services.worker.build: building needs the add-on windlass-images"
+    )
+
+
+@pytest.mark.usefixtures("no_cluster")
 def test_mistakes_name_the_file_and_what_to_do():
     write("apps/shop/compose.yaml", WEB)
     write("map.yaml", config_map("map"))

@@ -182,3 +182,5 @@ def test_a_cluster_without_the_plugin_says_so(windlass_cluster_factory, tmp_path
     blocked = windlass_cluster_factory(nodes=0, controllers=[], scheduler=False, blocked=["windlass-images"])
     with pytest.raises(WindlassError, match="the cluster has no image registry"):
         blocked.run(lambda client: push_image(client, "default", "web", image_of(tmp_path, "file")))
+    listed = CliRunner().invoke(cli, ["images", "list", "--pushed", "--kubeconfig", str(blocked.kubeconfig)])
+    assert "its plugin windlass-images is not loaded" in str(listed.exception)

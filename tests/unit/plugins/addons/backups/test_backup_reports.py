@@ -9,7 +9,8 @@ import pytest
 from windlass_backups.moves.model import OLD_COPY
 from windlass_backups.reports.diagnosis import examine_claim, examine_pod, examine_repository
 from windlass_backups.writers.identity import EXPLANATIONS
-from windlass_cluster.doctor.volume_backups import check_backups, describe_backups
+from windlass_cluster.commands import doctor
+from windlass_cluster.doctor.volume_backups import BACKUPS_API, check_backups, describe_backups
 from windlass_scheduler.volumes.binding import NO_SPACE
 
 CREATED = {"creationTimestamp": "2026-01-01T00:00:00Z"}
@@ -156,4 +157,18 @@ def test_status_names_a_failure_behind_many_other_problems():
 )
 def test_doctor_mentions_claims_without_a_backup(notes, claims, expected):
     findings = check_backups({"problems": [], "notes": notes}, claims)
+    assert [(finding.level, finding.detail) for finding in findings] == expected
+
+
+@pytest.mark.parametrize(
+    ("served", "expected"),
+    [({}, []), ({BACKUPS_API: {"kind": "APIResourceList"}}, [("skipped", "the API server has no diagnosis plugin")])],
+    ids=["without backups", "without the diagnosis"],
+)
+def test_doctor_reports_no_missing_backup_without_the_add_ons(served, expected, monkeypatch):
+    api = SimpleNamespace(
+        get=served.get, fetch=lambda *_, **__: (404, b""), visible=lambda *_: [CLAIM], close=lambda: None
+    )
+    monkeypatch.setattr(doctor.Api, "of", lambda *_: api)
+    findings = doctor._backups(SimpleNamespace(joined=False), None)
     assert [(finding.level, finding.detail) for finding in findings] == expected

@@ -1,0 +1,1 @@
+"""Runs restic, and turns its output and its failures into values and errors."""

@@ -3,10 +3,10 @@
 import functools
 import inspect
 from collections.abc import Callable
-from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from windlass import lazy_names
 from windlass.cli.connection import Connection, Seconds, connect, connection_of, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
@@ -19,42 +19,52 @@ from windlass.config import load_config
 from windlass.errors import PluginError
 
 if TYPE_CHECKING:
+    from windlass.cli.toolkit.command import all_namespaces_option, scoped_command
+    from windlass.cli.toolkit.completion import complete_targets
+    from windlass.cli.toolkit.scope import Scope
+    from windlass.cli.toolkit.targets import Target, parse_targets
     from windlass.plugin.loading.manager import PluginManager
 
 __all__ = [
     "Connection",
     "DataDir",
     "PluginManager",
+    "Scope",
     "Seconds",
+    "Target",
+    "all_namespaces_option",
+    "complete_targets",
     "config_option",
     "connection_of",
     "data_dir_option",
     "echo_styled",
     "load_plugins",
     "log_level_option",
+    "parse_targets",
     "plugin_options",
     "read_files",
     "read_submission",
+    "scoped_command",
     "show_results",
     "submission_options",
     "unfiltered_output",
 ]
-
-
-def _import(name: str) -> Any:
-    """Import the plugin loader on first use. It would add a quarter to the start of a command that only calls the API."""
-    if name != "PluginManager":
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return import_module("windlass.plugin.loading.manager").PluginManager
-
+# The plugin loader would add a quarter to the start of a command that only calls the API.
+_MODULES = {
+    "cli.toolkit.command": "all_namespaces_option scoped_command",
+    "cli.toolkit.completion": "complete_targets",
+    "cli.toolkit.scope": "Scope",
+    "cli.toolkit.targets": "Target parse_targets",
+    "plugin.loading.manager": "PluginManager",
+}
 
 if not TYPE_CHECKING:  # mypy would accept any name
-    __getattr__ = _import
+    __getattr__, __dir__ = lazy_names.module_hooks(globals(), _MODULES)
 
 
 def load_plugins(data_dir: DataDir, config_path: Path | None = None) -> "PluginManager":
     """Load the plugins of the cluster in `data_dir`, with its configuration file unless `config_path` is given."""
-    from windlass.plugin.loading.manager import PluginManager  # noqa: PLC0415 - see `_import`
+    from windlass.plugin.loading.manager import PluginManager  # noqa: PLC0415 - see `_MODULES`
 
     plugins = PluginManager(load_config(recall_plugins(data_dir, config_path)).plugins)
     plugins.load()

@@ -8,13 +8,13 @@ from typing import Any
 def module_hooks(
     namespace: dict[str, Any], modules: Mapping[str, str]
 ) -> tuple[Callable[[str], Any], Callable[[], list[str]]]:
-    """Return a package's `__getattr__` and `__dir__`. `modules` has the names of each submodule, separated by spaces."""
-    package = namespace["__name__"]
+    """Return a module's `__getattr__` and `__dir__`. `modules` maps modules of its package to their names, with spaces."""
+    package = namespace["__package__"]
     sources = {name: f"{package}.{module}" for module, names in modules.items() for name in names.split()}
 
     def import_name(name: str) -> Any:
         if name not in sources:
-            raise AttributeError(f"module {package!r} has no attribute {name!r}")
+            raise AttributeError(f"module {namespace['__name__']!r} has no attribute {name!r}")
         namespace[name] = getattr(import_module(sources[name]), name)
         return namespace[name]
 

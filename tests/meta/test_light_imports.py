@@ -48,7 +48,7 @@ CASES = {
         f"{HEAVY} yaml structlog prometheus_client marshmallow windlass.cli.commands.apply",
     ),
     "get": (
-        "import windlass_cli.commands.get, windlass.client.kubeconfig",
+        "import windlass.cli.commands.get, windlass.client.kubeconfig",
         f"{HEAVY} structlog prometheus_client marshmallow windlass.plugin.loading.manager",
     ),
     "describe": ("import windlass_cli.commands.describe", f"{HEAVY} asyncio marshmallow"),

@@ -21,7 +21,10 @@ OWN_COMMANDS = {
     **_own("daemons", "apiserver", "servers.apiserver", "Run the API server."),
     **_own("daemons", "manager", "servers.manager", "Run the controllers and the scheduler."),
 }
-FALLBACK_COMMANDS: dict[str, CommandRegistration] = {}
+FALLBACK_COMMANDS = {
+    **_own("applications", "delete", "delete", "Delete objects, by name or as manifest files list them."),
+    **_own("applications", "get", "get", "List objects of any kind."),
+}
 """Basic commands for core alone. Each gives way to a built-in plugin's command of its name, even to a blocked one."""
 
 

@@ -1,1 +1,1 @@
-"""Everyday work with applications: the commands such as `get` and `logs`, and the diagnosis behind `why`."""
+"""Everyday work with applications: the commands that kubectl also has, such as `logs` and `rollout`."""

@@ -11,12 +11,17 @@ def _node_command(name: str, target: str, summary: str) -> CommandRegistration:
     return CommandRegistration(name, f"windlass_cli.commands.{target}", summary, "cluster")
 
 
+def _core_command(name: str, summary: str) -> CommandRegistration:
+    """Register a command that core also offers alone, so that it is blocked and disabled like the others."""
+    return CommandRegistration(name, f"windlass.cli.commands.{name}:{name}", summary, "applications")
+
+
 COMMANDS = [
     _command("create", "create:create", "Create a Secret, a ConfigMap or a namespace."),
-    _command("delete", "delete:delete", "Delete objects, by name or as manifest files list them."),
+    _core_command("delete", "Delete objects, by name or as manifest files list them."),
     _command("diff", "diff:diff", "Show what applying manifest files would change."),
     _command("why", "why:why", "Show why something does not work."),
-    _command("get", "get:get", "List objects of any kind."),
+    _core_command("get", "List objects of any kind."),
     _command("describe", "describe:describe", "Show objects in detail, with their events."),
     _command("logs", "logs:logs", "Print the logs of a pod, or of all pods of a workload."),
     _command("exec", "exec:exec_", "Run a command in a container."),

@@ -4,8 +4,8 @@ from typing import NamedTuple
 
 from windlass import Obj
 from windlass.apis.resources import CONTROLLERREVISIONS, REPLICASETS
+from windlass.commands import Scope
 from windlass.objects import annotations_of, format_label_selector, get_controller_of
-from windlass_cli.toolkit.scope import Scope
 from windlass_kinds.objects.workloads import comparable_template
 
 NUMBER = "deployment.kubernetes.io/revision"

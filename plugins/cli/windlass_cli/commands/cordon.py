@@ -6,11 +6,11 @@ from functools import partial
 import click
 
 from windlass.apis.resources import NODES
-from windlass_cli.toolkit.command import app_command, selector_option
+from windlass.cli.toolkit.command import selector_option
+from windlass.cli.toolkit.kinds import path_of
+from windlass.cli.toolkit.selection import for_each, select_named
+from windlass.commands import Scope, scoped_command
 from windlass_cli.toolkit.completion import complete_nodes
-from windlass_cli.toolkit.kinds import path_of
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.selection import for_each, select_named
 
 FIELD_MANAGER = "windlass-cordon"
 
@@ -20,14 +20,14 @@ def node_arguments(command: Callable[..., None]) -> Callable[..., None]:
     return click.argument("names", nargs=-1, metavar="NODE...", shell_complete=complete_nodes)(selector_option(command))
 
 
-@app_command()
+@scoped_command()
 @node_arguments
 def cordon(scope: Scope, names: Sequence[str], selector: str) -> None:
     """Stop scheduling new pods on a node. Its pods keep running."""
     for_each(select_nodes(scope, names, selector), partial(set_cordon, scope, cordoned=True))
 
 
-@app_command()
+@scoped_command()
 @node_arguments
 def uncordon(scope: Scope, names: Sequence[str], selector: str) -> None:
     """Schedule pods on a node again, after `cordon` or `drain`."""

@@ -11,11 +11,13 @@ import click
 from windlass import Obj, Resource, WindlassError
 from windlass.apis.resources import CONFIGMAPS, NAMESPACES, SECRETS
 from windlass.cli.kubectl.spelling import dry_run_note, dry_run_value
-from windlass_cli.toolkit.command import AppGroup, app_command, current_scope, given_namespace
-from windlass_cli.toolkit.documents import as_go_json
-from windlass_cli.toolkit.formats import printer_for
-from windlass_cli.toolkit.inputs import read_data, read_limited
-from windlass_cli.toolkit.kinds import path_of
+from windlass.cli.toolkit.command import current_scope, given_namespace
+from windlass.cli.toolkit.documents import as_go_json, read_limited
+from windlass.cli.toolkit.formats import printer_for
+from windlass.cli.toolkit.kinds import path_of
+from windlass.commands import scoped_command
+from windlass_cli.toolkit.inputs import read_data
+from windlass_cli.toolkit.options import AppGroup
 
 FIELD_MANAGER = "windlass-create"
 """`windlass apply` takes fields back from this manager without a conflict."""
@@ -26,7 +28,7 @@ def _creates(resource: Resource, kind: str) -> Callable[[Callable[..., Obj]], cl
     """Make a subcommand of a function that returns the new object's fields. Empty fields are left out."""
 
     def decorate(fields_of: Callable[..., Obj]) -> click.Command:
-        @app_command(fields_of.__name__.replace("_", "-"), connects=False)
+        @scoped_command(fields_of.__name__.replace("_", "-"), connects=False)
         @click.argument("name")
         @click.option("--dry-run", is_flag=True, help="Do not contact the server. =server only validates there.")
         @click.option("-o", "--output", default="", metavar="FORMAT", help="Print the object: yaml, json or name.")

@@ -6,20 +6,18 @@ from collections.abc import Sequence
 import click
 
 from windlass import NotFoundError, Obj
+from windlass.cli.toolkit.command import naming_file_options, selector_option
+from windlass.cli.toolkit.selection import report_empty, select, try_each
+from windlass.cli.toolkit.tables import AS_TABLE, NONE
+from windlass.commands import Scope, Target, all_namespaces_option, complete_targets, scoped_command
 from windlass_cli.describe.outline import outline
 from windlass_cli.describe.related import cells_by_column, related
 from windlass_cli.describe.sections import sections
-from windlass_cli.toolkit.command import all_namespaces_option, app_command, naming_file_options, selector_option
-from windlass_cli.toolkit.completion import complete_targets
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.selection import report_empty, select, try_each
-from windlass_cli.toolkit.tables import AS_TABLE, NONE
-from windlass_cli.toolkit.targets import Target
 
 SHOWN_ELSEWHERE = ("Name", "Containers", "Selector")
 
 
-@app_command()
+@scoped_command()
 @click.argument("arguments", nargs=-1, metavar="KIND [NAME]... | KIND/NAME...", shell_complete=complete_targets)
 @naming_file_options
 @selector_option

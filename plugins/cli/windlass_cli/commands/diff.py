@@ -7,13 +7,12 @@ from collections.abc import Sequence
 import click
 
 from windlass import NotFoundError, Obj
-from windlass.apimachinery.parsing.yamlwrite import to_yaml
+from windlass.cli.toolkit.command import ScopedCommand, file_options, given_namespace
+from windlass.cli.toolkit.documents import LAST_APPLIED, without_managed_fields
 from windlass.client.manifests import ObjectResult, apply_manifests
-from windlass.commands import echo_styled, read_submission, show_results
+from windlass.commands import Scope, echo_styled, read_submission, scoped_command, show_results
+from windlass.documents import to_yaml
 from windlass.objects import annotations_of, labels_of
-from windlass_cli.toolkit.command import AppCommand, app_command, file_options, given_namespace
-from windlass_cli.toolkit.documents import LAST_APPLIED, without_managed_fields
-from windlass_cli.toolkit.scope import Scope
 
 STYLES = (("---", "bold"), ("+++", "bold"), ("@@", "cyan"), ("-", "red"), ("+", "green"))
 GENERATED = ("uid", "creationTimestamp", "resourceVersion", "generation")
@@ -22,11 +21,11 @@ APPLYSET_LABELS = ("applyset.kubernetes.io/part-of", "windlass.dev/applyset-")
 MASK = "***"
 
 
-class _DiffCommand(AppCommand):
+class _DiffCommand(ScopedCommand):
     error_exit_code = 2  # as in diff(1), 1 means that there are differences
 
 
-@app_command(cls=_DiffCommand)
+@scoped_command(cls=_DiffCommand)
 @file_options(required=True)
 @click.option("--prune", is_flag=True, help="Also show what `windlass apply --prune` would delete.")
 @click.option("--force-conflicts", is_flag=True, help="Compare with `windlass apply --force-conflicts`.")

@@ -10,11 +10,12 @@ import click
 
 from windlass import ApiError, ConflictError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import DAEMONSETS, NODES, PERSISTENTVOLUMES, PODS
+from windlass.cli.toolkit.command import dry_run_option, report
 from windlass.client import Client
+from windlass.commands import Scope, scoped_command
 from windlass.objects import annotations_of, get_controller_of
 from windlass_cli.commands.cordon import node_arguments, select_nodes, set_cordon
-from windlass_cli.toolkit.command import Timeout, app_command, dry_run_option, report
-from windlass_cli.toolkit.scope import Scope
+from windlass_cli.toolkit.options import Timeout
 from windlass_kinds.objects.volumes import claim_ref, claims_of, fits_node, node_terms
 
 RETRY_SECONDS = 5.0
@@ -36,7 +37,7 @@ LOCAL_DATA = Guard("--delete-emptydir-data", "their emptyDir volumes would be lo
 UNMANAGED = Guard("--force", "no controller would replace them", "deleting pods that no controller replaces")
 
 
-@app_command()
+@scoped_command()
 @node_arguments
 @click.option("--ignore-daemonsets", is_flag=True, help="Continue if there are pods of DaemonSets, and leave them.")
 @click.option("--delete-emptydir-data", is_flag=True, help="Also evict pods with emptyDir volumes, whose data is lost.")

@@ -15,22 +15,21 @@ import orjson
 
 from windlass import Obj, WindlassError
 from windlass.apis.resources import PODS
+from windlass.cli.toolkit.kinds import path_of
+from windlass.cli.toolkit.targets import parse_target
 from windlass.client import Client
-from windlass_cli.toolkit.command import app_command, container_option
+from windlass.commands import Scope, scoped_command
+from windlass_cli.toolkit.channels import Channels, open_channels
 from windlass_cli.toolkit.completion import complete_pod_owners
-from windlass_cli.toolkit.kinds import path_of
-from windlass_cli.toolkit.pods import choose_container, running_pod
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.streams import Channels, open_channels
-from windlass_cli.toolkit.targets import parse_target
-from windlass_diagnosis.reader import is_simulated
+from windlass_cli.toolkit.options import container_option
+from windlass_cli.toolkit.pods import choose_container, container_statuses, running_pod
 
 STDIN, STDOUT, STDERR, STATUS, RESIZE = range(5)
 """The channels of a session. The first three are also the local file descriptors."""
 CHUNK_BYTES = 32 * 1024
 
 
-@app_command("exec")
+@scoped_command("exec")
 @click.argument("name", metavar="POD | KIND/NAME", shell_complete=complete_pod_owners)
 @click.argument("command", nargs=-1, metavar="-- COMMAND [ARGUMENT]...")
 @container_option
@@ -44,7 +43,7 @@ def exec_(*, scope: Scope, name: str, command: Sequence[str], container: str, st
     if not command:
         raise click.UsageError(f"name the command to run, as in `windlass exec {name} -- date`")
     pod = running_pod(scope, parse_target(scope.kinds, name))
-    if is_simulated(pod):
+    if any(status.get("containerID", "").startswith("hollow://") for status in container_statuses(pod)):
         click.echo("note: this container is only simulated (runtime hollow), so the command does not run", err=True)
     if terminal and stdin and not os.isatty(STDIN):
         click.echo("warning: -t is ignored, because standard input is not a terminal", err=True)

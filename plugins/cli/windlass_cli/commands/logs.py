@@ -8,21 +8,21 @@ import click
 
 from windlass import Obj, WindlassError
 from windlass.apis.resources import NODES, PODS
+from windlass.cli.toolkit.command import selector_option
+from windlass.cli.toolkit.selection import report_empty
+from windlass.cli.toolkit.targets import parse_target
 from windlass.client import Client
 from windlass.clock import parse_rfc3339, rfc3339
-from windlass.commands import Seconds
+from windlass.commands import Scope, Seconds, Target, scoped_command
 from windlass_cli.logs.daemons import Daemon, DaemonLog
 from windlass_cli.logs.ending import until_finished
 from windlass_cli.logs.following import Follower
 from windlass_cli.logs.merging import print_merged, print_one
 from windlass_cli.logs.printer import Printer
 from windlass_cli.logs.sources import Query, Source, latest_run
-from windlass_cli.toolkit.command import app_command, container_option, selector_option
 from windlass_cli.toolkit.completion import complete_containers, complete_pod_owners
+from windlass_cli.toolkit.options import container_option
 from windlass_cli.toolkit.pods import choose_container, container_names, container_statuses, pod_selector
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.selection import report_empty
-from windlass_cli.toolkit.targets import Target, parse_target
 
 
 def _check_time(_ctx: click.Context, _param: click.Parameter, text: str) -> str:
@@ -32,7 +32,7 @@ def _check_time(_ctx: click.Context, _param: click.Parameter, text: str) -> str:
         raise click.BadParameter(f'"{text}" is not a time such as 2030-01-31T06:00:00Z') from None
 
 
-@app_command()
+@scoped_command()
 @click.argument("name", required=False, metavar="[POD | KIND/NAME]", shell_complete=complete_pod_owners)
 @click.argument("named_container", default="", metavar="[CONTAINER]", shell_complete=complete_containers)
 @click.option("-f", "--follow", is_flag=True, help="Keep printing new lines, also of new pods and after restarts.")

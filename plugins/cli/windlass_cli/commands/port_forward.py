@@ -11,14 +11,14 @@ import click
 
 from windlass import ApiError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import PODS, SERVICES
+from windlass.cli.toolkit.command import report
+from windlass.cli.toolkit.kinds import path_of
+from windlass.cli.toolkit.targets import parse_target
 from windlass.client import Client
-from windlass_cli.toolkit.command import app_command, report
+from windlass.commands import Scope, Target, scoped_command
+from windlass_cli.toolkit.channels import Channels, check_channels, open_channels
 from windlass_cli.toolkit.completion import complete_pod_owners
-from windlass_cli.toolkit.kinds import path_of
 from windlass_cli.toolkit.pods import running_pod
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.streams import Channels, check_channels, open_channels
-from windlass_cli.toolkit.targets import Target, parse_target
 
 DATA, ERRORS = 0, 1
 """The channels of a connection. The first message of each is the port's number."""
@@ -89,7 +89,7 @@ def _container_port(pod: Obj, text: str) -> int:
     raise WindlassError(f'pod/{pod["metadata"]["name"]} has no port named "{text}"')
 
 
-@app_command("port-forward")
+@scoped_command("port-forward")
 @click.argument("name", metavar="POD | KIND/NAME", shell_complete=complete_pod_owners)
 @click.argument("ports", nargs=-1, required=True, metavar="[LOCAL:]REMOTE...", callback=_parse_ports)
 @click.option("--address", default="localhost", show_default=True, help="Comma-separated IP addresses to listen on.")

@@ -8,27 +8,20 @@ import click
 
 from windlass import Obj, WindlassError
 from windlass.cli.kubectl.spelling import dry_run_note
+from windlass.cli.toolkit.command import dry_run_option, naming_file_options, selector_option
+from windlass.cli.toolkit.completion import completer
+from windlass.cli.toolkit.kinds import Kind
+from windlass.cli.toolkit.results import result_of
+from windlass.cli.toolkit.selection import for_each, select_named
+from windlass.cli.toolkit.tables import Columns
 from windlass.client.rollout import wait_until_ready
 from windlass.client.rollout.progress import progress_of
 from windlass.clock import SystemClock, rfc3339_micro
+from windlass.commands import Scope, Target, scoped_command
 from windlass_cli.describe.outline import outline
 from windlass_cli.describe.pods import pod_template
 from windlass_cli.revisions import Revision, revisions_of
-from windlass_cli.toolkit.command import (
-    AppGroup,
-    Timeout,
-    app_command,
-    dry_run_option,
-    naming_file_options,
-    selector_option,
-)
-from windlass_cli.toolkit.completion import completer
-from windlass_cli.toolkit.kinds import Kind
-from windlass_cli.toolkit.results import result_of
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.selection import for_each, select_named
-from windlass_cli.toolkit.tables import Columns
-from windlass_cli.toolkit.targets import Target
+from windlass_cli.toolkit.options import AppGroup, Timeout
 
 FIELD_MANAGER = "windlass-rollout"
 """`windlass apply` takes fields back from this manager without a conflict."""
@@ -60,7 +53,7 @@ def _for_workloads(action: Callable[..., None]) -> Callable[..., None]:
     return command
 
 
-@app_command()
+@scoped_command()
 @_for_workloads
 @click.option("--timeout", type=Timeout(), default="0", help="How long to wait.  [default: no limit]")
 @click.option("-w", "--watch/--no-watch", default=True, show_default=True, help="Wait, or only print the progress.")
@@ -81,7 +74,7 @@ def status(scope: Scope, target: Target, workload: Obj, *, timeout: float, watch
     click.echo(f'{target.kind.kind.lower()} "{target.name}" successfully rolled out')
 
 
-@app_command()
+@scoped_command()
 @_for_workloads
 @click.option("--revision", type=click.IntRange(0), default=0, help="Show the pod template of this revision.")
 def history(scope: Scope, target: Target, workload: Obj, revision: int) -> None:
@@ -95,7 +88,7 @@ def history(scope: Scope, target: Target, workload: Obj, revision: int) -> None:
     click.echo("\n".join([target.label, *Columns().align([("REVISION", "CHANGE-CAUSE", "IMAGES"), *rows])]))
 
 
-@app_command()
+@scoped_command()
 @_for_workloads
 @click.option("--to-revision", type=click.IntRange(0), default=0, help="Revision.  [default: the previous one]")
 @dry_run_option
@@ -118,7 +111,7 @@ def undo(scope: Scope, target: Target, workload: Obj, *, to_revision: int, dry_r
     click.echo(f"{target.label} rolled back{dry_run_note(dry_run=dry_run)}")
 
 
-@app_command()
+@scoped_command()
 @_for_workloads
 def restart(scope: Scope, target: Target, workload: Obj) -> None:
     """Replace all pods, as in a rolling update."""
@@ -128,14 +121,14 @@ def restart(scope: Scope, target: Target, workload: Obj) -> None:
     click.echo(f"{target.label} restarted")
 
 
-@app_command()
+@scoped_command()
 @_for_workloads
 def pause(scope: Scope, target: Target, workload: Obj) -> None:
     """Stop a Deployment from rolling out changes."""
     _set_paused(scope, target, workload, paused=True)
 
 
-@app_command()
+@scoped_command()
 @_for_workloads
 def resume(scope: Scope, target: Target, workload: Obj) -> None:
     """Continue a paused Deployment's rollout."""

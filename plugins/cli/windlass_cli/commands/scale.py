@@ -6,17 +6,16 @@ import click
 
 from windlass import Obj, WindlassError
 from windlass.cli.kubectl.spelling import dry_run_note
-from windlass_cli.toolkit.command import app_command, dry_run_option, naming_file_options, selector_option
-from windlass_cli.toolkit.completion import completer
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.selection import for_each, select_named
-from windlass_cli.toolkit.targets import Target
+from windlass.cli.toolkit.command import dry_run_option, naming_file_options, selector_option
+from windlass.cli.toolkit.completion import completer
+from windlass.cli.toolkit.selection import for_each, select_named
+from windlass.commands import Scope, Target, scoped_command
 
 FIELD_MANAGER = "windlass-scale"
 """`windlass apply` takes fields back from this manager without a conflict."""
 
 
-@app_command()
+@scoped_command()
 @click.argument(
     "arguments",
     nargs=-1,

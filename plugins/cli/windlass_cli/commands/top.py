@@ -7,19 +7,14 @@ import click
 
 from windlass import NotFoundError, Obj, Resource, WindlassError
 from windlass.apis.resources import NODES, PODS
+from windlass.cli.toolkit.command import no_headers_option, selector_option
+from windlass.cli.toolkit.selection import report_empty
+from windlass.cli.toolkit.tables import Columns
+from windlass.commands import Scope, all_namespaces_option, scoped_command
 from windlass.objects import cpu_millis, int_value
 from windlass_cli.describe.devices import DeviceRow, read_devices
-from windlass_cli.toolkit.command import (
-    AppGroup,
-    all_namespaces_option,
-    app_command,
-    no_headers_option,
-    selector_option,
-)
 from windlass_cli.toolkit.completion import complete_nodes, complete_pod_owners
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.selection import report_empty
-from windlass_cli.toolkit.tables import Columns
+from windlass_cli.toolkit.options import AppGroup
 
 POD_METRICS = Resource("metrics.k8s.io", "v1beta1", "pods")
 NODE_METRICS = Resource("metrics.k8s.io", "v1beta1", "nodes", namespaced=False)
@@ -49,7 +44,7 @@ class Usage(NamedTuple):
         return f"{self.cpu}m", f"{self.memory // 2**20}Mi"
 
 
-@app_command()
+@scoped_command()
 @click.argument("name", default="", shell_complete=complete_pod_owners)
 @selector_option
 @all_namespaces_option
@@ -71,7 +66,7 @@ def pods(*, scope: Scope, name: str, selector: str, containers: bool, sort_by: s
     _print(scope, [] if no_headers else [*header, "CPU(cores)", "MEMORY(bytes)"], cells)
 
 
-@app_command()
+@scoped_command()
 @click.argument("name", default="", shell_complete=complete_nodes)
 @selector_option
 @sort_option
@@ -91,7 +86,7 @@ def nodes(*, scope: Scope, name: str, selector: str, sort_by: str | None, no_hea
     _print(scope, [] if no_headers else ["NAME", "CPU(cores)", "CPU(%)", "MEMORY(bytes)", "MEMORY(%)"], cells)
 
 
-@app_command()
+@scoped_command()
 @click.argument("node", default="", shell_complete=complete_nodes)
 @selector_option
 @no_headers_option

@@ -7,18 +7,22 @@ from collections.abc import Sequence
 import click
 
 from windlass import ForbiddenError, NotFoundError, Obj, WindlassError
-from windlass.commands import echo_styled
-from windlass_cli.toolkit.command import all_namespaces_option, app_command
-from windlass_cli.toolkit.completion import complete_targets
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.targets import Target, parse_targets
+from windlass.commands import (
+    Scope,
+    Target,
+    all_namespaces_option,
+    complete_targets,
+    echo_styled,
+    parse_targets,
+    scoped_command,
+)
 
 PATH = "/windlass.dev/diagnosis"
 HAS_ERRORS, IS_INCOMPLETE = 1, 3
 COLOURS = {"error": "red", "warning": "yellow", "note": "cyan"}
 
 
-@app_command()
+@scoped_command()
 @click.argument("arguments", nargs=-1, metavar="[KIND/NAME]", shell_complete=complete_targets)
 @all_namespaces_option
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format.")

@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 from windlass import ForbiddenError, NotFoundError, Obj, Resource
 from windlass.apis.resources import PODS, RESOURCECLAIMS, RESOURCESLICES
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.tables import NONE
+from windlass.cli.toolkit.tables import NONE
+from windlass.commands import Scope
 from windlass_kinds.objects.devices import node_devices
 
 WHOLE = 1000

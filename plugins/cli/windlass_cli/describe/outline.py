@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from windlass_cli.toolkit.tables import NONE, Columns, cell_text
+from windlass.cli.toolkit.tables import NONE, Columns, cell_text
 
 INDENT = "  "
 FIELD = re.compile(r"[a-z][a-zA-Z0-9]*")

@@ -6,13 +6,13 @@ from typing import Any
 
 from windlass import ApiError, Obj, Resource
 from windlass.apis.resources import EVENTS, PODS
+from windlass.cli.toolkit.kinds import path_of
+from windlass.cli.toolkit.tables import AS_TABLE, NONE
+from windlass.commands import Scope
 from windlass.objects import format_label_selector
 from windlass_cli.describe.allocation import POD_SHARES, allocated_resources, pod_shares
 from windlass_cli.describe.devices import DeviceRow, read_devices
 from windlass_cli.describe.outline import Table
-from windlass_cli.toolkit.kinds import path_of
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.tables import AS_TABLE, NONE
 
 POD_COLUMNS = ("Name", "Ready", "Status", "Restarts", "Age", "IP", "Node")
 EVENT_COLUMNS = ("Type", "Reason", "Last Seen", "Count", "Source", "Message")

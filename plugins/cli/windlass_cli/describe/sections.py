@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from windlass import Obj
+from windlass.cli.toolkit.documents import LAST_APPLIED
 from windlass.objects import annotations_of, get_controller_of, labels_of
 from windlass_cli.describe.outline import Verbatim
 from windlass_cli.describe.pods import pod_sections, pod_template
-from windlass_cli.toolkit.documents import LAST_APPLIED
 
 MAX_ANNOTATION_CHARACTERS = 120
 

@@ -7,11 +7,11 @@ import click
 
 from windlass import ApiError, WindlassError
 from windlass.apis.resources import NODES
+from windlass.cli.toolkit.kinds import path_of
+from windlass.cli.toolkit.streams import checked_stream, whole_lines
 from windlass.client import Client, HttpRequest
 from windlass_cli.logs.following import RETRY_SECONDS
 from windlass_cli.logs.printer import Printer
-from windlass_cli.toolkit.kinds import path_of
-from windlass_cli.toolkit.streams import checked_stream, whole_lines
 
 OFFSET_HEADER = "windlass-log-offset"
 

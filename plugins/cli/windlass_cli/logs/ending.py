@@ -4,10 +4,10 @@ import asyncio
 
 from windlass import ApiError, NotFoundError, Obj
 from windlass.client import Client
+from windlass.commands import Target
 from windlass.objects import is_condition_true
 from windlass_cli.logs.sources import Query
 from windlass_cli.toolkit.pods import container_statuses
-from windlass_cli.toolkit.targets import Target
 
 POLL_SECONDS = 1.0
 

@@ -13,11 +13,11 @@ import click
 
 from windlass import ApiError, NotFoundError, Obj
 from windlass.apis.resources import PODS
+from windlass.cli.toolkit.streams import read_stream, whole_lines
 from windlass.client import Client
 from windlass.errors import BadRequestError
 from windlass_cli.logs.printer import Printer
 from windlass_cli.logs.sources import Query, Run, Source, latest_run, timestamp_of
-from windlass_cli.toolkit.streams import read_stream, whole_lines
 
 RETRY_SECONDS = 0.5
 DENIED = (401, 403)

@@ -9,12 +9,12 @@ from tempfile import SpooledTemporaryFile
 from typing import IO
 
 from windlass import ApiError
+from windlass.cli.toolkit.command import report
+from windlass.cli.toolkit.streams import read_stream, whole_lines
 from windlass.client import Client
+from windlass.commands import Scope
 from windlass_cli.logs.printer import Printer
 from windlass_cli.logs.sources import Source, timestamp_of
-from windlass_cli.toolkit.command import report
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.streams import read_stream, whole_lines
 
 MAX_DOWNLOADS = 8
 MEMORY_BYTES = 2**20

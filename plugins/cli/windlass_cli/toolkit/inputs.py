@@ -9,25 +9,12 @@ from pathlib import Path
 import click
 
 from windlass import WindlassError
+from windlass.cli.toolkit.documents import MAX_BYTES, read_limited
 
-MAX_BYTES = 2**20
-"""What a Secret or a ConfigMap can hold."""
 KEY = re.compile(r"(?!\.\.|\.$)[-._a-zA-Z0-9]{1,253}")
 KEY_RULE = "a key consists of letters, digits, '-', '_' and '.'"
 Entry = tuple[str, str, bytes]
 """Where a key comes from, the key, and its value."""
-
-
-def read_limited(path: str) -> bytes:
-    """Return the content of a file or a pipe. Raises WindlassError."""
-    try:
-        with Path(path).open("rb") as file:
-            content = file.read(MAX_BYTES + 1)
-    except OSError as error:
-        raise WindlassError(f"{path}: {error.strerror}") from error
-    if len(content) > MAX_BYTES:
-        raise WindlassError(f"{path}: the file is larger than 1 MiB")
-    return content
 
 
 def read_data(literals: Sequence[str], files: Sequence[str], env_files: Sequence[str]) -> dict[str, bytes]:

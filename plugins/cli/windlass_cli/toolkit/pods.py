@@ -4,9 +4,8 @@ import click
 
 from windlass import Obj, WindlassError
 from windlass.apis.resources import PODS
+from windlass.commands import Scope, Target
 from windlass.objects import annotations_of, format_label_selector, is_being_deleted, is_condition_true
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.targets import Target
 
 DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")

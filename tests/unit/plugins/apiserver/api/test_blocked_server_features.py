@@ -9,10 +9,10 @@ from tests.support.api_server import serving
 from windlass.apis.resources import NODES
 from windlass.client import Client, InProcessTransport
 from windlass.client.manifests import apply_manifests
+from windlass.commands import Scope
 from windlass.errors import ConfigError, NotFoundError, UnauthorizedError, WindlassError
 from windlass.serving.links import LINK
 from windlass_cli.commands import top
-from windlass_cli.toolkit.scope import Scope
 from windlass_cluster.commands import token
 
 WINDLASS, FLOW_CONTROL = "/apis/windlass.dev/v1", "/apis/flowcontrol.apiserver.k8s.io/v1"

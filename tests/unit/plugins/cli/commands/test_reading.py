@@ -54,7 +54,7 @@ def test_several_kinds_get_a_table_each(user):
 
 
 def test_every_page_is_listed(user, monkeypatch):
-    monkeypatch.setattr("windlass_cli.toolkit.scope.PAGE_SIZE", 2)
+    monkeypatch.setattr("windlass.cli.toolkit.scope.PAGE_SIZE", 2)
     user.create(*(config_map(name, labels={"a": "b"}) for name in "abcde"))
     assert [row[0] for row in user("get cm -l a=b").rows] == ["NAME", *"abcde"]
     assert len(json.loads(user.ok("get cm -l a=b -o json"))["items"]) == 5

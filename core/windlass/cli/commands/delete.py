@@ -6,27 +6,29 @@ from collections.abc import Sequence
 import click
 
 from windlass import NotFoundError, Obj
+from windlass.cli.connection import Seconds
 from windlass.cli.kubectl.spelling import dry_run_note
-from windlass.client.manifests import ObjectResult, delete_manifests
-from windlass.client.rollout import wait_until_deleted
-from windlass.commands import Seconds, read_submission, show_results
-from windlass_cli.toolkit.command import (
+from windlass.cli.results import show_results
+from windlass.cli.submission import read_submission
+from windlass.cli.toolkit.command import (
     all_namespaces_option,
-    app_command,
     dry_run_option,
     field_selector_option,
     file_options,
     given_namespace,
+    scoped_command,
     selector_option,
 )
-from windlass_cli.toolkit.completion import complete_targets
-from windlass_cli.toolkit.results import result_of
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.selection import select_named, try_each
-from windlass_cli.toolkit.targets import Target
+from windlass.cli.toolkit.completion import complete_targets
+from windlass.cli.toolkit.results import result_of
+from windlass.cli.toolkit.scope import Scope
+from windlass.cli.toolkit.selection import select_named, try_each
+from windlass.cli.toolkit.targets import Target
+from windlass.client.manifests import ObjectResult, delete_manifests
+from windlass.client.rollout import wait_until_deleted
 
 
-@app_command()
+@scoped_command()
 @click.argument("arguments", nargs=-1, metavar="[KIND NAME... | KIND/NAME...]", shell_complete=complete_targets)
 @file_options(required=False)
 @selector_option

@@ -1,4 +1,4 @@
-"""Writes objects as JSON that `windlass apply` and kubectl read back unchanged.
+"""Reads small files, and writes objects as JSON that `windlass apply` and kubectl read back unchanged.
 
 Control characters are written as escapes of the format. The text is then safe on a terminal, and the output filter
 has nothing to change.
@@ -6,13 +6,28 @@ has nothing to change.
 
 import json
 import re
+from pathlib import Path
 from typing import Any
 
-from windlass import Obj
+from windlass import Obj, WindlassError
 from windlass.apimachinery.parsing.yamlwrite import escape_controls
 
+MAX_BYTES = 2**20
+"""What a Secret or a ConfigMap can hold."""
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 """The annotation in which kubectl keeps a copy of the manifest. That of a Secret contains the values."""
+
+
+def read_limited(path: str) -> bytes:
+    """Return the content of a file or a pipe. Raises WindlassError."""
+    try:
+        with Path(path).open("rb") as file:
+            content = file.read(MAX_BYTES + 1)
+    except OSError as error:
+        raise WindlassError(f"{path}: {error.strerror}") from error
+    if len(content) > MAX_BYTES:
+        raise WindlassError(f"{path}: the file is larger than 1 MiB")
+    return content
 
 
 def to_json(obj: Obj) -> str:

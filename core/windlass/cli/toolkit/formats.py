@@ -10,11 +10,10 @@ import click
 
 from windlass import Obj
 from windlass.apimachinery.parsing.yamlwrite import to_yaml
-from windlass.commands import unfiltered_output
-from windlass_cli.toolkit.documents import as_go_json, to_json, without_managed_fields
-from windlass_cli.toolkit.inputs import read_limited
-from windlass_cli.toolkit.tables import NONE, Columns
-from windlass_cli.toolkit.templates import Part, evaluate, parse_template, relaxed_path, values_at
+from windlass.cli.terminal import unfiltered_output
+from windlass.cli.toolkit.documents import as_go_json, read_limited, to_json, without_managed_fields
+from windlass.cli.toolkit.tables import NONE, Columns
+from windlass.cli.toolkit.templates import Part, evaluate, parse_template, relaxed_path, values_at
 
 Printer = Callable[[Obj], None]
 """Prints an object or a List. A watch calls it for each change."""

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, TypeVar
 import orjson
 
 from windlass import Obj, Resource
-from windlass.commands import Connection
-from windlass_cli.toolkit.kinds import Kinds, path_of
-from windlass_cli.toolkit.targets import Target
+from windlass.cli.connection import Connection
+from windlass.cli.toolkit.kinds import Kinds, path_of
+from windlass.cli.toolkit.targets import Target
 
 if TYPE_CHECKING:
     from windlass.client import Client

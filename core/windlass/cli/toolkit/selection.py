@@ -8,10 +8,10 @@ import click
 
 from windlass import Obj, WindlassError
 from windlass.cli.manifest_files import parse_files, read_files
+from windlass.cli.toolkit.command import given_namespace, report
+from windlass.cli.toolkit.scope import Scope
+from windlass.cli.toolkit.targets import Target, parse_targets
 from windlass.errors import BadRequestError
-from windlass_cli.toolkit.command import given_namespace, report
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.targets import Target, parse_targets
 
 T = TypeVar("T")
 

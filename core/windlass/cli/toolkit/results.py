@@ -1,8 +1,8 @@
 """Lets a command wait for an object with the functions that wait for applied manifests."""
 
+from windlass.cli.toolkit.scope import Scope
+from windlass.cli.toolkit.targets import Target
 from windlass.client.manifests import ObjectResult
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.targets import Target
 
 
 def result_of(scope: Scope, target: Target, uid: str, action: str) -> ObjectResult:

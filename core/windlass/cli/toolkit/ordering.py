@@ -6,7 +6,7 @@ from typing import Any, TypeVar
 
 from windlass import Obj, WindlassError
 from windlass.apimachinery.quantity import parse_quantity
-from windlass_cli.toolkit.templates import relaxed_path, values_at
+from windlass.cli.toolkit.templates import relaxed_path, values_at
 
 T = TypeVar("T")
 

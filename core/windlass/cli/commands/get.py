@@ -9,21 +9,21 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from windlass import NotFoundError, Obj, WindlassError
-from windlass_cli.toolkit.command import (
+from windlass.cli.toolkit.command import (
     all_namespaces_option,
-    app_command,
     field_selector_option,
     naming_file_options,
     no_headers_option,
     report,
+    scoped_command,
     selector_option,
 )
-from windlass_cli.toolkit.completion import complete_targets
-from windlass_cli.toolkit.kinds import Kind
-from windlass_cli.toolkit.scope import Scope
-from windlass_cli.toolkit.selection import fetch, report_empty, select, try_each
-from windlass_cli.toolkit.tables import AS_TABLE, Columns, Layout
-from windlass_cli.toolkit.targets import Target
+from windlass.cli.toolkit.completion import complete_targets
+from windlass.cli.toolkit.kinds import Kind
+from windlass.cli.toolkit.scope import Scope
+from windlass.cli.toolkit.selection import fetch, report_empty, select, try_each
+from windlass.cli.toolkit.tables import AS_TABLE, Columns, Layout
+from windlass.cli.toolkit.targets import Target
 
 if TYPE_CHECKING:
     from windlass.client import Client
@@ -72,7 +72,7 @@ class Request:
 
     def printer(self) -> Callable[[Obj], None]:
         """Return the function that prints an object or a List."""
-        from windlass_cli.toolkit.formats import printer_for  # noqa: PLC0415 - tables need none of it
+        from windlass.cli.toolkit.formats import printer_for  # noqa: PLC0415 - tables need none of it
 
         return printer_for(self.output, no_headers=self.no_headers, show_managed_fields=self.show_managed_fields)
 
@@ -80,7 +80,7 @@ class Request:
         """Apply `--sort-by`. Raises WindlassError."""
         if not self.sort_by:
             return items
-        from windlass_cli.toolkit.ordering import sorted_by  # noqa: PLC0415 - only --sort-by needs it
+        from windlass.cli.toolkit.ordering import sorted_by  # noqa: PLC0415 - only --sort-by needs it
 
         return sorted_by(self.sort_by, items, object_of)
 
@@ -99,7 +99,7 @@ class Request:
         return found, succeeded
 
 
-@app_command()
+@scoped_command()
 @click.argument("arguments", nargs=-1, metavar="KIND [NAME]... | KIND/NAME...", shell_complete=complete_targets)
 @naming_file_options
 @click.option(
@@ -152,8 +152,8 @@ def get(
 
 
 def _print_raw(scope: Scope, address: str) -> None:
-    from windlass_cli.toolkit.formats import echo_exactly  # noqa: PLC0415 - tables need none of it
-    from windlass_cli.toolkit.streams import read_address  # noqa: PLC0415 - imports aiohttp
+    from windlass.cli.toolkit.formats import echo_exactly  # noqa: PLC0415 - tables need none of it
+    from windlass.cli.toolkit.streams import read_address  # noqa: PLC0415 - imports asyncio
 
     async def copy(client: "Client") -> None:
         async for lines in read_address(client, address):
@@ -210,7 +210,7 @@ def _print_objects(request: Request, targets: Sequence[Target]) -> bool:
 
 
 def _watch(request: Request, targets: Sequence[Target], *, only_changes: bool) -> None:
-    from windlass_cli.toolkit.streams import watch  # noqa: PLC0415 - imports aiohttp
+    from windlass.cli.toolkit.streams import watch  # noqa: PLC0415 - imports asyncio
 
     if len(targets) > 1:
         raise click.UsageError("--watch takes one kind or one object")

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 import click
 
-from windlass_cli.toolkit.kinds import Kind, Kinds
+from windlass.cli.toolkit.kinds import Kind, Kinds
 
 
 class Target(NamedTuple):

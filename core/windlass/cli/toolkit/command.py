@@ -1,22 +1,22 @@
 """Makes a click command behave like one of kubectl's: its spellings of options, and a quiet end when it is interrupted."""
 
 import functools
-import math
 import os
 import signal
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Any
 
 import click
 
 from windlass import WindlassError
-from windlass.cli.connection import kubeconfig_options
-from windlass.cli.kubectl.spelling import KubectlCommand, split_leading_options
+from windlass.cli.connection import connection_of, kubeconfig_options
+from windlass.cli.kubectl.spelling import KubectlCommand
 from windlass.cli.manifest_files import path_options
-from windlass.commands import Seconds, connection_of, data_dir_option, submission_options
-from windlass_cli.toolkit.completion import complete_containers, complete_namespaces
-from windlass_cli.toolkit.scope import Scope
+from windlass.cli.options import data_dir_option
+from windlass.cli.submission import submission_options
+from windlass.cli.toolkit.completion import complete_namespaces
+from windlass.cli.toolkit.scope import Scope
 
 SCOPE_PARAMETERS = ("namespace", "all_namespaces", "kubeconfig", "context", "data_dir")
 KILLED_BY = 128
@@ -27,40 +27,13 @@ field_selector_option = click.option(
     "--field-selector", default="", help="Field selector, such as status.phase=Running."
 )
 all_namespaces_option = click.option("-A", "--all-namespaces", is_flag=True, help="Look in every namespace.")
-container_option = click.option(
-    "-c", "--container", default="", shell_complete=complete_containers, help="Container.  [default: the first]"
-)
+"""Adds `-A` to a `scoped_command`."""
 no_headers_option = click.option("--no-headers", is_flag=True, help="Do not print the names of the columns.")
 dry_run_option = click.option("--dry-run", is_flag=True, help="Only print what would be done.")
 
 
-class Timeout(Seconds):
-    """A duration. As in kubectl, 0 means no limit."""
-
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
-        """Return the number of seconds."""
-        return math.inf if value in ("0", "0s") else super().convert(value, param, ctx)
-
-
-class AppGroup(click.Group):
-    """A group that accepts `-n` and the like before its subcommand, and other names for its subcommands."""
-
-    def __init__(self, *arguments: Any, aliases: Mapping[str, str] | None = None, **options: Any) -> None:
-        super().__init__(*arguments, **options)
-        self._aliases = aliases or {}
-
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Move the leading options behind the subcommand."""
-        leading, rest = split_leading_options(args)
-        return super().parse_args(ctx, [rest[0], *leading, *rest[1:]] if rest else [])
-
-    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """Find a subcommand by any of its names."""
-        return super().get_command(ctx, self._aliases.get(cmd_name, cmd_name))
-
-
-class AppCommand(KubectlCommand):
-    """A command of this plugin. An expected error ends it with `error_exit_code`."""
+class ScopedCommand(KubectlCommand):
+    """A command that works in a `Scope`. An expected error ends it with `error_exit_code`."""
 
     error_exit_code = 1
 
@@ -79,8 +52,8 @@ class AppCommand(KubectlCommand):
             ctx.exit(self.error_exit_code)
 
 
-def app_command(
-    name: str | None = None, cls: type[AppCommand] = AppCommand, *, connects: bool = True
+def scoped_command(
+    name: str | None = None, cls: type[ScopedCommand] = ScopedCommand, *, connects: bool = True
 ) -> Callable[..., click.Command]:
     """Declare a command like `click.command`, and pass it the `scope` that `-n`, `-A` and the kubeconfig select.
 

@@ -1,0 +1,62 @@
+"""The WebSockets of `exec` and `port-forward`. Importing this module imports aiohttp."""
+
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
+
+import aiohttp
+
+from windlass import ApiError
+from windlass.client import Client, HttpRequest, HttpTransport
+
+V5, V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"
+"""Subprotocols in which the first byte of a message is a channel. Exec uses version 5, and port-forward version 4."""
+CLOSE = 255
+NO_UPGRADE = "Upgrade request required"
+"""How the API server rejects a plain request for a stream, after authorization and admission have allowed it."""
+
+
+class Channels:
+    """The numbered byte streams of an exec or port-forward session."""
+
+    def __init__(self, socket: aiohttp.ClientWebSocketResponse) -> None:
+        self._socket = socket
+
+    async def __aiter__(self) -> AsyncIterator[tuple[int, bytes]]:
+        """Yield each message's channel and data, until the connection closes."""
+        async for message in self._socket:
+            if message.type is aiohttp.WSMsgType.BINARY and message.data:
+                yield message.data[0], message.data[1:]
+
+    async def send(self, channel: int, data: bytes) -> bool:
+        """Send data, and return whether the connection is still open."""
+        try:
+            await self._socket.send_bytes(bytes([channel]) + data)
+        except ConnectionError:
+            return False
+        return True
+
+    async def end(self, channel: int) -> None:
+        """Signal the end of a channel's data."""
+        await self.send(CLOSE, bytes([channel]))
+
+    async def close(self) -> None:
+        """Close the connection."""
+        await self._socket.close()
+
+
+@asynccontextmanager
+async def open_channels(client: Client, path: str, params: Sequence[tuple[str, str]]) -> AsyncIterator[Channels]:
+    """Open a WebSocket to a subresource of a pod. Raises ApiError."""
+    assert isinstance(client.transport, HttpTransport)
+    request = HttpRequest("GET", path, params, {"User-Agent": client.user_agent})
+    async with client.transport.websocket(request, (V5, V4)) as socket:
+        yield Channels(socket)
+
+
+async def check_channels(client: Client, path: str, params: Mapping[str, str]) -> None:
+    """Raise the ApiError with which the API server would reject `open_channels`, without connecting to the pod."""
+    try:
+        await client.raw("GET", path, params=params)
+    except ApiError as error:
+        if not error.message.startswith(NO_UPGRADE):
+            raise

@@ -5,8 +5,8 @@
 from windlass import Column, KindDefinition, Obj, Strategy
 from windlass.kinds import AGE, ApiObject, Int, Nested, ObjectSchema, Str, Time, invalid
 from windlass.objects import random_suffix
+from windlass.objects.schedules import Schedule, ScheduleError
 from windlass.plugin.apiserver import ResourceRequest, ServerContext, Subresource
-from windlass_kinds.objects.schedules import Schedule, ScheduleError
 from windlass_scripts import RUNS, SCRIPTS, WORKERS, new_run
 
 

@@ -6,7 +6,7 @@ from windlass import AlreadyExistsError, ConflictError, ControllerContext, NotFo
 from windlass.client import KeyedLoop, own_key
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.objects import get_controller_of
-from windlass_kinds.objects.schedules import Schedule
+from windlass.objects.schedules import Schedule
 from windlass_scripts import HEARTBEAT_SECONDS, RUNS, SCRIPTS, WORKERS, is_finished, new_run, set_status
 
 

@@ -1,8 +1,8 @@
 """Public rules of pod templates, HorizontalPodAutoscalers, CronJobs and PodDisruptionBudgets."""
 
 from windlass.apis.rollout_gates import ADMITTED, AWAITS_ADMISSION, deadline_start, is_gated
+from windlass.objects.schedules import Schedule, ScheduleError
 from windlass_kinds.rules.autoscaling import FASTEST as DEFAULT_SCALING_BEHAVIOR
 from windlass_kinds.rules.autoscaling import SOURCES as METRIC_SOURCE_FIELDS
-from windlass_kinds.rules.cron_schedule import Schedule, ScheduleError
 from windlass_kinds.rules.disruption_budgets import DISRUPTION_ALLOWED, SYNC_FAILED, covers, disruption_condition
 from windlass_kinds.rules.pod_templates import comparable_template

@@ -8,10 +8,10 @@ from windlass.client import KeyedLoop, own_key
 from windlass.clock import is_future, parse_rfc3339, rfc3339
 from windlass.errors import ForbiddenError, InvalidError, NotFoundError
 from windlass.objects import annotations_of, is_being_deleted, labels_of
+from windlass.objects.schedules import Schedule
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, status_of
 from windlass_backups.names import BACKUPS, FINISHED, IMPORTED, REPOSITORIES, SCHEDULED, phase_of
 from windlass_backups.state import is_scheduled
-from windlass_kinds.objects.schedules import Schedule
 
 MAX_PREFIX_LENGTH = 200
 MAX_SLEEP_SECONDS = 60.0

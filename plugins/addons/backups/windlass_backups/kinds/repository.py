@@ -20,10 +20,10 @@ from windlass.kinds import (
     Time,
     invalid,
 )
+from windlass.objects.schedules import Schedule
 from windlass_backups.kinds.tasks import object_name, status_cell
 from windlass_backups.names import REPOSITORIES, node_secret_name
 from windlass_backups.restic.locations import parse_url
-from windlass_kinds.objects.schedules import Schedule
 
 MAX_NAME_LENGTH = 63
 MAX_KEPT = 500

@@ -9,6 +9,7 @@ from windlass import Obj
 from windlass.apis.resources import NAMESPACES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.clock import is_future, parse_rfc3339
 from windlass.objects import annotations_of, find_condition
+from windlass.objects.schedules import Schedule
 from windlass_backups.builtin_objects import is_short_lived, lacks_storage
 from windlass_backups.moves.model import OLD_COPY, is_old_copy
 from windlass_backups.names import BACKUPS, REPOSITORIES, Phase, phase_of
@@ -17,7 +18,6 @@ from windlass_backups.state import ClaimBackups, claim_state, is_scheduled
 from windlass_backups.wording import FREE_SPACE_ADVICE, age_text, describe_backup, describe_task
 from windlass_backups.writers.identity import CONDITION as WRITABLE
 from windlass_diagnosis import Check, Problem
-from windlass_kinds.objects.schedules import Schedule
 from windlass_kinds.objects.volumes import claim_ref, is_bound
 
 MAX_DELAY = timedelta(hours=1)

@@ -15,6 +15,7 @@ from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CRONJOBS
 from windlass.errors import FieldError
+from windlass.objects.schedules import Schedule, ScheduleError, check_syntax, time_zone
 from windlass_kinds.apps.v1.workload import NONE
 from windlass_kinds.batch.v1.job_spec import JobTemplateSpec
 from windlass_kinds.batch.v1.job_validation import validate_job_spec
@@ -24,7 +25,6 @@ from windlass_kinds.core.v1.pods.workload import (
     unchecked_template_metadata,
     value_at,
 )
-from windlass_kinds.rules.cron_schedule import Schedule, ScheduleError, check_syntax, time_zone
 
 MAX_NAME = 52
 """A Job's name is the CronJob's with a suffix of 11 characters, and must fit into a label value of 63."""

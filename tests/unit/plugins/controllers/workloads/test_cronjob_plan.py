@@ -5,10 +5,10 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from windlass.clock import parse_rfc3339, rfc3339, wall_age
+from windlass.objects.schedules import Schedule, ScheduleError, time_zone
 from windlass_controllers.cronjob.plan import SCHEDULED, job_name, last_due, plan_cron
 from windlass_controllers.ttlafterfinished.controller import seconds_left
 from windlass_kinds.batch.v1.cronjob import CronJobStrategy
-from windlass_kinds.rules.cron_schedule import Schedule, ScheduleError, time_zone
 
 NOW = datetime(2026, 3, 1, 12, 30, 30, tzinfo=UTC)
 

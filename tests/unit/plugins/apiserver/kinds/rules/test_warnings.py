@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from windlass_kinds.rules.cron_schedule import Schedule
+from windlass.objects.schedules import Schedule
 
 POD = {"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]}
 

@@ -8,6 +8,8 @@ from cronsim import CronSim, CronSimError
 
 from windlass.apimachinery import durations
 
+__all__ = ["Schedule", "ScheduleError"]
+
 MACROS = {
     "@yearly": "0 0 1 1 *",
     "@annually": "0 0 1 1 *",

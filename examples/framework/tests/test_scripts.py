@@ -13,7 +13,7 @@ from windlass_scripts.agent import OUTPUT_BYTES, Agent, execute
 from windlass import InvalidError, hookimpl
 from windlass.aio import first
 
-OPTIONS = {"plugins": (windlass_scripts.plugin,), "nodes": 0, "controllers": ("scripts", "workers")}
+OPTIONS = {"plugins": (windlass_scripts.plugin,), "nodes": 0, "built_in": ()}
 pytestmark = pytest.mark.windlass(**OPTIONS, virtual_clock=True)
 
 

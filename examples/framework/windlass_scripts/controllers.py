@@ -15,38 +15,34 @@ def script_key(run: Obj) -> list[str]:
     return [owner["name"]] if owner else []
 
 
-def obsolete_runs(script: Obj | None, runs: list[Obj]) -> list[Obj]:
-    """Return the Runs of a deleted Script, even if its name is in use again, and those beyond a Script's history."""
-    if script is None:
-        return runs
-    orphans = [run for run in runs if get_controller_of(run)["uid"] != script["metadata"]["uid"]]
-    finished = [run for run in runs if is_finished(run) and run not in orphans]
-    finished.sort(key=lambda run: run["metadata"]["creationTimestamp"], reverse=True)
-    return orphans + finished[script["spec"]["history"] :]
+def obsolete_runs(script: Obj, runs: list[Obj]) -> list[Obj]:
+    """Return the finished Runs beyond a Script's history."""
+    finished = sorted(filter(is_finished, runs), key=lambda run: run["metadata"]["creationTimestamp"], reverse=True)
+    return finished[script["spec"]["history"] :]
 
 
 class ScriptController:
-    """Creates the Runs that are due, and deletes the obsolete ones."""
+    """Creates the Runs that are due, and deletes the old ones. The garbage collector deletes those of a deleted Script."""
 
     def __init__(self, context: ControllerContext) -> None:
         self.client, self.clock = context.client, context.clock
-        self.runs = context.informers.informer(RUNS)
+        self.scripts, self.runs = context.informers.informer(SCRIPTS), context.informers.informer(RUNS)
         self.runs.add_index("script", script_key)
         self.loop = KeyedLoop("scripts", context.clock)
-        self.loop.feed(context.informers.informer(SCRIPTS), own_key)
+        self.loop.feed(self.scripts, own_key)
         self.loop.feed(self.runs, script_key)
 
     async def run(self) -> None:
         await self.loop.run(self.reconcile)
 
     async def reconcile(self, name: str) -> float | None:
-        runs, script = self.runs.by_index("script", name), None
-        with suppress(NotFoundError):  # not from a cache, which may not have a new Script yet
-            script = await self.client.get(SCRIPTS, name)
+        script, runs = self.scripts.get("", name), self.runs.by_index("script", name)
+        if script is None or "deletionTimestamp" in script["metadata"]:
+            return None
         for run in obsolete_runs(script, runs):
             with suppress(NotFoundError):
                 await self.client.delete(RUNS, run["metadata"]["name"], uid=run["metadata"]["uid"])
-        if script is None or not script["spec"].get("schedule"):
+        if not script["spec"].get("schedule"):
             return None
         last = script.get("status", {}).get("lastDueTime") or script["metadata"]["creationTimestamp"]
         due, now = Schedule(script["spec"]["schedule"]).next_after(parse_rfc3339(last)), self.clock.now()

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
+from importlib import metadata
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -21,13 +22,6 @@ if TYPE_CHECKING:
 MARKER = "windlass(**options): options of the fixture `windlass_cluster`, see windlass.testing.cluster.ClusterOptions"
 CLUSTER_FIXTURES = frozenset({"windlass_cluster_factory", "windlass_module_cluster", "windlass_session_cluster"})
 """The other fixtures depend on one of these."""
-PACKAGES = frozenset({
-    "windlass", "windlass_hostagent", "windlass_scheduler", "windlass_runtime", "windlass_network", "windlass_storage",
-    "windlass_controllers", "windlass_admission", "windlass_audit", "windlass_oidc", "windlass_dashboard", "windlass_cluster",
-    "windlass_cli", "windlass_api", "windlass_kinds", "windlass_auth", "windlass_compose", "windlass_images",
-    "windlass_devices", "windlass_oci", "windlass_queues", "windlass_backups", "windlass_hostlib", "windlass_diagnosis",
-    "windlass_replay",
-})  # fmt: skip
 _SHARED = pytest.StashKey[dict[str | None, Callable[[], None]]]()
 """For each running module or session fixture, a function that points the clients' defaults at its cluster."""
 _STARTED = pytest.StashKey["list[InProcessCluster]"]()
@@ -41,9 +35,14 @@ class _Unrewritten:
     than the rest of a short run.
     """
 
+    def __init__(self) -> None:
+        self._packages = {"windlass"}
+        for distribution in metadata.distributions(name="windlass"):
+            self._packages.update((distribution.read_text("top_level.txt") or "").split())
+
     def find_spec(self, name: str, path: Sequence[str] | None = None, _target: object = None) -> ModuleSpec | None:
         """See `importlib.abc.MetaPathFinder`."""
-        is_product = name.partition(".")[0] in PACKAGES and not name.startswith("windlass.testing")
+        is_product = name.partition(".")[0] in self._packages and not name.startswith("windlass.testing")
         return PathFinder.find_spec(name, path) if is_product else None
 
 

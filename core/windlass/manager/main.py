@@ -22,6 +22,7 @@ from windlass.client.failover import Failover
 from windlass.client.kubeconfig import cluster_authority, load_kubeconfig
 from windlass.clock import Clock, SystemClock
 from windlass.config import PluginsConfig, load_config
+from windlass.controllers import WITHOUT
 from windlass.errors import ConfigError
 from windlass.gc_tuning import calm_collector, seldom_collecting
 from windlass.logs import get_logger
@@ -39,11 +40,6 @@ from windlass.serving.open_files import raise_open_files_limit
 DEFAULT_PORT = 10257
 PROCESS = "manager"
 CONTROLLERS = "windlass-controllers"
-WITHOUT = {
-    "controllers/garbagecollector": "dependents outlive their owners, and foreground and orphan deletions never finish",
-    "controllers/namespace": "the deletion of a Namespace never finishes",
-}
-"""What happens without each essential controller."""
 log = get_logger(__name__)
 
 
@@ -106,7 +102,7 @@ def build_manager(
 def warn_about_missing_controllers(plugins: PluginManager) -> None:
     """Log the consequence of each essential controller that this manager does not run."""
     for name, consequence in WITHOUT.items():
-        if name not in plugins.built:
+        if f"controllers/{name}" not in plugins.built:
             hint = f"unless another controller replaces it, {consequence}; see `windlass plugins list -o wide`"
             log.warning("essential_controller_off", controller=name, hint=hint)
 

@@ -1,10 +1,15 @@
 """The array types of scheduler plugins. Imports NumPy, so only code that schedules may import it at run time."""
 
-from typing import TypeAlias
+from collections.abc import Sequence
+from importlib.util import find_spec
+from typing import TYPE_CHECKING, TypeAlias
 
-import numpy as np
-import numpy.typing as npt
+if TYPE_CHECKING or find_spec("numpy"):
+    from numpy import bool_, float64, int64
+    from numpy.typing import NDArray
+else:  # a core that is installed alone has neither NumPy nor a scheduler that uses it
+    NDArray, bool_, float64, int64 = Sequence, bool, float, int
 
-Mask: TypeAlias = npt.NDArray[np.bool_]
-Counts: TypeAlias = npt.NDArray[np.int64]
-Scores: TypeAlias = npt.NDArray[np.float64]
+Mask: TypeAlias = NDArray[bool_]
+Counts: TypeAlias = NDArray[int64]
+Scores: TypeAlias = NDArray[float64]

@@ -1,13 +1,15 @@
 """Adapters that turn a function of one pod and one node into a scheduler plugin."""
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import TypeAlias
-
-import numpy as np
 
 from windlass.plugin.interfaces.arrays import Mask, Scores
 from windlass.plugin.interfaces.cluster_view import NodeColumns, NodeInfo, PodInfo
 from windlass.plugin.interfaces.scheduler import MAX_SCORE, Rejection
+
+with suppress(ModuleNotFoundError):  # only the scheduler calls these adapters, and NumPy is installed with it
+    import numpy as np
 
 NodeFilter: TypeAlias = Callable[[PodInfo, NodeInfo], str | None]
 NodeScore: TypeAlias = Callable[[PodInfo, NodeInfo], float]

@@ -57,10 +57,15 @@ def _own_entry_points() -> metadata.EntryPoints:
     return metadata.distribution(OWN_DISTRIBUTION).entry_points
 
 
-def _agent_builder() -> Callable[..., Any]:
-    (entry_point,) = _own_entry_points().select(group=NODE_GROUP, name="hollow-node")
-    build: Callable[..., Any] = entry_point.load()
-    return build
+def part_of_the_whole(name: str, user: str) -> Any:
+    """Load what the test kit needs from a built-in plugin. Raises ConfigError, naming `user`, in a core that is alone."""
+    for entry_point in _own_entry_points().select(group=NODE_GROUP, name=name):
+        return entry_point.load()
+    raise ConfigError(f"{user} needs the whole of Windlass, but only its core is installed")
+
+
+def _agent_builder() -> Any:
+    return part_of_the_whole("hollow-node", "a test cluster with nodes (pass nodes=0 for one without)")
 
 
 def chosen_plugins(wanted: Sequence[str | ModuleType]) -> list[metadata.EntryPoint]:
@@ -114,6 +119,8 @@ class ClusterParts:
         self._options = options
         self._nodes = nodes_of(options)
         check_nodes(self._nodes)
+        if self._nodes:
+            _agent_builder()  # fails before the missing kinds do, and with the real reason
         self._faults = faults
         self._identities = Identities(directory)
         self._listener = listener

@@ -14,6 +14,7 @@ from windlass.apis.resources import EVENTS, JOBS, PODS
 from windlass.client.client import Client
 from windlass.client.discovery import discover
 from windlass.client.rollout.diagnosis import PATH, describe_problem
+from windlass.controllers import WITHOUT
 from windlass.errors import WindlassError
 from windlass.logs import redact
 from windlass.testing.cluster.objects import Expectation
@@ -32,7 +33,7 @@ JOB_ADVICE = (
 
 async def explain(client: Client, expected: Expectation, last: Obj, options: ClusterOptions) -> str:
     """Return the lines that follow a timeout's first one. `last` is the object, or {}. A failed request is noted."""
-    sections = [_state(last)] if last else []
+    sections = [_state(last), _deletion_hint(last, options)] if last else []
     try:
         async with asyncio.timeout(SECTION_SECONDS):
             served = (await discover(client)).resources
@@ -54,6 +55,14 @@ async def explain(client: Client, expected: Expectation, last: Obj, options: Clu
     except (WindlassError, OSError, StopIteration) as error:
         sections.append(f"no further details: {str(error) or type(error).__name__}")
     return "\n".join(section for section in sections if section)
+
+
+def _deletion_hint(obj: Obj, options: ClusterOptions) -> str:
+    """Return advice if an object may be waiting for a controller that the option `controllers` leaves out."""
+    if options.controllers is None or not {"deletionTimestamp", "ownerReferences"} & obj["metadata"].keys():
+        return ""
+    missing = [name for name in WITHOUT if name not in options.controllers]
+    return "\n".join(f"hint: the option `controllers` does not list {name}, so {WITHOUT[name]}" for name in missing)
 
 
 async def job_hint(client: Client, namespace: str = "") -> str:

@@ -11,7 +11,12 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from dnslib import RCODE, DNSRecord
+
+try:
+    from dnslib import RCODE, DNSRecord
+except ModuleNotFoundError as error:
+    error.add_note("The conformance suite for DNS drivers needs the whole of Windlass, not only its core.")
+    raise
 
 from windlass.apimachinery.types import Obj
 from windlass.errors import NetworkDriverError

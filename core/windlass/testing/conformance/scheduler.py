@@ -8,12 +8,12 @@ they have the labels, annotations and resources that the plugin reads. `pods` ar
 """
 
 from collections.abc import Sequence
-from importlib import metadata
 from typing import Any
 
 import pytest
 
 from windlass.apimachinery.types import Obj
+from windlass.testing.cluster.parts import part_of_the_whole
 
 COPIES = 24
 SCORE_TOLERANCE = 1e-4
@@ -73,8 +73,7 @@ class SchedulerConformance:
 
 
 def _replay(plugin: Any, nodes: Sequence[Obj]) -> Any:
-    # The scheduler is a plugin, which core may not import.
-    return metadata.entry_points(group="windlass.testing")["scheduler-replay"].load()(plugin, nodes)
+    return part_of_the_whole("scheduler-replay", "the conformance suite for scheduler plugins")(plugin, nodes)
 
 
 def _copies(template: Obj, prefix: str) -> list[Obj]:

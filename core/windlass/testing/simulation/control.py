@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Sequence
 from functools import cache
-from importlib import metadata
 from random import Random
 from types import ModuleType, TracebackType
 from typing import Any, Self
@@ -23,7 +22,7 @@ from windlass.plugin.interfaces.authn import Decision
 from windlass.plugin.loading.manager import PluginManager
 from windlass.store.cache.watchcache import WatchCache
 from windlass.testing.clock import FakeClock
-from windlass.testing.cluster.parts import chosen_plugins
+from windlass.testing.cluster.parts import chosen_plugins, part_of_the_whole
 from windlass.testing.simulation.nodes import SimulatedNodes
 from windlass.testing.simulation.processes import Before, CrashingTransport
 from windlass.testing.simulation.store import UnreliableStore
@@ -70,8 +69,7 @@ class SimulatedCluster:
         self._deposed = asyncio.Event()
         self.clock = FakeClock()
         self.store = UnreliableStore(random)
-        # The rules of placement belong to the scheduler, which core may not import.
-        self.checker = metadata.entry_points(group="windlass.testing")["placement-invariants"].load()(self.store)
+        self.checker = part_of_the_whole("placement-invariants", "a simulation")(self.store)
         scheme = Scheme(owned.value for owned in self._plugins.registrations(hookspecs.register_kinds))
         self._cache = WatchCache(self.store, scheme, self.clock)
         admission = [

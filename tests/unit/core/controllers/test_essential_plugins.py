@@ -71,6 +71,14 @@ def test_a_namespace_is_deleted_with_its_content(windlass_cluster):
     assert windlass_cluster.list("leases", "team") == []
 
 
+@pytest.mark.windlass(controllers=["namespace"])
+def test_a_timeout_names_the_collector_that_the_test_left_out(windlass_cluster):
+    create_family(windlass_cluster)
+    delete_owner(windlass_cluster, "Background")
+    with pytest.raises(TimeoutError, match="does not list garbagecollector, so dependents outlive their owners"):
+        wait_deleted(windlass_cluster, "leases", "dependent")
+
+
 @pytest.fixture
 def third_party(monkeypatch):
     """Return a function that creates the plugin `mine` with the given controllers."""
@@ -112,7 +120,7 @@ def test_the_configuration_turns_them_off_and_the_manager_warns(config, running)
     plugins.note_in_use(hookspecs.register_controllers, plugins.registrations(hookspecs.register_controllers))
     with capture_logs() as logged:
         warn_about_missing_controllers(plugins)
-    assert [one["controller"] for one in logged] == [f"controllers/{name}" for name in BOTH if name not in running]
+    assert [one["controller"] for one in logged] == [name for name in BOTH if name not in running]
 
 
 @pytest.mark.parametrize("blocked", [(), ("windlass-controllers",)])

@@ -18,6 +18,9 @@ MOVED = {
     "registration windlass-admission register_admission_plugins ValidatingAdmissionPolicy": (
         "registration windlass-extensions-policies register_admission_plugins ValidatingAdmissionPolicy"
     ),
+    "registration windlass-scheduler-framework register_commands replay": (
+        "registration windlass-scheduler-traces register_commands replay"
+    ),
     **{
         f"registration windlass-controllers register_controllers {name}": (
             f"registration windlass-garbage-collection register_controllers {name}"

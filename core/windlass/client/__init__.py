@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from windlass.client.informer import Informer, InformerFactory
     from windlass.client.keyed import KeyedLoop, own_key, split_key
     from windlass.client.kubeconfig import load_kubeconfig
-    from windlass.client.messages import HttpRequest, HttpResponse, HttpStream, Transport
+    from windlass.client.messages import HttpRequest, HttpResponse, HttpStream, Transport, response_of
     from windlass.client.reconcile import reconcile_loop
     from windlass.client.recorder import EventRecorder
     from windlass.client.transport import HttpTransport
@@ -45,6 +45,7 @@ __all__ = [
     "load_kubeconfig",
     "own_key",
     "reconcile_loop",
+    "response_of",
     "split_key",
 ]
 _MODULES = {
@@ -55,7 +56,7 @@ _MODULES = {
     "informer": "Informer InformerFactory",
     "keyed": "KeyedLoop own_key split_key",
     "kubeconfig": "load_kubeconfig",
-    "messages": "HttpRequest HttpResponse HttpStream Transport error_of",
+    "messages": "HttpRequest HttpResponse HttpStream Transport error_of response_of",
     "reconcile": "reconcile_loop",
     "recorder": "EventRecorder",
     "transport": "HttpTransport",

@@ -7,7 +7,7 @@ from typing import Protocol
 
 import orjson
 
-from windlass.apimachinery.status import from_status
+from windlass.apimachinery.status import from_status, to_status
 from windlass.errors import ApiError
 
 
@@ -54,6 +54,11 @@ class Transport(Protocol):
     async def close(self) -> None:
         """Close the connections. The transport can still be used afterwards."""
         ...
+
+
+def response_of(error: ApiError) -> HttpResponse:
+    """Return the response that an API server sends for an error, for a `Transport` that stands in for one."""
+    return HttpResponse(error.code, {}, orjson.dumps(to_status(error)))
 
 
 def error_of(response: HttpResponse) -> ApiError:

@@ -1,4 +1,4 @@
-"""Public helpers for API objects: metadata, conditions, label selectors, quantities, durations and addresses.
+"""Public helpers for API objects: metadata, conditions, selectors, patches, quantities, durations and addresses.
 
 Everything that this module imports is public. `windlass_kinds.objects` has the rules of particular kinds.
 """
@@ -26,6 +26,7 @@ from windlass.apimachinery.names import (
     validate_ip_address,
     validate_qualified_name,
 )
+from windlass.apimachinery.patches.patch import apply_json_patch, apply_merge_patch
 from windlass.apimachinery.quantity import compare as compare_quantities
 from windlass.apimachinery.quantity import cpu_millis, from_bytes, from_decimal, int_value
 from windlass.apimachinery.selectors import (
@@ -33,5 +34,6 @@ from windlass.apimachinery.selectors import (
     format_label_selector,
     from_label_selector,
     from_labels,
+    parse_field_selector,
     parse_label_selector,
 )

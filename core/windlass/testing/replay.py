@@ -8,6 +8,7 @@ from typing import Any
 
 from windlass.apimachinery.types import Obj
 from windlass.config import PluginsConfig
+from windlass.errors import PluginError
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.traces import Workload
 from windlass.testing.cluster.parts import chosen_plugins
@@ -29,13 +30,15 @@ def compare_policies(  # noqa: PLR0913 - the command's options, each by keyword
     Only the built-in plugins and `plugins` (modules or installed names) are loaded. `config` has their sections by name.
     Raises PluginError if a plugin fails. It runs its own event loop, so call it from a test that is not `async`.
     """
+    found = metadata.entry_points(group="windlass.testing")  # core may not import an add-on
+    if "compare-policies" not in found.names:
+        raise PluginError("compare_policies needs the replay add-on; install the whole of Windlass, not only core/")
     entry_points = chosen_plugins(plugins)
     required = tuple(entry.name for entry in entry_points[len(chosen_plugins(())) :])
     manager = PluginManager(PluginsConfig(required=required, config=config or {}), probes_imports=False)
     manager.load(entry_points)
     manager.check()
-    # The scheduler is a plugin, which core may not import.
-    compare = metadata.entry_points(group="windlass.testing")["compare-policies"].load()
+    compare = found["compare-policies"].load()
     result = compare(workload, policies, manager, mode=mode, load=load, seeds=seeds, placements=placements)
     manager.check_required()
     return dict(result["policies"])

@@ -1,4 +1,4 @@
-"""The commands as `windlass --help` lists them, without importing the plugin."""
+"""The command as `windlass --help` lists it, without importing the plugin."""
 
 from windlass import CommandRegistration
 
@@ -7,12 +7,6 @@ COMMANDS = [
         "explain",
         "windlass_scheduler.framework.explain.command:explain",
         "Explain scheduling decisions.",
-        "applications",
-    ),
-    CommandRegistration(
-        "replay",
-        "windlass_replay.command:replay",
-        "Compare scheduling policies on a trace.",
         "applications",
     ),
 ]

@@ -15,17 +15,16 @@ from urllib.parse import unquote
 import orjson
 
 from windlass import Obj, Resource
-from windlass.apimachinery.patches.patch import APPLY_PATCH, JSON_PATCH, apply_json_patch, apply_merge_patch
-from windlass.apimachinery.selectors import parse_field_selector
-from windlass.apimachinery.status import success, to_status
 from windlass.apis.resources import PODS
-from windlass.client import HttpRequest, HttpResponse, HttpStream
+from windlass.client import HttpRequest, HttpResponse, HttpStream, response_of
 from windlass.clock import Clock, rfc3339
 from windlass.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError
-from windlass.objects import parse_label_selector
+from windlass.objects import apply_json_patch, apply_merge_patch, parse_field_selector, parse_label_selector
 
 HISTORY = 1000
 """How many changes of a resource are kept for a watch that starts after its list."""
+SUCCESS = {"kind": "Status", "apiVersion": "v1", "status": "Success"}
+JSON_PATCH, APPLY_PATCH = "application/json-patch+json", "application/apply-patch+yaml"
 
 Observer = Callable[[Obj | None, Obj | None], None]
 """Called with an object's old and new state. None means that it does not exist."""
@@ -127,7 +126,7 @@ class MemoryApi:
         try:
             return HttpResponse(200, {}, orjson.dumps(self._respond(request)))
         except ApiError as error:
-            return HttpResponse(error.code, {}, orjson.dumps(to_status(error)))
+            return response_of(error)
 
     @asynccontextmanager
     async def stream(self, request: HttpRequest) -> AsyncIterator[HttpStream]:
@@ -182,7 +181,7 @@ class MemoryApi:
             return {"statuses": [self._bind(binding) for binding in body["items"]]}
         if target.subresource == "binding":
             self._bind_pod(target, body)
-            return success()
+            return SUCCESS
         if target.subresource == "eviction":
             return self._delete(target, body.get("deleteOptions") or {})
         metadata = body["metadata"]
@@ -194,8 +193,8 @@ class MemoryApi:
         try:
             self._bind_pod(_Target(PODS.qualified, metadata["namespace"], metadata["name"]), binding)
         except ApiError as error:
-            return to_status(error)
-        return success()
+            return dict(orjson.loads(response_of(error).body))
+        return SUCCESS
 
     def _bind_pod(self, target: _Target, binding: Obj) -> None:
         pod = self._get(target, binding["metadata"])

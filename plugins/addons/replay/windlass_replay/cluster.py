@@ -13,42 +13,15 @@ from windlass import Obj
 from windlass.apis.resources import PODS
 from windlass.client import Client, InformerFactory
 from windlass.errors import PluginError
-from windlass.plugin.interfaces.scheduler import Code, PluginStatus
 from windlass.plugin.traces import TraceTask
 from windlass_replay.api import MemoryApi
 from windlass_replay.policies import Policy
 from windlass_replay.traces.objects import pod_object
 from windlass_replay.virtual_time import StoppedClock, VirtualClock, VirtualLoop
-from windlass_scheduler.framework.cache.podinfo import PodParser
-from windlass_scheduler.framework.loop import FLUSH_SECONDS, Scheduler
-from windlass_scheduler.framework.queue import UNSCHEDULABLE_TIMEOUT_SECONDS, Place, QueuedPod
+from windlass_scheduler.offline import OfflineScheduler
 
 START_SECONDS = 600.0
 """How long the plugins' `start` may take in virtual time."""
-
-
-class _NoRecorder:
-    def event(self, *_: Any) -> None:
-        """Drop an Event."""
-
-
-class _ReplayScheduler(Scheduler):
-    """A scheduler whose queue is flushed when that has an effect. Once a second is too slow for a trace of months."""
-
-    has_started = False
-
-    async def _tick(self) -> None:
-        self.has_started = True
-
-    async def flush(self) -> None:
-        """Do the work of one tick."""
-        await self.queue.flush()
-        self._prune_nominations()
-
-    def _reject(self, queued: QueuedPod, status: PluginStatus) -> None:
-        if status.code is Code.ERROR and status.plugin:
-            raise PluginError(f"scheduler plugin {status.plugin!r} returned an error: {status.message}")
-        super()._reject(queued, status)
 
 
 @contextmanager
@@ -96,19 +69,12 @@ class Cluster:
         self.api.observe(PODS, self._on_pod)
         client = Client(self.api)
         self._informers = InformerFactory(client, StoppedClock(loop), fail_fast=True)
-        recorder: Any = _NoRecorder()
-        self._scheduler = _ReplayScheduler(
-            client,
-            self._informers,
-            recorder,
-            clock=self.clock,
-            registrations=policy.registrations,
-            config={**policy.config, "seed": seed},
-        )
+        config = {**policy.config, "seed": seed}
+        self._scheduler = OfflineScheduler(client, self._informers, self.clock, policy.registrations, config)
         self._tasks: list[asyncio.Task[None]] = []
         self._errors: list[str] = []
         self._next_timer = math.inf
-        self._changed_at = self._flushed_at = -math.inf
+        self._changed_at = -math.inf
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
@@ -129,13 +95,8 @@ class Cluster:
 
     def expect(self, tasks: Iterable[TraceTask]) -> None:
         """Give the trace's tasks to the plugins that accept them, ordered by size, which hides when they arrive."""
-        (profile,) = self._scheduler.profiles.all()
-        if not profile.framework.has("expect_pods"):
-            return
-        parser = PodParser(profile.framework.equivalence_keys, lambda _pod: profile.framework.has("choose_device"))
         by_size = sorted(tasks, key=lambda task: (task.gpus, task.gpu_thousandths, task.cpu_millis, task.memory_bytes))
-        pods = [pod_object(task, f"expected-{number}") for number, task in enumerate(by_size)]
-        profile.framework.expect_pods([parser.parse(pod) for pod in pods])
+        self._scheduler.expect(pod_object(task, f"expected-{number}") for number, task in enumerate(by_size))
 
     async def settle(self) -> None:
         """Let the scheduler do all that it can at the current time. Raises PluginError if anything has failed."""
@@ -151,20 +112,18 @@ class Cluster:
 
     async def advance(self, limit: float) -> bool:
         """Move time to the scheduler's next timer and settle, or else to `limit`. Return whether there was a timer."""
-        next_flush = self._next_flush()
+        next_flush = self._scheduler.next_flush(self._changed_at)
         self._loop.seconds = min(limit, next_flush, self._next_timer)
         if self._loop.seconds == limit:
             return False
         if self._loop.seconds == next_flush:
-            self._flushed_at = next_flush
             await self._scheduler.flush()
         await self.settle()
         return True
 
     def is_undecided(self, uids: Iterable[str]) -> bool:
-        """Return whether one of these pods is neither bound nor unschedulable, for example because `permit` waits."""
-        waiting = filter(None, map(self._scheduler.queue.get, uids))
-        return any(queued.place is not Place.UNSCHEDULABLE for queued in waiting)
+        """Return whether one of these pods is neither bound nor unschedulable."""
+        return self._scheduler.is_undecided(uids)
 
     def _on_unhandled(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         self._errors.append(_describe({"event": context["message"], "exc_info": context.get("exception")}))
@@ -172,18 +131,3 @@ class Cluster:
     def _on_pod(self, old: Obj | None, new: Obj | None) -> None:
         if (new or old or {})["spec"].get("nodeName"):
             self._changed_at = self._loop.seconds
-
-    def _next_flush(self) -> float:
-        """Return the first tick of a live scheduler that would retry a pod, or infinity."""
-        due = min(map(self._retry_time, self._scheduler.queue.pods()), default=math.inf)
-        if due == math.inf:
-            return due
-        return math.ceil(max(due, self._loop.seconds, self._flushed_at + FLUSH_SECONDS))
-
-    def _retry_time(self, queued: QueuedPod) -> float:
-        if queued.place is Place.BACKOFF:
-            return queued.backoff_until
-        if queued.place is not Place.UNSCHEDULABLE or queued.since > self._changed_at:
-            return math.inf  # the periodic retry would find the same cluster as the last attempt
-        periods = max(1, math.ceil((self._changed_at - queued.since) / UNSCHEDULABLE_TIMEOUT_SECONDS))
-        return queued.since + periods * UNSCHEDULABLE_TIMEOUT_SECONDS

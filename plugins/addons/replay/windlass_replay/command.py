@@ -11,8 +11,7 @@ import click
 
 from windlass import Obj
 from windlass.commands import PluginManager, plugin_options, unfiltered_output
-from windlass_replay.traces.record import record
-from windlass_scheduler.framework.config import PLUGIN
+from windlass_replay.traces.record import PLUGIN, record
 
 BAR_WIDTH = 40
 

@@ -20,7 +20,7 @@ from windlass_replay.tasks import Tasks
 from windlass_replay.traces.objects import NAMESPACE, node_object
 from windlass_replay.usage import Demand, Usage
 from windlass_replay.virtual_time import VirtualLoop
-from windlass_scheduler.framework.binding import PERMIT_TIMEOUT_SECONDS
+from windlass_scheduler.offline import PERMIT_TIMEOUT_SECONDS
 
 PACKING, TIME = "packing", "time"
 MAX_TASKS = 2_000_000

@@ -1,11 +1,21 @@
-"""Registers the built-in trace formats."""
+"""Registers the command `replay` and the built-in trace formats."""
 
 from collections.abc import Sequence
 from importlib import import_module
 
-from windlass import DriverRegistration, hookimpl
+from windlass import CommandRegistration, DriverRegistration, hookimpl
+from windlass_replay.command_table import COMMANDS
+
+SCHEDULER = "windlass-scheduler-framework"
 
 windlass_hookspec_versions = (1,)
+windlass_requires = (SCHEDULER,)
+
+
+@hookimpl
+def register_commands() -> Sequence[CommandRegistration]:
+    """Register the command."""
+    return COMMANDS
 
 
 def _format(name: str, module: str, description: str) -> DriverRegistration:

@@ -7,9 +7,8 @@ from typing import TYPE_CHECKING, Any
 from windlass.errors import ConfigError, PluginError
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
-from windlass_scheduler.framework.cache.podinfo import DEFAULT_SCHEDULER_NAME
-from windlass_scheduler.framework.config import PLUGIN
-from windlass_scheduler.framework.profiles import Sections, merged_sections
+from windlass_replay.plugin import SCHEDULER
+from windlass_scheduler.offline import DEFAULT_SCHEDULER_NAME, merged_sections
 
 if TYPE_CHECKING:
     from windlass.commands import PluginManager
@@ -33,9 +32,9 @@ def find_policy(name: str, plugins: "PluginManager") -> Policy:
     name of a scheduler plugin, or of the third-party plugin that registers it, enables that one too. A profile has all
     plugins, as in a live cluster.
     """
-    config = plugins.section(PLUGIN)
+    config = plugins.section(SCHEDULER)
     profiles = {DEFAULT_SCHEDULER_NAME: {}, **config.pop("profiles", {})}
-    sections: Sections = config.get("plugins") or {}
+    sections = config.get("plugins") or {}
     installed = plugins.drivers(hookspecs.register_scheduler_plugins)
     registrations = [owned.value for owned in installed.values()]
     failures = "".join(f"\n{record.describe()}" for record in plugins.records.values() if record.state == "failed")

@@ -15,7 +15,7 @@ from windlass.plugin.traces import TraceTask
 from windlass_replay.cluster import Cluster
 from windlass_replay.traces.objects import pod_object
 from windlass_replay.usage import Usage
-from windlass_scheduler.framework.cache.podinfo import DEFAULT_SCHEDULER_NAME
+from windlass_scheduler.offline import DEFAULT_SCHEDULER_NAME
 
 MAX_RESTARTS = 1000
 """A task that loses each of its pods more often shows that a policy preempts without end."""

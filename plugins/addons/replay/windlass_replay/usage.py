@@ -11,7 +11,7 @@ import numpy as np
 
 from windlass import Obj
 from windlass.plugin.traces import TraceNode, TraceTask, Workload
-from windlass_kinds.core.v1.nodes.devices import WHOLE_DEVICE, device_number
+from windlass_kinds.objects.devices import WHOLE_DEVICE, device_number
 from windlass_replay.traces.objects import UNLIMITED_MEMORY_BYTES, gpu_request, task_of
 
 

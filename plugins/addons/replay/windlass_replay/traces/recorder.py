@@ -16,7 +16,6 @@ from windlass.clock import Clock, rfc3339
 from windlass.errors import NotFoundError, WindlassError
 from windlass_replay.traces.allowed import allowed_part
 from windlass_replay.traces.recording import MARKER, VERSION
-from windlass_scheduler.framework.cache.podinfo import is_finished
 
 RESOURCES = (NAMESPACES, NODES, CSINODES, PERSISTENTVOLUMES, PERSISTENTVOLUMECLAIMS, PODS)
 SNAPSHOT_SECONDS = 300
@@ -105,4 +104,5 @@ def _competes(obj: ObjView) -> bool:
     """Return False for a pod that has terminated, or that the scheduler does not consider yet."""
     if obj["kind"] != "Pod":
         return True
-    return not is_finished(obj) and not obj["spec"].get("schedulingGates")
+    is_finished = obj.get("status", {}).get("phase") in ("Succeeded", "Failed")
+    return not is_finished and not obj["spec"].get("schedulingGates")

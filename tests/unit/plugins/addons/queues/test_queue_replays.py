@@ -260,7 +260,7 @@ def test_changes_of_leader_change_no_decision(seed, monkeypatch):
     # DevicePacking learns the mix of pods again in each term, and may then choose other nodes.
     config = {"windlass-scheduler": {"plugins": {"DevicePacking": {"enabled": False}}}}
     expected = replay(nodes(8, 4), tasks, *queues, config=config)["runs"][0]["placements"]
-    settle, scheduler_class, builders = Tasks.settle, replay_cluster._ReplayScheduler, []
+    settle, scheduler_class, builders = Tasks.settle, replay_cluster.OfflineScheduler, []
 
     def build(*arguments, **options):
         builders.append(lambda: scheduler_class(*arguments, **options))
@@ -275,7 +275,7 @@ def test_changes_of_leader_change_no_decision(seed, monkeypatch):
         cluster._tasks[1] = asyncio.create_task(cluster._scheduler.run())
         await settle(self)
 
-    monkeypatch.setattr(replay_cluster, "_ReplayScheduler", build)
+    monkeypatch.setattr(replay_cluster, "OfflineScheduler", build)
     monkeypatch.setattr(Tasks, "settle", settle_and_change_leader)
     assert replay(nodes(8, 4), tasks, *queues, config=config)["runs"][0]["placements"] == expected
 

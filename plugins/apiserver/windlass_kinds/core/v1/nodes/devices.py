@@ -17,6 +17,7 @@ NUMBER_ANNOTATION = "windlass.dev/device-number"
 DEVICES_ANNOTATION = "windlass.dev/devices"
 """On a node: a JSON list of its devices, each with the fields of `NodeDevice`."""
 WHOLE_DEVICE = 1000
+"""Shares of a device are in thousandths."""
 MAX_SHARED_DEVICES = 64
 """How many devices of one resource a node can share. The scheduler keeps a column for each."""
 

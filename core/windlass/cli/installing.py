@@ -18,12 +18,16 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from windlass.errors import PluginError
+from windlass.plugin.loading.installation import check_packages
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.version import __version__
 
 
 def install(requirements: Sequence[str]) -> None:
-    """Install distributions. Raises PluginError if there is no installer or they cannot be resolved, and exits if it fails."""
+    """Install distributions. Exits if the installer fails.
+
+    Raises PluginError if there is no installer, they cannot be resolved, or one would overwrite a part of Windlass.
+    """
     command = installer("install")
     with TemporaryDirectory() as temporary:
         directory = Path(temporary)
@@ -34,6 +38,7 @@ def install(requirements: Sequence[str]) -> None:
         placeholder = f"{OWN_DISTRIBUTION} @ {wheel.as_uri()}"
         (directory / "constraints.txt").write_text("\n".join([placeholder, *libraries]))
         constrained = [*command, "--constraint", str(directory / "constraints.txt")]
+        _check_contents([*constrained, *requirements], directory / "trial")
         if command[0] == sys.executable:
             report = directory / "report.json"
             _resolve(*constrained, *requirements, "--dry-run", "--report", str(report))
@@ -54,6 +59,14 @@ def write_placeholder(directory: Path, name: str, version: str) -> Path:
         wheel.writestr(f"{info}/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
         wheel.writestr(f"{info}/RECORD", "")
     return path
+
+
+def _check_contents(command: Sequence[str], target: Path) -> None:
+    """Install into an empty directory, because no dry run lists files. The next step reports why that may fail."""
+    target.mkdir()
+    trial = [*command, "--no-deps", "--no-compile", "--target", str(target)]
+    subprocess.run(trial, capture_output=True, check=False)  # noqa: S603 - the user requested it
+    check_packages(path.name for path in target.iterdir())
 
 
 def _resolve(*command: str) -> None:

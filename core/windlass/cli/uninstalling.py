@@ -10,6 +10,7 @@ from windlass.cli.connection import connect
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import NotFoundError, PluginError, WindlassError
 from windlass.plugin import hookspecs
+from windlass.plugin.loading.installation import check_removable
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.records import FILE, PluginState
 
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def distribution_of(manager: PluginManager, name: str) -> str:
-    """Return the installed distribution of a plugin. Raises PluginError if there is none to uninstall."""
+    """Return the installed distribution of a plugin. Raises PluginError if there is none that is safe to uninstall."""
     record = manager.records.get(name)
     if record is None or not record.module:
         raise PluginError(f"no plugin named {name!r}; `windlass plugins list` shows them all")
@@ -26,6 +27,7 @@ def distribution_of(manager: PluginManager, name: str) -> str:
         raise PluginError(f"{name} is built in; add it to `blocked` in [plugins] to turn it off")
     if record.distribution == FILE:
         raise PluginError(f"{name} is a single-file plugin; delete its file from the plugins directory")
+    check_removable(record.distribution)
     return record.distribution
 
 

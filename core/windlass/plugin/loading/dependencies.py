@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from types import ModuleType
 
 from windlass.logs import get_logger
+from windlass.plugin.loading.installation import core_advice
 from windlass.plugin.loading.mistakes import suggestion
 from windlass.plugin.loading.records import PluginRecord, PluginState
 
@@ -31,7 +32,8 @@ def unmet_built_ins(listed: Iterable[str], records: Mapping[str, PluginRecord]) 
 def why_missing(name: str, records: Mapping[str, PluginRecord]) -> str:
     """Return why a plugin cannot be depended on, or '' if it is loaded."""
     if name not in records:
-        return f"needs the plugin {name}, which is not installed; {suggestion(name, records)}"
+        advice = (name.startswith("windlass-") and core_advice()) or suggestion(name, records)
+        return f"needs the plugin {name}, which is not installed; {advice}"
     state = records[name].state
     if records[name].reason == NOT_LISTED:
         return f"needs the plugin {name}, which is {NOT_LISTED}"

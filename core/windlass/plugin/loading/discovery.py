@@ -15,6 +15,7 @@ from windlass.plugin.isolation.startup import call_with_deadline, probe_import
 from windlass.plugin.loading.contract import validate_hooks
 from windlass.plugin.loading.dependencies import ESSENTIAL, NOT_LISTED, SPLIT_FROM, drop_unsatisfied
 from windlass.plugin.loading.dispatch import Dispatcher
+from windlass.plugin.loading.installation import SAME_PACKAGE
 from windlass.plugin.loading.minimum_version import ATTRIBUTE, minimum_in_source, version_error
 from windlass.plugin.loading.records import FILE, OWN_DISTRIBUTION, PluginRecord, PluginState
 from windlass.plugin.loading.reserved import PLUGINS, is_reserved, override_warning
@@ -77,7 +78,7 @@ def _may_load(record: PluginRecord, config: PluginsConfig) -> bool:
 
 def _without_overridden(found: list[Found], config: PluginsConfig) -> list[Found]:
     """Resolve the names that a third-party plugin shares with a newer built-in one. The former wins if it may load."""
-    own = {record.name for record, _ in found if not record.is_third_party}
+    own = {record.name: record.module for record, _ in found if not record.is_third_party}
     shared = {one.name for one, _ in found if one.is_third_party and one.name in own}
     shared = {name for name in shared if not is_reserved(PLUGINS, name)}
     overridden = {name for name in shared if config.allowed is None or name in config.allowed}
@@ -86,7 +87,7 @@ def _without_overridden(found: list[Found], config: PluginsConfig) -> list[Found
     ]
     for record, _ in kept:
         if record.name in overridden:
-            record.warn(override_warning("the plugin"))
+            record.warn(SAME_PACKAGE if record.module == own[record.name] else override_warning("the plugin"))
     return kept
 
 

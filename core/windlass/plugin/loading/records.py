@@ -7,6 +7,7 @@ from typing import Any
 
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
+from windlass.plugin.loading.installation import MISSING_FILES, core_advice
 
 OWN_DISTRIBUTION = "windlass"
 FILE = "file"
@@ -79,7 +80,11 @@ class PluginRecord:
         return f"{self.title}: {self.reason}"
 
     def fail(self, reason: str, *, trace: str = "", breaks_contract: bool = False) -> None:
-        """Mark the plugin as failed and log the reason."""
+        """Mark the plugin as failed and log the reason. If a part of Windlass is missing, the reason says what to do."""
+        if "No module named 'windlass" in reason and (
+            advice := core_advice() if self.is_third_party else MISSING_FILES
+        ):
+            reason = f"{reason}; {advice}"
         self.state, self.reason, self.traceback = PluginState.FAILED, reason, trace
         self.breaks_contract = breaks_contract
         log.error("plugin_failed", plugin=self.name, distribution=self.distribution, reason=reason)

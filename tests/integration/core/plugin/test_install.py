@@ -86,6 +86,15 @@ def test_a_plugin_that_needs_another_version_is_rejected(install, name):
     assert "nothing was installed" in errors
 
 
+def test_a_package_that_windlass_has_is_not_overwritten(install, tmp_path):
+    wheel = write_wheel(tmp_path, "mine", "1")
+    with zipfile.ZipFile(wheel, "a") as archive:
+        archive.writestr("windlass_queues/__init__.py", "")
+    installed, errors = install(str(wheel))
+    assert installed == []
+    assert "the package windlass_queues is already a part of Windlass" in errors
+
+
 @pytest.mark.long
 def test_windlass_itself_is_not_upgraded(install):
     assert install("--upgrade", "windlass")[0] == []

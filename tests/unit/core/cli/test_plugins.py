@@ -116,7 +116,7 @@ def test_check_reads_the_section_of_the_scheduler(run, tmp_path, option):
 def test_install_runs_pip_quietly_by_default(monkeypatch):
     commands = []
 
-    def run(command, *, check):
+    def run(command, **_options):
         commands.append(list(command[3:]))
         if "--report" in command:
             Path(command[-1]).write_text('{"install": []}')
@@ -126,7 +126,7 @@ def test_install_runs_pip_quietly_by_default(monkeypatch):
     told = CliRunner().invoke(plugins, ["install", "-v", "./mine"])
     first, last = told.output.splitlines()
     assert (first, "windlass restart" in last) == (f"Installing into {sys.prefix}", True)
-    _resolved, installed, checked = commands
+    _tried, _resolved, installed, checked = commands
     assert (installed[:3], installed[-2:]) == (["pip", "install", "--quiet"], ["-v", "./mine"])
     assert checked == ["windlass.cli", "plugins", "check"]
 
@@ -134,7 +134,7 @@ def test_install_runs_pip_quietly_by_default(monkeypatch):
 def test_install_uses_uv_where_there_is_no_pip_and_never_replaces_windlass(monkeypatch):
     commands = []
 
-    def run(command, *, check):
+    def run(command, **_options):
         commands.append((command, Path(command[-2]).read_text() if "--override" in command else ""))
         return subprocess.CompletedProcess(command, 0)
 
@@ -142,7 +142,7 @@ def test_install_uses_uv_where_there_is_no_pip_and_never_replaces_windlass(monke
     monkeypatch.setattr(installing.shutil, "which", lambda name: f"/bin/{name}")
     monkeypatch.setattr(subprocess, "run", run)
     installing.install(["./mine"])
-    (resolved, _), (installed, overrides) = commands
+    _, (resolved, _), (installed, overrides) = commands
     assert "--dry-run" in resolved
     assert installed[:6] == ("/bin/uv", "pip", "install", "--quiet", "--python", sys.executable)
     assert overrides == "windlass; sys_platform == 'never'"

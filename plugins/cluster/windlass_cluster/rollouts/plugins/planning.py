@@ -10,6 +10,7 @@ from packaging.utils import parse_wheel_filename
 
 from windlass.apimachinery.selectors import parse_label_selector
 from windlass.errors import PluginError
+from windlass.plugin.loading.installation import check_packages
 from windlass.plugin.loading.minimum_version import version_error
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass_cluster import output
@@ -153,6 +154,8 @@ class Planner:
             raise PluginError(
                 f"{root.name} {root.version} is not a plugin: it has no entry point in the group `windlass`"
             )
+        # Windlass's own packages come first on the path, so the plugin's code would never run.
+        check_packages(module.partition(".")[0] for module in root.entry_points.values())
         self._plan.wheels |= {wheel.sha256: wheel for wheel in resolution.wheels}
         self._chosen |= {wheel.name: wheel for wheel in resolution.wheels}
         plugin = self._plan.plugins[root.name]

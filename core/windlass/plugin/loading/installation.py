@@ -1,0 +1,36 @@
+"""Keep other distributions apart from Windlass's own files, and advise on an installation that lacks some.
+
+An add-on's distribution has the same package as the whole. Installers overwrite the files without a word, and delete
+them when either distribution is uninstalled.
+"""
+
+from collections.abc import Iterable
+from importlib import metadata
+
+from windlass.errors import PluginError
+from windlass.plugin.loading.entry_points import PROJECT
+
+REINSTALL = "reinstall Windlass from its repository or wheel with `pip install --force-reinstall --no-deps SOURCE`"
+MISSING_FILES = f"Windlass's files are incomplete, as after `pip uninstall` of an add-on; {REINSTALL}"
+RENAME = "To use your own copy of an add-on, rename its package and keep the names of its plugins"
+SAME_PACKAGE = f"it has the same package as the built-in plugin, so one copy has replaced or hides the other. {RENAME}"
+
+
+def check_packages(names: Iterable[str]) -> None:
+    """Raise PluginError if Windlass has one of these top-level packages."""
+    own = (metadata.distribution(PROJECT).read_text("top_level.txt") or "").split()
+    if shared := sorted({name.removesuffix(".py") for name in names}.intersection(own)):
+        raise PluginError(f"nothing was installed: the package {shared[0]} is already a part of Windlass. {RENAME}")
+
+
+def check_removable(name: str) -> None:
+    """Raise PluginError if uninstalling a distribution would delete files of Windlass."""
+    own, other = ({file.locate() for file in metadata.files(one) or ()} for one in (PROJECT, name))
+    if own & other:
+        raise PluginError(f"{name} shares its files with Windlass; run `pip uninstall {name}`, and then {REINSTALL}")
+
+
+def core_advice() -> str:
+    """Return what to do about a missing part of Windlass, or '' if the whole is installed."""
+    is_core_alone = metadata.version(PROJECT).endswith("+core")
+    return "only the core of Windlass is installed; install the root of its repository" if is_core_alone else ""

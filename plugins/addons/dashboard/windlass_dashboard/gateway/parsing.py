@@ -4,7 +4,7 @@ import asyncio
 
 from aiohttp import web
 
-from windlass.apimachinery.parsing.yamlparse import parse_yaml
+from windlass.documents import parse_yaml
 from windlass.errors import BadRequestError
 
 

@@ -27,11 +27,13 @@ from windlass_cluster.rollouts.machine.reporting import Reporter
 from windlass_cluster.rollouts.machine.step import Plan
 from windlass_cluster.rollouts.machine.steps import STEPS
 from windlass_cluster.rollouts.model import Rollout, RolloutError, State
-from windlass_cluster.rollouts.plan import CHANGED, UNWATCHED, Action, next_action
+from windlass_cluster.rollouts.plan import BUSY, CHANGED, UNWATCHED, Action, next_action
 from windlass_cluster.rollouts.upgrade.checks import UPGRADE
 
 POLL_SECONDS, POLL_SECONDS_PER_MACHINE = 0.25, 0.02
 """Every machine polls during a rollout, so those of a large cluster do it less often."""
+BUSY_POLL_SECONDS = 1.0
+"""Replaces `POLL_SECONDS` while another machine restarts its processes, which takes far longer and needs the CPU."""
 UNREACHABLE_SECONDS = 300.0
 """Then the helper exits, and the supervisor starts one that reads the certificates and the servers' addresses again."""
 INTERRUPTED = "its step was interrupted"
@@ -67,8 +69,12 @@ class Helper:
                 except RequestError as error:
                     if self._journal.state is not State.APPLIED and time.monotonic() > reached + UNREACHABLE_SECONDS:
                         sys.exit(f"cannot read the rollout: {error}")
-                machines = len(self._rollout.machines) if self._rollout else 0
-                time.sleep(POLL_SECONDS + POLL_SECONDS_PER_MACHINE * machines)
+                time.sleep(self._poll_seconds())
+
+    def _poll_seconds(self) -> float:
+        machines = self._rollout.machines if self._rollout else ()
+        is_waiting = any(one.state in BUSY and one.name != self._host.cluster.node_name for one in machines)
+        return (BUSY_POLL_SECONDS if is_waiting else POLL_SECONDS) + POLL_SECONDS_PER_MACHINE * len(machines)
 
     def _sync(self) -> bool:
         """Read the rollout and take the next action. Return whether the helper has finished."""

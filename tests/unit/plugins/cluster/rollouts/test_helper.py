@@ -257,6 +257,18 @@ def test_a_helper_without_an_api_server_exits(machine):
         machine.run()
 
 
+@pytest.mark.parametrize(
+    ("name", "state", "is_slow"),
+    [("other", State.APPLYING, True), ("other", State.APPLIED, False), ("node", State.APPLYING, False)],
+)
+def test_a_helper_polls_less_often_while_another_machine_restarts(machine, name, state, is_slow):
+    machine.rollout = replace(ROLLOUT, phase=Phase.ROLLING, turn=name, machines=(Progress(name, state),))
+    helper.time.sleep = sys.exit
+    with pytest.raises(SystemExit) as slept:
+        machine.run()
+    assert (slept.value.code >= helper.BUSY_POLL_SECONDS) is is_slow
+
+
 def test_a_step_without_processes_restarts_none(machine):
     machine.plan = Plan(notes={"switches": True})
     machine.run()

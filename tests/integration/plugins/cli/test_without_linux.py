@@ -13,7 +13,8 @@ PROGRAM = """
 from tests.support.without_linux import simulate
 simulate()
 
-import json, sys, click
+import json, os, sys, click
+from unittest.mock import patch
 from click.testing import CliRunner
 from windlass.cli.main import cli
 from windlass.plugin.loading.manager import PluginManager
@@ -21,8 +22,10 @@ from windlass.plugin.loading.manager import PluginManager
 plugins = PluginManager()
 plugins.load()
 assert plugins.problems() == []
-for name in cli.list_commands(click.Context(cli)):
-    assert CliRunner().invoke(cli, [name, "--help"], catch_exceptions=False).exit_code == 0
+with patch.dict(os.environ):
+    del os.environ["WINDLASS_PLUGINS_DIR"]  # every command would import its file in a child process
+    for name in cli.list_commands(click.Context(cli)):
+        assert CliRunner().invoke(cli, [name, "--help"], catch_exceptions=False).exit_code == 0
 results = {line: CliRunner().invoke(cli, line) for line in sys.argv[1:]}
 print(json.dumps({line: f"{one.output}{one.exception or ''}" for line, one in results.items()}))
 """

@@ -208,7 +208,15 @@ def outside() -> tuple[str, ...]:
 
 SLOW_FOLDERS = ("e2e", "integration", "conformance")
 """In the order in which they run: the longest groups start first, so that all workers finish together."""
-LONGEST_GROUPS = ("process", "docker", "test_shop-process", "test_hosts-docker", "test_hosts-process", "hollow")
+LONGEST_GROUPS = (
+    "fleet",
+    "process",
+    "docker",
+    "test_shop-process",
+    "test_hosts-docker",
+    "test_hosts-process",
+    "hollow",
+)
 
 
 def _folder(item: pytest.Item) -> str:

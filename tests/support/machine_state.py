@@ -13,6 +13,8 @@ SETTINGS = re.compile(
 )
 OF_THE_TESTS = re.compile(r"WINDLASS_(ALL_FEATURES|EXAMPLES_FACTOR|MADE_UP|ORACLE_\w+|SEEDS?|STRIKES)")
 FIXED = {"TZ": "UTC", "LANG": "C.UTF-8", "GIT_CONFIG_NOSYSTEM": "1", "PIP_CONFIG_FILE": os.devnull}
+FASTER = {"SSL_CERT_FILE": os.devnull, "OPENBLAS_NUM_THREADS": "1"}
+"""Each process would otherwise parse the system's CAs twice when it imports aiohttp, and start threads for numpy."""
 REAL_ENVIRONMENT = dict(os.environ)
 """For a command that downloads packages, and so needs the user's proxy and mirrors."""
 
@@ -26,7 +28,7 @@ def neutral_settings(home):
             for name in list(os.environ):
                 if SETTINGS.fullmatch(name) and not OF_THE_TESTS.fullmatch(name):
                     patch.delenv(name)
-            for name, value in {**FIXED, "HOME": str(home)}.items():
+            for name, value in {**FIXED, **FASTER, "HOME": str(home)}.items():
                 patch.setenv(name, value)
             time.tzset()
             yield

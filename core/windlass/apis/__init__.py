@@ -1,1 +1,1 @@
-"""The schemas and strategies of the essential kinds and of `v1`, and the names of all built-in resources."""
+"""The schemas and strategies of the essential kinds, and the names of all built-in resources."""

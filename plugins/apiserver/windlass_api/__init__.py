@@ -1,1 +1,1 @@
-"""The API server's features: subresources, virtual resources, quota, Service addresses and flow control."""
+"""The API server's features: CRDs, webhooks, aggregation, subresources, quota, Service addresses and flow control."""

@@ -1,0 +1,1 @@
+"""Authentication with OpenID Connect tokens."""

@@ -1,0 +1,1 @@
+"""The container runtimes: `docker`, `cri`, `process`, and `hollow`, which runs nothing."""

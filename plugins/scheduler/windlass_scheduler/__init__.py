@@ -1,0 +1,1 @@
+"""The scheduler (`framework`) and its default policies, one per module."""

@@ -1,0 +1,1 @@
+"""The volume drivers, one per module, and the adapter for CSI drivers (`csi`)."""

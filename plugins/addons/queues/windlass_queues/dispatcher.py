@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import ClassVar
@@ -202,7 +202,14 @@ class Dispatcher:
         rules = {name: read_queue(queue, now) for name, queue in queues.items()}
         while True:
             plan = plan_gangs(list(jobs), rules, simulation, now)
-            if all(_bind(gang, placements, jobs, simulation) for gang, placements in plan.start.items()):
+            for gang, placements in plan.start.items():
+                job = jobs.pop(gang)
+                problem = simulation.bind(placements)
+                if problem:
+                    jobs[replace(gang, obstacle=Wait(Reason.UNSCHEDULABLE, problem))] = job
+                    break
+                jobs[replace(gang, pending=(), placed=[*gang.placed, *placements])] = job
+            else:
                 return plan
 
     def _status_writes(self, jobs: Mapping[Gang, ObjView], queues: Mapping[str, Obj], plan: Plan) -> list[Write]:
@@ -223,16 +230,6 @@ class Dispatcher:
         written = {"status": status}
         if is_stopping(written):
             self._recorder.event(job, "Normal", "Requeued", admission_of(written)["message"])
-
-
-def _bind(gang: Gang, placements: Sequence[Placement], jobs: dict[Gang, ObjView], simulation: Simulation) -> bool:
-    """Bind a gang's pods, replace it in `jobs` with its new state, and return whether it has started."""
-    job = jobs.pop(gang)
-    if problem := simulation.bind(placements):
-        jobs[replace(gang, obstacle=Wait(Reason.UNSCHEDULABLE, problem))] = job
-        return False
-    jobs[replace(gang, pending=(), placed=[*gang.placed, *placements])] = job
-    return True
 
 
 def _job_reference(pod: ObjView) -> ObjView | None:

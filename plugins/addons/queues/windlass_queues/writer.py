@@ -31,11 +31,15 @@ class Writer:
     async def run(self, writes: Sequence[Write]) -> bool:
         """Run all writes, and return whether all have succeeded."""
         remaining = iter(writes)
+        outcomes: list[bool] = []
 
-        async def work() -> bool:
-            return all([await _attempt(write) for write in remaining])
+        async def work() -> None:
+            for write in remaining:
+                has_succeeded = await _attempt(write)
+                outcomes.append(has_succeeded)
 
-        return all(await asyncio.gather(*(work() for _ in writes[:CONCURRENCY])))
+        await asyncio.gather(*(work() for _ in writes[:CONCURRENCY]))
+        return all(outcomes)
 
     async def set_status(self, informer: Informer, obj: ObjView, status: Obj) -> None:
         """Replace the status of an object from an informer, unless the object has changed."""

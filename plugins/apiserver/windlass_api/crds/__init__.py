@@ -3,7 +3,7 @@
 1. A CustomResourceDefinition is stored like any other object, once its schemas are found to be structural.
 2. Every API server runs `controller.py`, which accepts a definition's names if they are free. When a
    definition is deleted, it deletes the custom resources first.
-3. `custom_kinds.py` keeps the scheme in sync with the definitions. `apis/apiextensions/custom.py` turns
+3. `custom_kinds.py` keeps the scheme in sync with the definitions. `windlass_kinds.apiextensions.custom` turns
    each into a `KindDefinition` with a structural schema and a strategy that evaluates its CEL rules. From there on,
    built-in and custom kinds take the same path.
 4. Missing defaults are filled in when an object enters the watch cache, and again when its definition changes, so

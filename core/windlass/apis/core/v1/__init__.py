@@ -1,1 +1,1 @@
-"""The kinds of `v1`."""
+"""The essential kinds of `v1`. The others are in `windlass_kinds.core.v1`."""

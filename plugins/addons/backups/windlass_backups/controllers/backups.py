@@ -9,7 +9,7 @@ from windlass.client import split_key
 from windlass.clock import parse_rfc3339
 from windlass.objects import annotations_of, from_bytes, int_value, is_being_deleted, labels_of
 from windlass_backups.controllers import placement, snapshots, temporaries
-from windlass_backups.controllers.catalog import is_spoiled
+from windlass_backups.controllers.catalog import had_concurrent_writer
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, claim_key, status_of
 from windlass_backups.controllers.obstacles import FailedError, NotYetError, ObstacleError
 from windlass_backups.controllers.tasks import RECHECK_SECONDS, TEMPORARY_RESOURCES, TaskLoop, check_ready
@@ -33,7 +33,7 @@ PREPARATION = {Method.COPY: timedelta(minutes=5), Method.SNAPSHOT: timedelta(hou
 KEPT_FAILURES = 3
 FAILURE_LIFETIME = timedelta(days=1)
 """How long the failures of a claim that does not exist are kept."""
-SPOILED_LIFETIME = timedelta(hours=1)
+INCONSISTENT_LIFETIME = timedelta(hours=1)
 """How long the catalog has to learn that a snapshot must be forgotten."""
 TAKING_SNAPSHOT = "TakingSnapshot"
 HOUR_SECONDS = 3600
@@ -89,7 +89,11 @@ class Backups(TaskLoop):
         failures = sorted((backup for backup in backups if phase_of(backup) == Phase.FAILED), key=order_of)
         now = self.cluster.clock.now()
         surplus = failures[:-KEPT_FAILURES]
-        expired = [old for old in surplus if not is_spoiled(old) or distance(time_of(old), now) > SPOILED_LIFETIME]
+        expired = [
+            old
+            for old in surplus
+            if not had_concurrent_writer(old) or distance(time_of(old), now) > INCONSISTENT_LIFETIME
+        ]
         lifetime_seconds = None
         if failures and self.cluster.claims.get(*split_key(key)) is None:
             lifetime_seconds = (FAILURE_LIFETIME - distance(time_of(failures[-1]), now)).total_seconds()

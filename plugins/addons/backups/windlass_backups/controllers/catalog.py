@@ -57,7 +57,7 @@ def represented_id(backup: ObjView) -> str:
     return annotations_of(backup).get(IMPORTED, "")
 
 
-def is_spoiled(backup: ObjView) -> bool:
+def had_concurrent_writer(backup: ObjView) -> bool:
     """Return whether another node started to write during a backup. Its node may have completed the upload anyway."""
     status = backup.get("status") or {}
     return status.get("reason") == "SharedVolume" and "node" in status
@@ -106,7 +106,11 @@ def _apply_retention(
     dropped: list[Obj] = []
     for backup in observed.stored:
         task = None if snapshot_id(backup) in represented else by_name.get(_key(backup))
-        if task is not None and is_spoiled(task) and backup["status"]["pointInTime"] >= task["status"]["startTime"]:
+        if (
+            task is not None
+            and had_concurrent_writer(task)
+            and backup["status"]["pointInTime"] >= task["status"]["startTime"]
+        ):
             dropped.append(backup)
         elif task is None or phase_of(task) in FINISHED:
             series[backup["status"]["namespaceUID"], backup["spec"]["claimName"], _other_writer(backup)].append(backup)

@@ -55,16 +55,18 @@ class Locks:
         return is_active(task) or task["metadata"]["uid"] in self._starting
 
     @asynccontextmanager
-    async def exclusive(self, repository: str, *, prunes: bool = False, insists: bool = False) -> AsyncIterator[None]:
+    async def exclusive(
+        self, repository: str, *, prunes: bool = False, without_timeout: bool = False
+    ) -> AsyncIterator[None]:
         """Wait until no task uses a repository, and keep new ones waiting.
 
         One long upload must not hold back the backups of all other claims. So this first waits for a gap, then closes
-        the repository for a limited time, and then raises ResticError, unless it `insists`.
+        the repository for a limited time, and then raises ResticError, unless `without_timeout` is set.
         """
         await self._wait_until_idle(repository, WAIT_SECONDS)
         self.closed.add(repository)
         try:
-            if not await self._wait_until_idle(repository, float("inf") if insists else WAIT_SECONDS):
+            if not await self._wait_until_idle(repository, float("inf") if without_timeout else WAIT_SECONDS):
                 raise ResticError("Locked", "backups or restores are running")
             if prunes:
                 self.pruning.add(repository)

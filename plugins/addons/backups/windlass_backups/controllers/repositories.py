@@ -191,19 +191,19 @@ class Repositories:
     async def _maintain(self, repository: Obj, restic: Repository, line: Line, expired: Collection[str]) -> Obj:
         """Forget, and check and prune if that is due. Raises ResticError only if the repository is busy."""
         locks, name = self._cluster.locks, repository["metadata"]["name"]
-        insists = self._is_overdue(name)
+        without_timeout = self._is_overdue(name)
         # In a damaged repository, an old backup may be the only one that can be restored.
         if expired and not _is_damaged(repository):
-            async with locks.exclusive(name, insists=insists):
+            async with locks.exclusive(name, without_timeout=without_timeout):
                 failure = await _failure_of(self._forget(restic, expired))
             if failure is not None:
                 repository = await report(self._cluster, repository, "Pruned", failure)
         if self._seconds_until_check(repository) > 0:
             return repository
-        async with locks.exclusive(name, insists=insists):
+        async with locks.exclusive(name, without_timeout=without_timeout):
             repository = await report(self._cluster, repository, "Checked", await _failure_of(restic.check()))
         if not _is_damaged(repository):
-            async with locks.exclusive(name, prunes=True, insists=insists):
+            async with locks.exclusive(name, prunes=True, without_timeout=without_timeout):
                 failure = await _failure_of(restic.prune(line.has))
             repository = await report(self._cluster, repository, "Pruned", failure)
         checked = {"status": {"lastCheckTime": self._cluster.now()}}

@@ -203,10 +203,10 @@ def mount(value: Any, keys: Keys, context: Context) -> Any:
 
 
 def _short_mount(written: str) -> dict[str, Any]:
-    if 0 < len(written) <= len("c:"):
+    if 0 < len(written) <= 2:  # Compose reads these as a target, so that a Windows drive such as `c:` is not split
         return {"type": "volume", "target": written}
     parts = _MOUNT_PART.findall(f"{written}:")
-    if "" in parts or len(parts) > len(("source", "target", "options")):
+    if "" in parts or len(parts) > 3:
         raise values.expected("[SOURCE:]TARGET[:OPTIONS]", written)
     source, target, *rest = parts if parts[1:] else ["", *parts]
     options = rest[0].split(",") if rest else []

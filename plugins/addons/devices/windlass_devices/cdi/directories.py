@@ -40,7 +40,10 @@ async def watch_directories(
     loop = asyncio.get_running_loop()
     loop.add_reader(descriptor, on_readable)
     try:
-        while all(_watch(libc, descriptor, Path(directory)) for directory in directories):
+        while True:
+            for directory in directories:
+                if not _watch(libc, descriptor, Path(directory)):
+                    return
             yield
             with suppress(TimeoutError):
                 async with asyncio.timeout(poll_seconds()):

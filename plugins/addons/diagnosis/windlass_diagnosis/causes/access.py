@@ -7,7 +7,7 @@ from windlass_diagnosis.causes import files, listening, scripts
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.paths import path_in
 from windlass_diagnosis.causes.settings import Mount, Settings
-from windlass_diagnosis.causes.wordings import Error, Sign
+from windlass_diagnosis.causes.wordings import Error, ErrorLine
 
 CAPABILITIES = {
     "CHOWN": ("chown", "ownership"),
@@ -28,9 +28,9 @@ _FORBIDDEN = re.compile(
 )
 
 
-def read_only(sign: Sign, settings: Settings) -> Cause | None:
+def read_only(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a write to a read-only file system."""
-    path = "/tmp" if "temporary directory" in sign.line else path_in(sign, settings)  # noqa: S108 - in the container
+    path = "/tmp" if "temporary directory" in error_line.line else path_in(error_line, settings)  # noqa: S108 - in the container
     mount, written = settings.mount_at(path), f'it writes to "{path}"' if path else "it writes a file"
     if mount and mount.is_projected:
         fix = "Write elsewhere, or mount an `emptyDir` there, and let an init container copy the files into it."
@@ -39,7 +39,7 @@ def read_only(sign: Sign, settings: Settings) -> Cause | None:
         return Cause(
             f"{written}, and {mount.title} is mounted read-only", "Remove `readOnly` from the mount or the volume."
         )
-    if path.startswith(("/proc/", "/sys/")) or "sysctl" in sign.line:
+    if path.startswith(("/proc/", "/sys/")) or "sysctl" in error_line.line:
         fix = "Set it in the pod's `securityContext.sysctls`, or on the node."
         return Cause("it changes a kernel setting, which only a privileged container may do", fix)
     if mount is None and settings.security("readOnlyRootFilesystem"):
@@ -50,30 +50,30 @@ def read_only(sign: Sign, settings: Settings) -> Cause | None:
     return None
 
 
-def full(sign: Sign, settings: Settings) -> Cause:
+def full(error_line: ErrorLine, settings: Settings) -> Cause:
     """Explain a full file system."""
-    path = path_in(sign, settings)
+    path = path_in(error_line, settings)
     mount = settings.mount_at(path)
     if mount and (limit := mount.volume.get("emptyDir", {}).get("sizeLimit")):
         return Cause(f"{mount.title} is full at its `sizeLimit` of {limit}", "Raise the limit, or write less.")
     if mount:
         return Cause(f"{mount.title} is full", "Delete files in it, or raise the storage that its claim requests.")
-    if path.startswith("/dev/shm") or "shared memory" in sign.line:  # noqa: S108 - in the container
+    if path.startswith("/dev/shm") or "shared memory" in error_line.line:  # noqa: S108 - in the container
         return Cause("its /dev/shm holds only 64Mi", "Mount an `emptyDir` with `medium: Memory` at /dev/shm.")
     return Cause("a volume or the node's disk is full", "Free some space, or enlarge the volume.", is_guess=True)
 
 
-def denied(sign: Sign, settings: Settings) -> Cause | None:
+def denied(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain `permission denied`."""
-    path = path_in(sign, settings)
-    if cause := listening.privileged_port(sign, settings):
+    path = path_in(error_line, settings)
+    if cause := listening.privileged_port(error_line, settings):
         return cause
-    if "database file" in sign.line and (cause := _database_file(settings)):
+    if "database file" in error_line.line and (cause := _database_file(settings)):
         return cause
     mount = settings.mount_at(path)
-    if mount and mount.path == path and 'exec: "' in sign.line and path not in settings.files:
-        return files.directory(sign, settings)
-    if path and (cause := scripts.not_executable(path, sign, settings)):
+    if mount and mount.path == path and 'exec: "' in error_line.line and path not in settings.files:
+        return files.directory(error_line, settings)
+    if path and (cause := scripts.not_executable(path, error_line, settings)):
         return cause
     if mount:
         return _closed_volume(path, mount, settings)
@@ -88,9 +88,9 @@ def denied(sign: Sign, settings: Settings) -> Cause | None:
     return Cause(because, fix, is_guess=not (path and user_of(settings)))
 
 
-def not_permitted(sign: Sign, settings: Settings) -> Cause:
+def not_permitted(error_line: ErrorLine, settings: Settings) -> Cause:
     """Explain an operation that needs root or a capability."""
-    line = sign.line.lower()
+    line = error_line.line.lower()
     needed = next((names for names, words in CAPABILITIES.items() if any(word in line for word in words)), "")
     if user_of(settings):
         fix = "Remove that step, or set `runAsUser: 0` for this container."
@@ -109,9 +109,9 @@ def not_permitted(sign: Sign, settings: Settings) -> Cause:
     return Cause("it needs root, or a capability that it lacks", fix, is_guess=True)
 
 
-def file_mode(sign: Sign, settings: Settings) -> Cause:
+def file_mode(error_line: ErrorLine, settings: Settings) -> Cause:
     """Explain a program that rejects the owner or the permissions of its files."""
-    mount = settings.mount_at(path_in(sign, settings))
+    mount = settings.mount_at(path_in(error_line, settings))
     if mount and mount.is_projected:
         fix = f"Set `defaultMode: 0400` in {mount.title}, or 0440 with `fsGroup` for a user other than root."
         return Cause(f"it rejects the permissions of a file in {mount.title}", fix)
@@ -121,12 +121,12 @@ def file_mode(sign: Sign, settings: Settings) -> Cause:
     return Cause("it rejects the owner or the permissions of its data directory", fix)
 
 
-def api_forbidden(sign: Sign, _settings: Settings) -> Cause | None:
+def api_forbidden(error_line: ErrorLine, _settings: Settings) -> Cause | None:
     """Explain a request that the API server has denied."""
-    if not (found := _FORBIDDEN.search(sign.line)):
+    if not (found := _FORBIDDEN.search(error_line.line)):
         return None
     account, verb, resource = found[1].rpartition(":")[2], found[2], found[3]
-    kind = "ClusterRole" if "cluster scope" in sign.line else "Role"
+    kind = "ClusterRole" if "cluster scope" in error_line.line else "Role"
     fix = f"Allow that in a {kind}, and bind it to the account with a {kind}Binding. Check `serviceAccountName` too."
     return Cause(f'its ServiceAccount "{account}" may not "{verb} {resource}"', fix)
 
@@ -138,11 +138,11 @@ def _database_file(settings: Settings) -> Cause | None:
     found = next(filter(None, map(_DATABASE_FILE.search, texts)), None)
     if found is None:
         return None
-    sign = Sign(Error.DENIED, found[0], len(found[0]))
-    if cause := read_only(sign, settings):
+    error_line = ErrorLine(Error.DENIED, found[0], len(found[0]))
+    if cause := read_only(error_line, settings):
         return cause
     if user_of(settings):
-        return denied(sign, settings)
+        return denied(error_line, settings)
     fix = "Mount a volume there, or create the directory first."
     return Cause(f'the directory of its database "{found[0]}" does not exist', fix, is_guess=True)
 

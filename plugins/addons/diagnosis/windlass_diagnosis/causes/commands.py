@@ -5,7 +5,7 @@ import re
 
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.settings import Settings
-from windlass_diagnosis.causes.wordings import Sign
+from windlass_diagnosis.causes.wordings import ErrorLine
 
 SHELLS = ("sh", "bash", "ash", "dash", "zsh")
 INTERACTIVE = (*SHELLS, "python", "python3", "node", "irb")
@@ -84,7 +84,7 @@ def finished(settings: Settings) -> Cause | None:
     return None
 
 
-def bad_option(sign: Sign, settings: Settings) -> Cause | None:
+def bad_option(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a program that rejects its arguments."""
     arguments = settings.arguments
     if not arguments or _shell_arguments(settings):
@@ -94,10 +94,10 @@ def bad_option(sign: Sign, settings: Settings) -> Cause | None:
     if joined := next((item for item in arguments if re.match(r"--?[\w-]{1,60} \S", item)), None):
         option = joined.split()[0]
         return Cause(f'the option "{option}" and its value are one argument', "Make them separate items of the list.")
-    words = re.findall(r"[\w-]+", sign.line[sign.position :])
+    words = re.findall(r"[\w-]+", error_line.line[error_line.position :])
     for argument in arguments[bool(settings.container.spec.get("command")) :]:
         name = argument.partition("=")[0]
-        if "usage:" not in sign.line.lower() and name.lstrip("-") in [word.lstrip("-") for word in words]:
+        if "usage:" not in error_line.line.lower() and name.lstrip("-") in [word.lstrip("-") for word in words]:
             fix = "Correct or remove it in `args` or `command`. The image may have another version of the program."
             return Cause(f'the program does not know its argument "{name}"', fix)
     fix = "Correct them. `command` replaces the image's ENTRYPOINT and its CMD, and `args` only the CMD."

@@ -12,7 +12,7 @@ from windlass_diagnosis.causes import addresses, hosts, listening, variables
 from windlass_diagnosis.causes.addresses import Address
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.settings import Settings, variable_title
-from windlass_diagnosis.causes.wordings import Error, Sign
+from windlass_diagnosis.causes.wordings import Error, ErrorLine
 from windlass_diagnosis.owners import pods_of
 from windlass_diagnosis.ports import BIND_ALL, Listening, listening_on, sockets_line, target_port
 from windlass_diagnosis.wording import labels_text, listed
@@ -22,31 +22,31 @@ MAX_TRIED = 5
 DNS_PORT = 53
 
 
-async def failed(sign: Sign, settings: Settings) -> Cause | None:
+async def failed(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a name that does not resolve, or a connection that is refused or times out."""
-    if cause := variables.spoiled_in(sign.line, settings) or _not_a_host(sign, settings):
+    if cause := variables.malformed_in(error_line.line, settings) or _not_a_host(error_line, settings):
         return cause
-    if sign.error is Error.UNRESOLVED and listening.is_binding(settings):
-        return await listening.foreign_address(sign, settings)
+    if error_line.error is Error.UNRESOLVED and listening.is_binding(settings):
+        return await listening.foreign_address(error_line, settings)
     known = addresses.configured(settings)
     with settings.cluster.optional():
-        if address := addresses.logged(sign.line, known):
-            cause = await _follow(address, sign.error, settings, known)
+        if address := addresses.logged(error_line.line, known):
+            cause = await _follow(address, error_line.error, settings, known)
             # The line may report no error at all.
-            is_weak = cause and cause.is_guess and sign.error is Error.UNREACHABLE
+            is_weak = cause and cause.is_guess and error_line.error is Error.UNREACHABLE
             return None if is_weak else cause
         for address in known[:MAX_TRIED]:  # the log does not say which it is
-            if (cause := await _follow(address, sign.error, settings, known)) and not cause.is_guess:
-                return replace(cause, is_guess=len(known) > 1 or sign.error is Error.UNREACHABLE)
+            if (cause := await _follow(address, error_line.error, settings, known)) and not cause.is_guess:
+                return replace(cause, is_guess=len(known) > 1 or error_line.error is Error.UNREACHABLE)
     return None
 
 
-def rejected(sign: Sign, settings: Settings) -> Cause | None:
+def rejected(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain an error status from a server that it has reached."""
-    if not (status := re.search(r"(?<![\w.:])[45]\d\d\b", sign.line[max(sign.position - 4, 0) :])):
+    if not (status := re.search(r"(?<![\w.:])[45]\d\d\b", error_line.line[max(error_line.position - 4, 0) :])):
         return None
     known = addresses.configured(settings)
-    address = addresses.logged(sign.line, known) or (known[0] if len(known) == 1 else Address(""))
+    address = addresses.logged(error_line.line, known) or (known[0] if len(known) == 1 else Address(""))
     server = f'"{address.host}"' if address.host else "a server"
     fix = f"Correct the path or the request in {address.place}."
     if status[0] == "403" and f"{address.host}.".startswith("kubernetes.default."):
@@ -60,11 +60,11 @@ def rejected(sign: Sign, settings: Settings) -> Cause | None:
     return Cause(f"{server} responds to its request with HTTP status {status[0]}", fix, is_elsewhere=True)
 
 
-def _not_a_host(sign: Sign, settings: Settings) -> Cause | None:
+def _not_a_host(error_line: ErrorLine, settings: Settings) -> Cause | None:
     for name, value in settings.variables.items():
         # Python's error does not name the host.
-        is_meant = value.text and ":" in value.text and (value.text in sign.line or "gaierror" in sign.line)
-        if sign.error is Error.UNRESOLVED and name.endswith("HOST") and is_meant:
+        is_meant = value.text and ":" in value.text and (value.text in error_line.line or "gaierror" in error_line.line)
+        if error_line.error is Error.UNRESOLVED and name.endswith("HOST") and is_meant:
             because = f"the {variable_title(name, value)} has a scheme or a port, and it expects only a host"
             return Cause(because, "Remove everything but the host name from it.", is_guess=True)
     return None

@@ -18,16 +18,16 @@ from windlass_diagnosis.causes import (
     variables,
 )
 from windlass_diagnosis.causes.cause import Cause
-from windlass_diagnosis.causes.secrecy import Censor
+from windlass_diagnosis.causes.secrecy import Redactor
 from windlass_diagnosis.causes.settings import Settings, read_settings
-from windlass_diagnosis.causes.wordings import MAX_LINE_LENGTH, Error, Sign, signs_in
+from windlass_diagnosis.causes.wordings import MAX_LINE_LENGTH, Error, ErrorLine, error_lines_in
 from windlass_diagnosis.containers import Container
 from windlass_diagnosis.problem import Problem
 from windlass_diagnosis.reader import LOG_LINES, ClusterReader
 
-MAX_SIGNS = 6
+MAX_ERROR_LINES = 6
 _WAITS = re.compile(r"until |while |wait")
-EXPLAINERS: Mapping[Error, Callable[[Sign, Settings], Cause | Awaitable[Cause | None] | None]] = {
+EXPLAINERS: Mapping[Error, Callable[[ErrorLine, Settings], Cause | Awaitable[Cause | None] | None]] = {
     Error.SERVICE_LINK: variables.service_link,
     Error.API_FORBIDDEN: access.api_forbidden,
     Error.NO_TOKEN: files.token,
@@ -68,25 +68,25 @@ class Explanation:
 
     def added_to(self, problem: Problem) -> Problem:
         """Return a problem with the cause, its fix and the end of the log, and without the values of Secrets."""
-        censor = Censor(self.settings)
+        redactor = Redactor(self.settings)
         prefix = f"pod {self.settings.pod['metadata']['name']}"
-        evidence = [_censored(line, prefix, censor) for line in problem.evidence]
-        if censor.is_blind and self.log is not None:  # the container wrote the termination message too
+        evidence = [_redacted(line, prefix, redactor) for line in problem.evidence]
+        if redactor.has_unchecked_secrets and self.log is not None:  # the container wrote the termination message too
             message = self.settings.container.last_exit.get("message", "").strip()
             evidence = [shown for shown, line in zip(evidence, problem.evidence, strict=True) if line != message]
         if self.log is not None:
             last = self.log[-LOG_LINES:]
             earlier = [line for line in self.log[:-LOG_LINES] if self.line and line.startswith(self.line)]
             is_shown = any(line.startswith(self.line) for line in last)
-            evidence += censor.log(last if is_shown else [*earlier[-1:], *last]) or ["its log is empty"]
+            evidence += redactor.log(last if is_shown else [*earlier[-1:], *last]) or ["its log is empty"]
         if self.cause is None:
             return replace(problem, evidence=evidence)
         link = "probably because" if self.cause.is_guess else "because"
         if " because " in problem.cause:
             link = "probably since" if self.cause.is_guess else "since"
-        cause = f"{problem.cause.removesuffix('.')}, {link} {censor.sentence(self.cause.because)}."
-        evidence += map(censor.sentence, self.cause.evidence)
-        return replace(problem, cause=cause, fix=censor.sentence(self.cause.fix), evidence=evidence)
+        cause = f"{problem.cause.removesuffix('.')}, {link} {redactor.sentence(self.cause.because)}."
+        evidence += map(redactor.sentence, self.cause.evidence)
+        return replace(problem, cause=cause, fix=redactor.sentence(self.cause.fix), evidence=evidence)
 
 
 async def of_exit(container: Container, cluster: ClusterReader) -> Explanation:
@@ -104,10 +104,10 @@ async def of_exit(container: Container, cluster: ClusterReader) -> Explanation:
         return Explanation(settings, log, endings)
     if not last.get("exitCode") and (cause := commands.finished(settings) or commands.suspicious(settings)):
         return Explanation(settings, log, cause)
-    signs = list(signs_in(settings.log))
+    error_lines = list(error_lines_in(settings.log))
     if last.get("exitCode") and log == []:
-        signs.append(Sign(Error.UNREACHABLE, ""))  # as `nc -z` is silent
-    cause, line = await _best_cause(signs, settings)
+        error_lines.append(ErrorLine(Error.UNREACHABLE, ""))  # as `nc -z` is silent
+    cause, line = await _best_cause(error_lines, settings)
     if cause is None or cause.is_guess:
         cause = endings or cause or commands.suspicious(settings)
     if cause is None and last.get("exitCode") and log is not None:
@@ -122,20 +122,20 @@ async def of_stop(container: Container, cluster: ClusterReader) -> Explanation:
 
 async def of_waiting(container: Container, cluster: ClusterReader, log: Sequence[str] | None) -> Explanation:
     """Explain a container that runs and makes no progress."""
-    signs = [sign for sign in signs_in(log or ()) if sign.is_last]
+    error_lines = [error_line for error_line in error_lines_in(log or ()) if error_line.is_last]
     # A program that still runs has survived these.
-    signs = [sign for sign in signs if sign.error is not Error.EXISTS]
-    if container.is_init and not signs and (not log or _WAITS.search(str(container.spec))):
-        signs.append(Sign(Error.UNREACHABLE, ""))
-    return await of_signs(container, cluster, log, signs)
+    error_lines = [error_line for error_line in error_lines if error_line.error is not Error.EXISTS]
+    if container.is_init and not error_lines and (not log or _WAITS.search(str(container.spec))):
+        error_lines.append(ErrorLine(Error.UNREACHABLE, ""))
+    return await of_error_lines(container, cluster, log, error_lines)
 
 
-async def of_signs(
-    container: Container, cluster: ClusterReader, log: Sequence[str] | None, signs: Sequence[Sign]
+async def of_error_lines(
+    container: Container, cluster: ClusterReader, log: Sequence[str] | None, error_lines: Sequence[ErrorLine]
 ) -> Explanation:
     """Explain some errors of a log."""
     settings = await read_settings(container, cluster, _cut(log or ()))
-    return Explanation(settings, log, *await _best_cause(signs, settings))
+    return Explanation(settings, log, *await _best_cause(error_lines, settings))
 
 
 async def without_secrets(problem: Problem, container: Container, cluster: ClusterReader) -> Problem:
@@ -143,28 +143,32 @@ async def without_secrets(problem: Problem, container: Container, cluster: Clust
     return Explanation(await read_settings(container, cluster, ()), None).added_to(problem)
 
 
-async def censored(text: str, container: Container, cluster: ClusterReader) -> str:
+async def redacted(text: str, container: Container, cluster: ClusterReader) -> str:
     """Hide the values of Secrets in one line."""
-    return Censor(await read_settings(container, cluster, ())).text(text)
+    return Redactor(await read_settings(container, cluster, ())).text(text)
 
 
 async def _log_of_exit(container: Container, cluster: ClusterReader) -> list[str] | None:
     return await cluster.long_log(container.pod, container.name, previous=not container.state("terminated"))
 
 
-async def _best_cause(signs: Sequence[Sign], settings: Settings) -> tuple[Cause | None, str]:
+async def _best_cause(error_lines: Sequence[ErrorLine], settings: Settings) -> tuple[Cause | None, str]:
     """Return the newest confirmed cause, or else the newest guess, and its line."""
-    distinct: dict[str, Sign] = {}
-    for sign in sorted(signs, key=lambda sign: sign.error is Error.UNREACHABLE):
-        distinct.setdefault(sign.line, sign)
+    distinct: dict[str, ErrorLine] = {}
+    for error_line in sorted(error_lines, key=lambda error_line: error_line.error is Error.UNREACHABLE):
+        distinct.setdefault(error_line.line, error_line)
     guesses = []
-    for sign in list(distinct.values())[:MAX_SIGNS]:
-        found = EXPLAINERS[sign.error](sign, settings) if sign.error in EXPLAINERS else programs.USUAL[sign.error]
+    for error_line in list(distinct.values())[:MAX_ERROR_LINES]:
+        found = (
+            EXPLAINERS[error_line.error](error_line, settings)
+            if error_line.error in EXPLAINERS
+            else programs.USUAL[error_line.error]
+        )
         cause = await found if inspect.isawaitable(found) else found
-        if cause and sign.is_last and not cause.is_guess:
-            return cause, sign.line
+        if cause and error_line.is_last and not cause.is_guess:
+            return cause, error_line.line
         if cause:
-            guesses.append((replace(cause, is_guess=True), sign.line))
+            guesses.append((replace(cause, is_guess=True), error_line.line))
     return guesses[0] if guesses else (None, "")
 
 
@@ -172,6 +176,6 @@ def _cut(lines: Sequence[str]) -> list[str]:
     return [line[:MAX_LINE_LENGTH] for line in lines]
 
 
-def _censored(line: str, prefix: str, censor: Censor) -> str:
+def _redacted(line: str, prefix: str, redactor: Redactor) -> str:
     """Keep the pod's name, which may contain a short value such as the user `postgres`."""
-    return prefix + censor.text(line.removeprefix(prefix)) if line.startswith(prefix) else censor.text(line)
+    return prefix + redactor.text(line.removeprefix(prefix)) if line.startswith(prefix) else redactor.text(line)

@@ -8,7 +8,7 @@ from windlass_diagnosis.causes import commands, scripts
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.paths import path_in
 from windlass_diagnosis.causes.settings import Mount, Settings, is_within, volume_sources
-from windlass_diagnosis.causes.wordings import Sign
+from windlass_diagnosis.causes.wordings import ErrorLine
 from windlass_diagnosis.wording import did_you_mean, listed, similar
 from windlass_kinds.objects.pods import TOKEN_MOUNT_PATH
 
@@ -17,29 +17,29 @@ CODE_DIRECTORIES = ("/app", "/code", "/usr/src/app", "/srv/app", "/opt/app", "/v
 UNCOVER = "Mount the volume at another path, or mount single files of it with `subPath`."
 
 
-def missing(sign: Sign, settings: Settings) -> Cause | None:
+def missing(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a file or a program that was not found."""
-    if 'exec: "' in sign.line and (cause := commands.options_without_program(settings)):
+    if 'exec: "' in error_line.line and (cause := commands.options_without_program(settings)):
         return cause
-    path = path_in(sign, settings)
+    path = path_in(error_line, settings)
     if not path:
-        return library(sign, settings) if "module" in sign.line else None
-    if path in settings.files or sign.line.startswith(("exec /", "exec .")) or "required file" in sign.line:
+        return library(error_line, settings) if "module" in error_line.line else None
+    if path in settings.files or error_line.line.startswith(("exec /", "exec .")) or "required file" in error_line.line:
         return scripts.no_interpreter(path, settings)
-    if "$" in sign.line and (cause := commands.suspicious(settings)):
+    if "$" in error_line.line and (cause := commands.suspicious(settings)):
         return cause
     mount = settings.mount_at(path)
     if mount and (cause := _wrong_sub_path(mount) or _as_directory(path, mount)):
         return cause
     if cause := _elsewhere(path, settings):
         return cause
-    return _not_in_volume(path, sign, mount, settings) if mount else _not_in_image(path, sign, settings)
+    return _not_in_volume(path, error_line, mount, settings) if mount else _not_in_image(path, error_line, settings)
 
 
-def directory(sign: Sign, settings: Settings) -> Cause | None:
+def directory(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a directory where a file was expected, or the reverse."""
-    path = path_in(sign, settings)
-    named = [mount for mount in settings.mounts if mount.path in sign.line]
+    path = path_in(error_line, settings)
+    named = [mount for mount in settings.mounts if mount.path in error_line.line]
     mount = settings.mount_at(path) or max(named, key=lambda mount: len(mount.path), default=None)
     if mount is None and not path:  # as in `read error: Is a directory`
         as_files = [mount for mount in settings.mounts if mount.spec.get("subPath") or PurePosixPath(mount.path).suffix]
@@ -47,15 +47,15 @@ def directory(sign: Sign, settings: Settings) -> Cause | None:
         return next(filter(None, causes), None)
     if mount is None:
         return None
-    if "busy" in sign.line.lower():
+    if "busy" in error_line.line.lower():
         fix = "Mount the volume at another path, and let the command copy the file to its place."
         return Cause(f'it replaces or removes "{mount.path}", where {mount.title} is mounted', fix)
     return _wrong_sub_path(mount) or _as_directory(mount.path, mount)
 
 
-def library(sign: Sign, settings: Settings) -> Cause:
+def library(error_line: ErrorLine, settings: Settings) -> Cause:
     """Explain a module or a library that was not found."""
-    module = sign.line.rpartition(" named ")[2].strip("'")
+    module = error_line.line.rpartition(" named ")[2].strip("'")
     code = [settings.container.spec.get("workingDir", "/app"), *CODE_DIRECTORIES]
     for path, file in settings.files.items():
         if posixpath.basename(path) == f"{module}.py":
@@ -69,7 +69,7 @@ def library(sign: Sign, settings: Settings) -> Cause:
     return Cause("the image lacks a module or library that it loads", fix, is_guess=True)
 
 
-def token(_sign: Sign, settings: Settings) -> Cause | None:
+def token(_error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a client of the API that finds no credentials."""
     if settings.mount_at(TOKEN_MOUNT_PATH):
         return None
@@ -119,7 +119,7 @@ def _elsewhere(path: str, settings: Settings) -> Cause | None:
     return None
 
 
-def _not_in_volume(path: str, sign: Sign, mount: Mount, settings: Settings) -> Cause:
+def _not_in_volume(path: str, error_line: ErrorLine, mount: Mount, settings: Settings) -> Cause:
     name = posixpath.relpath(path, mount.path)
     for source, reference in volume_sources(mount.volume):
         if settings.data.get(source, {}) is None:
@@ -140,7 +140,7 @@ def _not_in_volume(path: str, sign: Sign, mount: Mount, settings: Settings) -> C
         if not other.state("terminated") and (mount.volume, mount.path) in theirs and path in str(other.spec):
             fix = "Wait for the file, as `tail -F` does, or create it in an init container."
             return Cause(f'container {other.name} has not written "{path}" yet', fix, is_guess=True)
-    if not mount.is_projected and (cause := _unprepared(path, sign, mount)):
+    if not mount.is_projected and (cause := _unprepared(path, error_line, mount)):
         return cause
     because = f'"{path}" is not in {mount.title}, which is mounted at "{mount.path}" and hides what the image has there'
     fix = f"If the file is in the image: {UNCOVER} Otherwise put it in the volume."
@@ -149,22 +149,22 @@ def _not_in_volume(path: str, sign: Sign, mount: Mount, settings: Settings) -> C
     return Cause(because, fix, evidence)
 
 
-def _unprepared(path: str, sign: Sign, mount: Mount) -> Cause | None:
+def _unprepared(path: str, error_line: ErrorLine, mount: Mount) -> Cause | None:
     """Explain a program that expects something in a new volume."""
     if posixpath.basename(path) == "postgresql.conf":
         fix = "Run `initdb` first. The entry point of the postgres image does, so use `args` instead of `command`."
         return Cause(f"the data directory in {mount.title} has not been initialized", fix, is_guess=True)
     if "/" in posixpath.relpath(path, mount.path) and re.search(
-        "can't create|cannot create|nonexistent dir", sign.line
+        "can't create|cannot create|nonexistent dir", error_line.line
     ):
         because = f'{mount.title} has no directory "{posixpath.dirname(path)}": a new volume is empty'
         return Cause(because, "Create the directory first, as with `mkdir -p`.")
     return None
 
 
-def _not_in_image(path: str, sign: Sign, settings: Settings) -> Cause | None:
-    is_program = "/" not in path and ("not found" in sign.line or "env:" in sign.line)
-    is_started = 'exec: "' in sign.line
+def _not_in_image(path: str, error_line: ErrorLine, settings: Settings) -> Cause | None:
+    is_program = "/" not in path and ("not found" in error_line.line or "env:" in error_line.line)
+    is_started = 'exec: "' in error_line.line
     if not path.startswith("/"):
         places = PROGRAM_DIRECTORIES if is_program else CODE_DIRECTORIES
         for mount in settings.mounts:

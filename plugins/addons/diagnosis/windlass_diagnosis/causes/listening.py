@@ -6,7 +6,7 @@ from windlass.apis.resources import SERVICES
 from windlass.objects import labels_of
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.settings import Settings, variable_title
-from windlass_diagnosis.causes.wordings import Sign
+from windlass_diagnosis.causes.wordings import ErrorLine
 from windlass_diagnosis.containers import Container
 from windlass_diagnosis.ports import BIND_ALL
 
@@ -16,9 +16,9 @@ _HOST = re.compile(r"[\w.-]+")
 FIRST_UNPRIVILEGED_PORT = 1024
 
 
-def in_use(sign: Sign, settings: Settings) -> Cause:
+def in_use(error_line: ErrorLine, settings: Settings) -> Cause:
     """Explain `address already in use`."""
-    logged = {int(port) for port in _PORT.findall(sign.line)[-1:]}
+    logged = {int(port) for port in _PORT.findall(error_line.line)[-1:]}
     own = logged or ports_of(settings.container)
     running = [other for other in settings.others if other.state("running")]
     fix = "Give one of them another port. All containers of a pod share one network address."
@@ -34,7 +34,7 @@ def in_use(sign: Sign, settings: Settings) -> Cause:
     return Cause(f"it opens {port} twice", "Start only one server on that port.", is_guess=True)
 
 
-async def foreign_address(_sign: Sign, settings: Settings) -> Cause:
+async def foreign_address(_error_line: ErrorLine, settings: Settings) -> Cause:
     """Explain a server that binds to an address which is not the pod's."""
     fix = BIND_ALL.replace(" instead of localhost", "")
     places = [(f"the {variable_title(name, value)}", value.text or "") for name, value in settings.variables.items()]
@@ -56,11 +56,11 @@ async def foreign_address(_sign: Sign, settings: Settings) -> Cause:
     return Cause(because, fix, is_guess=True)
 
 
-def privileged_port(sign: Sign, settings: Settings) -> Cause | None:
+def privileged_port(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain `permission denied` for a port."""
-    if not re.search(r"\b(?:bind|listen)\b", sign.line) and not is_binding(settings):
+    if not re.search(r"\b(?:bind|listen)\b", error_line.line) and not is_binding(settings):
         return None
-    ports = [int(port) for port in _PORT.findall(sign.line)[-1:]] or sorted(ports_of(settings.container))
+    ports = [int(port) for port in _PORT.findall(error_line.line)[-1:]] or sorted(ports_of(settings.container))
     if not ports or ports[0] >= FIRST_UNPRIVILEGED_PORT:
         return None
     fix = f"Listen on a port from {FIRST_UNPRIVILEGED_PORT} up, and make it the Service's `targetPort`."

@@ -4,7 +4,7 @@ import posixpath
 import re
 
 from windlass_diagnosis.causes.settings import Settings
-from windlass_diagnosis.causes.wordings import Sign
+from windlass_diagnosis.causes.wordings import ErrorLine
 
 _WORD = re.compile(r"[^\s'\"`,;()\[\]<>{}\\=]+")
 _FILE = re.compile(r"[\w@+~-]*[./][\w.@+~/-]*")
@@ -15,23 +15,23 @@ _PROGRAM = re.compile(
 )
 
 
-def path_in(sign: Sign, settings: Settings) -> str:
+def path_in(error_line: ErrorLine, settings: Settings) -> str:
     """Return the path in an error, or a program's name, or ''. It stays relative if the working directory is unknown."""
-    found = _MOUNT_TARGET.search(sign.line) or _PROGRAM.search(sign.line)
-    path = next(filter(None, found.groups())) if found else _nearest_path(sign)
+    found = _MOUNT_TARGET.search(error_line.line) or _PROGRAM.search(error_line.line)
+    path = next(filter(None, found.groups())) if found else _nearest_path(error_line)
     if found and "/" not in path:
         return path
     return path and posixpath.normpath(posixpath.join(settings.container.spec.get("workingDir", ""), path))
 
 
-def _nearest_path(sign: Sign) -> str:
+def _nearest_path(error_line: ErrorLine) -> str:
     """Most programs write `PATH: error`, and some `error: PATH`. A line may also begin with the script that wrote it."""
-    words = [(found.start(), found[0].rstrip(":.")) for found in _WORD.finditer(sign.line)]
+    words = [(found.start(), found[0].rstrip(":.")) for found in _WORD.finditer(error_line.line)]
     paths = [(start, word) for start, word in words if _is_path(word)]
     if len(paths) > 1 and paths[0][0] == 0:
         del paths[0]
-    before = [word for start, word in paths if start < sign.position]
-    after = [word for start, word in paths if start > sign.position]
+    before = [word for start, word in paths if start < error_line.position]
+    after = [word for start, word in paths if start > error_line.position]
     candidates = [*reversed(before), *after]
     return next((word for word in candidates if word.startswith("/")), "".join(candidates[:1]))
 

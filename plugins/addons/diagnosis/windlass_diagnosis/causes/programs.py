@@ -9,7 +9,7 @@ import orjson
 from windlass_diagnosis.causes import commands
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.settings import MAX_TEXT_LENGTH, Settings
-from windlass_diagnosis.causes.wordings import Error, Sign
+from windlass_diagnosis.causes.wordings import Error, ErrorLine
 
 USUAL: Mapping[Error, Cause] = {
     Error.DATA_NOT_EMPTY: Cause(
@@ -74,9 +74,9 @@ _INLINE = re.compile(r'(?:/bin/)?(?:ba|da|a)?sh: |  File "<string>"')
 _BASH_SYNTAX = re.compile(r"\w=\(|<<<|<\(|\bfor \(\(|\$\{\w{1,80}(?:\[|\^|,,)")
 
 
-def syntax(sign: Sign, settings: Settings) -> Cause | None:
+def syntax(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Find the script or the file that has a syntax error."""
-    is_json = "json" in sign.line.lower()
+    is_json = "json" in error_line.line.lower()
     for path, file in settings.files.items():
         fix = f"Correct the file in {file.source}, as the log describes. The next restart reads it, unless it is a `subPath`."
         # The stack trace of a parser names the program, and not the file that it has read.
@@ -84,23 +84,23 @@ def syntax(sign: Sign, settings: Settings) -> Cause | None:
             return Cause(f'"{path}" from {file.source} is not valid JSON', fix)
         is_named = any(path in line for line in settings.log)
         is_run = posixpath.basename(path) in settings.command_line
-        if _PARSER.search(sign.line) and path.endswith((".py", ".js")):
+        if _PARSER.search(error_line.line) and path.endswith((".py", ".js")):
             continue
-        if is_named and path.endswith(".py") and sign.line.startswith(f"{path}: "):
+        if is_named and path.endswith(".py") and error_line.line.startswith(f"{path}: "):
             return Cause(f'a shell runs the Python program "{path}"', "Start it with `python3`.")
         if is_named or is_run:
             cause = Cause(f'"{path}" from {file.source} has a syntax error', fix, is_guess=not is_named)
-            return _needs_bash(file.text or "", sign) or cause
+            return _needs_bash(file.text or "", error_line) or cause
     script = commands.inline_script(settings)
-    if script and not _PARSER.search(sign.line) and any(map(_INLINE.match, settings.log[-5:])):
+    if script and not _PARSER.search(error_line.line) and any(map(_INLINE.match, settings.log[-5:])):
         fix = "Correct it, as the log describes. In YAML, `|` keeps the lines of a script, and `>` joins them."
-        return _needs_bash(script, sign) or Cause("the script in its command has a syntax error", fix)
+        return _needs_bash(script, error_line) or Cause("the script in its command has a syntax error", fix)
     return None
 
 
-def _needs_bash(script: str, sign: Sign) -> Cause | None:
-    is_shell = re.search(r"[Ss]yntax error: .{0,20}unexpected|[Bb]ad substitution|bad for loop", sign.line)
-    if is_shell and "bash" not in sign.line and _BASH_SYNTAX.search(script[:MAX_TEXT_LENGTH]):
+def _needs_bash(script: str, error_line: ErrorLine) -> Cause | None:
+    is_shell = re.search(r"[Ss]yntax error: .{0,20}unexpected|[Bb]ad substitution|bad for loop", error_line.line)
+    if is_shell and "bash" not in error_line.line and _BASH_SYNTAX.search(script[:MAX_TEXT_LENGTH]):
         fix = "Rewrite that line for `sh`, or run the script with bash, in an image that has it."
         return Cause("its script uses syntax of bash, and `sh` runs it", fix, is_guess=True)
     return None

@@ -5,7 +5,7 @@ import posixpath
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.paths import path_in
 from windlass_diagnosis.causes.settings import Mount, Settings, volume_sources
-from windlass_diagnosis.causes.wordings import Sign
+from windlass_diagnosis.causes.wordings import ErrorLine
 
 CONVERT = "Convert it to LF line endings, for example with `dos2unix`"
 CARRIAGE_RETURNS = ("\r:", "\r'", "\\r'", "\\r’", "^M", "-\r")  # noqa: RUF001 - GNU's quote
@@ -40,9 +40,9 @@ def no_interpreter(path: str, settings: Settings) -> Cause:
     return Cause(because, fix, ["the file itself exists"], is_guess=True)
 
 
-def wrong_format(sign: Sign, settings: Settings) -> Cause:
+def wrong_format(error_line: ErrorLine, settings: Settings) -> Cause:
     """Explain `exec format error`."""
-    path = path_in(sign, settings)
+    path = path_in(error_line, settings)
     file = settings.files.get(path)
     if file or path.endswith((".sh", ".py")):
         because = f'the script "{path}" does not begin with a `#!` line'
@@ -52,10 +52,10 @@ def wrong_format(sign: Sign, settings: Settings) -> Cause:
     return Cause(because, fix, is_guess=True)
 
 
-def not_executable(path: str, sign: Sign, settings: Settings) -> Cause | None:
+def not_executable(path: str, error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain `permission denied` for a program."""
     mount = settings.mount_at(path)
-    is_started = "exec: " in sign.line or sign.line.startswith("exec ")
+    is_started = "exec: " in error_line.line or error_line.line.startswith("exec ")
     if not is_started and settings.container.last_exit.get("exitCode") != 126 and not path.endswith(".sh"):
         return None
     if mount and mount.is_projected and not mode_of(path, mount) & 0o111:

@@ -23,14 +23,14 @@ _URL = re.compile(r"://([^\s\"']+)")
 _HOST = re.compile(r"([a-z][\w-]{0,62})(?:\.[\w.-]{1,250})?(?::\d{1,5})?")
 
 
-class Censor:
+class Redactor:
     """Rewrites text about one container."""
 
     def __init__(self, settings: Settings) -> None:
         secrets = [source for source in sources_of(settings.pod) if source.kind == "Secret"]
         values = [text for source in secrets for text in (settings.data.get(source) or {}).values()]
         is_too_long = sum(map(len, values)) > MAX_SECRET_LENGTH
-        self.is_blind = is_too_long or any(source not in settings.data for source in secrets)
+        self.has_unchecked_secrets = is_too_long or any(source not in settings.data for source in secrets)
         self._settings = settings
         searched = [] if is_too_long else values
         self._values = [value.lower() for value in searched]
@@ -41,7 +41,7 @@ class Censor:
 
     def log(self, lines: Sequence[str]) -> list[str]:
         """Return lines of the log as evidence."""
-        if self.is_blind and lines:
+        if self.has_unchecked_secrets and lines:
             return ["its log is not shown, because it may quote a Secret that cannot be checked"]
         return [f"log: {self.text(line)}" for line in lines]
 
@@ -63,7 +63,7 @@ class Censor:
         return _NAMED.sub(lambda found: self._name(found[2]) if found[2] else f'"{self._name(found[1])}"', text)
 
     def _name(self, name: str) -> str:
-        is_logged = self.is_blind and any(name in line for line in self._settings.log)
+        is_logged = self.has_unchecked_secrets and any(name in line for line in self._settings.log)
         is_within = len(name) > 1 and any(
             name.lower() in value and any(_spans(name.lower(), value)) for value in self._values
         )

@@ -8,7 +8,7 @@ from windlass_diagnosis.causes import access, commands, files, variables
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.paths import path_in
 from windlass_diagnosis.causes.settings import MAX_TEXT_LENGTH, Settings, variable_title
-from windlass_diagnosis.causes.wordings import Error, Sign
+from windlass_diagnosis.causes.wordings import Error, ErrorLine
 
 _USED = re.compile(r"""(?:\$\{?|(?:environ\.get\(|getenv\(|environ\[)['"])([A-Z][A-Z0-9_]{2,80})\b(?!:?[-=+]|['"],)""")
 _LOCAL_DEFAULT = re.compile(r"""([A-Z][A-Z0-9_]{2,80})(?:['"], ?['"]|:-)(?:\w{2,20}://)?(?:localhost|127\.0\.0\.1)""")
@@ -81,21 +81,23 @@ def _tested_file(settings: Settings) -> Cause | None:
     absent = [path for path in tested if path not in settings.files and not settings.log]
     if len(absent) != 1 or any(mount.path == absent[0] for mount in settings.mounts):
         return None
-    return files.missing(Sign(Error.NO_FILE, absent[0], len(absent[0])), settings)
+    return files.missing(ErrorLine(Error.NO_FILE, absent[0], len(absent[0])), settings)
 
 
 def _unusable_path(line: str, settings: Settings) -> Cause | None:
     """Explain a program that reports in its own words that it cannot write or read a path."""
     if not (found := _CANNOT.search(line)):
         return None
-    sign, verb = Sign(Error.NO_FILE, line, found.start()), (found[1] or "find").lower()
-    path = path_in(sign, settings)
+    error_line, verb = ErrorLine(Error.NO_FILE, line, found.start()), (found[1] or "find").lower()
+    path = path_in(error_line, settings)
     if not path.startswith("/"):
         return None
     if verb in ("write", "create", "save"):
-        return access.read_only(sign, settings) or (access.denied(sign, settings) if access.user_of(settings) else None)
+        return access.read_only(error_line, settings) or (
+            access.denied(error_line, settings) if access.user_of(settings) else None
+        )
     if verb in ("read", "open", "find", "load") and path not in settings.files:
-        return files.missing(sign, settings)
+        return files.missing(error_line, settings)
     return None
 
 
@@ -107,7 +109,7 @@ def _named(line: str, settings: Settings) -> Cause | None:
     for name, value in settings.variables.items():
         if name in words and name.isupper():
             cause = Cause(f"it rejects the value of the {variable_title(name, value)}", "Correct that value.")
-            return variables.spoiled(name, value, settings) or cause
+            return variables.malformed(name, value, settings) or cause
     for path, file in settings.files.items():
         if path in line or ("[emerg]" in line and path.endswith("/nginx.conf") and " in /" not in line):
             return Cause(f'it rejects "{path}" from {file.source}', f"Correct the file in {file.source}.")

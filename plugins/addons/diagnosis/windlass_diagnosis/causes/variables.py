@@ -9,7 +9,7 @@ from windlass.apis.resources import CONFIGMAPS, SERVICES
 from windlass_diagnosis.causes import commands
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.settings import Settings, Value, variable_title
-from windlass_diagnosis.causes.wordings import Sign
+from windlass_diagnosis.causes.wordings import ErrorLine
 from windlass_diagnosis.wording import similar
 
 _NAME = re.compile(r"(?<![\w/.-])[A-Z][A-Z0-9_]{2,80}(?![\w/-])")
@@ -18,10 +18,14 @@ _CREDENTIAL = re.compile(r"PASS|PWD|TOKEN|KEY|SECRET|AUTH|USER|URL|URI|DSN", re.
 _REFERENCE = re.compile(r"\$([({]?)([A-Z_][A-Z0-9_]{1,80})")
 
 
-async def missing(sign: Sign, settings: Settings) -> Cause | None:
+async def missing(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a program that lacks a variable."""
-    following = settings.log[settings.log.index(sign.line) :][:4] if sign.line in settings.log else [sign.line]
-    lines = following if sign.line.rstrip().endswith(":") else [sign.line]
+    following = (
+        settings.log[settings.log.index(error_line.line) :][:4]
+        if error_line.line in settings.log
+        else [error_line.line]
+    )
+    lines = following if error_line.line.rstrip().endswith(":") else [error_line.line]
     names = [name for line in lines for name in _NAME.findall(line[:600]) if name not in _NOT_NAMES]
     names.sort(key=lambda name: "_" not in name)
     unset = [name for name in names if name not in settings.variables or not settings.variables[name].text]
@@ -30,7 +34,7 @@ async def missing(sign: Sign, settings: Settings) -> Cause | None:
             return cause
     if not unset:
         return None
-    is_variable = "_" in unset[0] or (len(names) == 1 and re.search("KeyError|not set|variable", sign.line))
+    is_variable = "_" in unset[0] or (len(names) == 1 and re.search("KeyError|not set|variable", error_line.line))
     return replace(not_set(unset[0]), is_guess=not is_variable)
 
 
@@ -85,7 +89,7 @@ def _only_in(name: str, source: str) -> Cause:
     return Cause(because, f"Add {source} to the container's `envFrom`.")
 
 
-async def service_link(sign: Sign, settings: Settings) -> Cause | None:
+async def service_link(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a program that reads NAME_PORT, which the node sets to a URL for each Service."""
     if settings.pod["spec"].get("enableServiceLinks") is False:
         return None
@@ -94,37 +98,42 @@ async def service_link(sign: Sign, settings: Settings) -> Cause | None:
         for service in await settings.cluster.find(SERVICES, settings.namespace):
             name = service["metadata"]["name"]
             variable = f"{name.upper().replace('-', '_')}_PORT"
-            if f"tcp://{service['spec'].get('clusterIP')}:" in sign.line and variable not in settings.variables:
+            if f"tcp://{service['spec'].get('clusterIP')}:" in error_line.line and variable not in settings.variables:
                 return Cause(f"Service {name} sets the variable {variable} to a URL, and it expects a number", fix)
     return Cause("a Service sets a variable NAME_PORT to a URL, and it expects a number", fix, is_guess=True)
 
 
-def bad_value(sign: Sign, settings: Settings) -> Cause | None:
+def bad_value(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a value that a program rejects."""
-    if cause := spoiled_in(sign.line, settings):
+    if cause := malformed_in(error_line.line, settings):
         return cause
-    words = set(re.split(r"""[\s'"]+""", sign.line[sign.position :]))
+    words = set(re.split(r"""[\s'"]+""", error_line.line[error_line.position :]))
     for name, value in settings.variables.items():
         if value.text and (value.text in words or name in words):
             return Cause(f"it rejects the value of the {variable_title(name, value)}", "Correct that value.")
     for name, value in settings.variables.items():
         title, text = variable_title(name, value), (value.text or "")[:600]
-        if "port" in sign.line.lower() and re.search(r"://[^/:@]+:[^@]*[#/?][^@]*@", text):
+        if "port" in error_line.line.lower() and re.search(r"://[^/:@]+:[^@]*[#/?][^@]*@", text):
             fix = "Percent-encode the password, for example # as %23 and / as %2F."
             return Cause(f"the password in the {title} has a character that ends a URL's host", fix, is_guess=True)
-        if re.search("url type|scheme|ftp url", sign.line) and name.endswith("URL") and text and "://" not in text:
+        if (
+            re.search("url type|scheme|ftp url", error_line.line)
+            and name.endswith("URL")
+            and text
+            and "://" not in text
+        ):
             return Cause(f"the {title} has no scheme", "Begin it with one, such as `http://`.", is_guess=True)
     return commands.suspicious(settings)
 
 
-def login(sign: Sign, settings: Settings) -> Cause:
+def login(error_line: ErrorLine, settings: Settings) -> Cause:
     """Explain credentials that a server rejects."""
     credentials = {name: value for name, value in settings.variables.items() if _CREDENTIAL.search(name)}
     for name, value in credentials.items():
-        if cause := spoiled(name, value, settings) or _encoded_twice(name, value):
+        if cause := malformed(name, value, settings) or _encoded_twice(name, value):
             return cause
     titles = [variable_title(name, value) for name, value in credentials.items() if "PASS" in name.upper()]
-    if not credentials and re.search("noauth|no password|password: no", sign.line, re.IGNORECASE):
+    if not credentials and re.search("noauth|no password|password: no", error_line.line, re.IGNORECASE):
         return Cause("the server requires a password, and it sends none", "Pass it in a variable.", is_guess=True)
     fix = "Give both sides the same user and password. A database keeps those of its first start in its volume."
     return Cause(
@@ -132,12 +141,12 @@ def login(sign: Sign, settings: Settings) -> Cause:
     )
 
 
-def spoiled_in(line: str, settings: Settings) -> Cause | None:
+def malformed_in(line: str, settings: Settings) -> Cause | None:
     """Find a variable with a mistake whose value a line quotes."""
     for name, value in settings.variables.items():
         text = (value.text or "").strip()
         quotable = [text, *(found[0] for found in _REFERENCE.finditer(text[:600]))]
-        if len(text) > 1 and any(part in line for part in quotable) and (cause := spoiled(name, value, settings)):
+        if len(text) > 1 and any(part in line for part in quotable) and (cause := malformed(name, value, settings)):
             return cause
     for reference in re.findall(r"\$\((\w{1,80})\)", line):
         if reference not in settings.variables and f"$({reference})" in " ".join(settings.arguments):
@@ -146,7 +155,7 @@ def spoiled_in(line: str, settings: Settings) -> Cause | None:
     return None
 
 
-def spoiled(name: str, value: Value, settings: Settings) -> Cause | None:
+def malformed(name: str, value: Value, settings: Settings) -> Cause | None:
     """Find what is wrong with a value, whatever it is for."""
     text, title = value.text or "", variable_title(name, value)
     if text != text.strip() and "\n" not in text.strip():

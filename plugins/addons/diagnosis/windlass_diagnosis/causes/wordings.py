@@ -157,7 +157,7 @@ _FATAL = re.compile(r"error|fatal|panic|exception|emerg|php warning")
 _TRACE = re.compile(r"\s|at |from |goroutine |\}|$|exit status|Node\.js v|[\w./*()]{1,200}\(.{0,200}\)$")
 
 
-class Sign(NamedTuple):
+class ErrorLine(NamedTuple):
     """A line that reports an error. `position` is where its phrase begins."""
 
     error: Error
@@ -166,30 +166,30 @@ class Sign(NamedTuple):
     is_last: bool = True
 
 
-def signs_in(lines: Sequence[str]) -> Iterator[Sign]:
+def error_lines_in(lines: Sequence[str]) -> Iterator[ErrorLine]:
     """Yield the errors in a log, the newest first."""
     later = 0
     for whole in reversed(lines):
         line = whole[:MAX_LINE_LENGTH]
-        if sign := _classify(line):
-            yield sign._replace(is_last=later < NEAR_LINES)
+        if error_line := _classify(line):
+            yield error_line._replace(is_last=later < NEAR_LINES)
         elif not _TRACE.match(line):
             later += 1
 
 
-def _classify(line: str) -> Sign | None:
+def _classify(line: str) -> ErrorLine | None:
     lower = line.lower()
     if _HARMLESS.search(lower[:60]) and not _FATAL.search(lower):
         return None
     if line.startswith("SyntaxError: "):
-        return Sign(Error.SYNTAX, line)
+        return ErrorLine(Error.SYNTAX, line)
     for error, phrases in PHRASES.items():
         if error is Error.NO_FILE and _MISSING_VARIABLE.search(line) and "/" not in line:
-            return Sign(Error.NO_VARIABLE, line)
+            return ErrorLine(Error.NO_VARIABLE, line)
         # Ruby and PHP write tcp:// too.
         if error is Error.SERVICE_LINK and ("connect" in lower or "use" in lower.split()):
             continue
         for phrase in phrases:
             if phrase in lower:
-                return Sign(error, line, lower.find(phrase))
+                return ErrorLine(error, line, lower.find(phrase))
     return None

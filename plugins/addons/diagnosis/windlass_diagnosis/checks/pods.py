@@ -6,7 +6,7 @@ from dataclasses import replace
 from windlass import Obj
 from windlass.apis.resources import CONTROLLERREVISIONS
 from windlass.objects import annotations_of, find_condition, is_condition_true, labels_of
-from windlass_diagnosis.causes.explanation import censored
+from windlass_diagnosis.causes.explanation import redacted
 from windlass_diagnosis.checks import claims, exits, images, probes, references, running, scheduling, setup
 from windlass_diagnosis.containers import Container, containers_of
 from windlass_diagnosis.owners import is_being_replaced, is_observed, owners_of
@@ -90,7 +90,7 @@ async def _event_lines(events: Sequence[Obj], containers: Sequence[Container], c
     lines = []
     for event in events:
         line = event_line(event)
-        lines.append(await censored(line, containers[0], cluster) if event.get("reason") == "Unhealthy" else line)
+        lines.append(await redacted(line, containers[0], cluster) if event.get("reason") == "Unhealthy" else line)
     return lines
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from windlass import Obj, ObjView
 from windlass.objects import is_condition_true, labels_of
 from windlass_diagnosis.causes import explanation
-from windlass_diagnosis.causes.wordings import Error, signs_in
+from windlass_diagnosis.causes.wordings import Error, error_lines_in
 from windlass_diagnosis.containers import Container, containers_of
 from windlass_diagnosis.owners import controller_uid, pods_of
 from windlass_diagnosis.ports import open_ports
@@ -76,13 +76,15 @@ async def repeated_errors(container: Container, cluster: ClusterReader) -> list[
     if cluster.seconds_since(container.state("running").get("startedAt")) < WAITING_SECONDS:
         return []
     log = await cluster.glance(container.pod, container.name)
-    signs = [sign for sign in signs_in(log) if sign.is_last and sign.error in OWN_ERRORS]
-    if len(signs) < 2:
+    error_lines = [
+        error_line for error_line in error_lines_in(log) if error_line.is_last and error_line.error in OWN_ERRORS
+    ]
+    if len(error_lines) < 2:
         return []
     # A timeout that names no connection is usually that of a poll or an idle client.
-    if all(sign.error is Error.TIMEOUT and not _CONNECTS.search(sign.line) for sign in signs):
+    if all(error_line.error is Error.TIMEOUT and not _CONNECTS.search(error_line.line) for error_line in error_lines):
         return []
-    found = await explanation.of_signs(container, cluster, log, signs)
+    found = await explanation.of_error_lines(container, cluster, log, error_lines)
     if found.cause is None or found.cause.is_guess or found.cause.is_elsewhere:
         return []
     cause = f"{container.title} runs, but keeps logging an error."

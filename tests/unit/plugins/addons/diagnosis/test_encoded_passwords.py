@@ -10,7 +10,7 @@ from windlass.store.zookeeper.url import split_url
 from windlass_cluster.commands.config import _plain
 from windlass_cluster.resolving.pip_process import without_credentials
 
-# No beginning of them is a word of its own, which the censor could hide by chance.
+# No beginning of them is a word of its own, which the redactor could hide by chance.
 PASSWORDS = ["q@zebra/7#x", "q zebra+7", "ÄÖzebra€7"]
 STORED_FORMS = {
     "user info": lambda password: f"postgres://me:{quote(password, safe='')}@db:5432/shop",

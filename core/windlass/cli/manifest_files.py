@@ -9,13 +9,18 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from windlass.errors import ConfigError
+from windlass.errors import BadRequestError, ConfigError
+from windlass.plugin.converting import is_manifest
 
 if TYPE_CHECKING:
     from windlass.apimachinery.parsing.manifests import Manifest
 
 SUFFIXES = (".yaml", ".yml", ".json")
 MAX_PARSED_VALUES, MAX_PARSED_BYTES = 2_000_000, 64 * 2**20
+NO_FORMAT = (
+    "if this is not a manifest, the plugin for its format is not loaded; see `windlass plugins list`\n"
+    "a Compose file needs the plugin windlass-compose, which comes with the full Windlass"
+)
 
 
 class Kustomization(str):
@@ -97,7 +102,14 @@ def parse_files(files: Mapping[str, bytes]) -> "list[Manifest]":
     from windlass.apimachinery.parsing.yamlparse import Budget  # noqa: PLC0415
 
     budget = Budget(MAX_PARSED_VALUES, MAX_PARSED_BYTES)
-    return [manifest for name, content in files.items() for manifest in parse_manifests(content, budget, name)]
+    manifests = []
+    for name, content in files.items():
+        try:
+            manifests += parse_manifests(content, budget, name)
+        except BadRequestError as error:
+            error.hint = "" if is_manifest(content) else NO_FORMAT
+            raise
+    return manifests
 
 
 def _manifests_in(directory: Path, *, recursive: bool) -> list[Path]:

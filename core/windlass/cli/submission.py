@@ -55,6 +55,8 @@ class Submission:
     files: Mapping[str, bytes]
     apply_set: "ApplySet | None"
     namespace: str = ""
+    needs_apply_set: str = ""
+    """The option or format that relies on `apply_set`, for an error message, or ''."""
 
 
 def submission_options(command: Callable[..., None]) -> Callable[..., None]:
@@ -103,13 +105,22 @@ def read_submission(  # noqa: PLR0913 - each by keyword
         files, conversion = _convert(paths, request, connection, recursive=recursive)
     name = given["applyset"] or conversion.apply_set or _name_of_paths(paths, recursive=recursive)
     apply_set = replace(requested, name=name, origin=conversion.origin)
+    needs = _reason_for_apply_set(given | {"prune": prune}, conversion)
     if is_deletion and conversion.apply_set:
-        return Submission({}, replace(apply_set, prune=True, delete_data=given["delete_data"]), conversion.namespace)
+        whole_set = replace(apply_set, prune=True, delete_data=given["delete_data"])
+        return Submission({}, whole_set, conversion.namespace, needs)
     if (prune or apply_set.take_over) and not name:
         raise click.UsageError("a pipe cannot be recognized the next time; name its objects with --applyset NAME")
     return Submission(
-        files, replace(apply_set, selector=conversion.prune_selector) if name else None, conversion.namespace
+        files, replace(apply_set, selector=conversion.prune_selector) if name else None, conversion.namespace, needs
     )
+
+
+def _reason_for_apply_set(given: Mapping[str, Any], conversion: Conversion) -> str:
+    options = (
+        f"--{name}" for name in ("prune", "applyset", "take-over", "delete-data") if given[name.replace("-", "_")]
+    )
+    return next(options, "the format of these files" if conversion.apply_set or conversion.origin else "")
 
 
 def _convert(

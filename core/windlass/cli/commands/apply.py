@@ -1,4 +1,4 @@
-"""`windlass apply`: a thin client of the manifests endpoint."""
+"""`windlass apply`."""
 
 import sys
 from collections.abc import Mapping, Sequence
@@ -18,10 +18,11 @@ from windlass.cli.options import data_dir_option
 from windlass.cli.results import json_output, show_results
 from windlass.cli.submission import Submission, read_submission, submission_options
 from windlass.cli.terminal import report
+from windlass.cli.toolkit.sending import Sender
 from windlass.client.client import Client
-from windlass.client.manifests import ObjectResult, apply_manifests
+from windlass.client.manifests import ObjectResult
 from windlass.client.rollout import wait_until_ready
-from windlass.errors import BadRequestError, ConfigError
+from windlass.errors import ConfigError
 
 APPLIED = ("created", "configured", "unchanged")
 
@@ -76,22 +77,11 @@ def apply(  # noqa: PLR0913 - one per option
     results: list[ObjectResult] = []
 
     async def submit(client: Client, submission: Submission) -> list[ObjectResult]:
-        default_namespace = submission.namespace or connection.kubeconfig.namespace
+        sender = Sender(submission, namespace, connection.kubeconfig.namespace, dry_run=dry_run)
         if dry_run_value() == "client" and not prune:  # only the server knows what it would prune
-            from windlass.cli.kubectl.client_dry_run import preview  # noqa: PLC0415 - rarely used
-
-            manifests = parse_files(submission.files)
-            return await preview(client, manifests, namespace=namespace, default_namespace=default_namespace)
-        return await apply_manifests(
-            client,
-            submission.files,
-            namespace=namespace,
-            default_namespace=default_namespace,
-            dry_run=dry_run,
-            force=force_conflicts,
-            field_manager=field_manager,
-            include_object=output == "yaml",
-            apply_set=submission.apply_set,
+            return await sender.preview(client)
+        return await sender.apply(
+            client, force=force_conflicts, field_manager=field_manager, include_object=output == "yaml"
         )
 
     async def work(client: Client, submission: Submission) -> None:
@@ -140,9 +130,4 @@ def _print(files: Mapping[str, bytes]) -> None:
     """Print the objects, which also rejects files that are neither manifests nor converted."""
     from windlass.apimachinery.parsing.yamlwrite import to_yaml_stream  # noqa: PLC0415 - manifests are sent unparsed
 
-    try:
-        manifests = parse_files(files)
-    except BadRequestError as error:
-        error.hint = "if this is not a manifest, the plugin for its format is not loaded; see `windlass plugins list`"
-        raise
-    click.echo(to_yaml_stream(manifest.obj for manifest in manifests), nl=False)
+    click.echo(to_yaml_stream(manifest.obj for manifest in parse_files(files)), nl=False)

@@ -23,8 +23,9 @@ from windlass.cli.toolkit.completion import complete_targets
 from windlass.cli.toolkit.results import result_of
 from windlass.cli.toolkit.scope import Scope
 from windlass.cli.toolkit.selection import select_named, try_each
+from windlass.cli.toolkit.sending import Sender
 from windlass.cli.toolkit.targets import Target
-from windlass.client.manifests import ObjectResult, delete_manifests
+from windlass.client.manifests import ObjectResult
 from windlass.client.rollout import wait_until_deleted
 
 
@@ -112,16 +113,7 @@ def _grace(seconds: int, *, now: bool, force: bool) -> Obj:
 def _delete_files(scope: Scope, paths: Sequence[str], *, recursive: bool, dry_run: bool) -> list[ObjectResult]:
     namespace = given_namespace()
     submission = read_submission(paths, recursive=recursive, namespace=namespace, is_deletion=True)
-    results = scope.run(
-        lambda client: delete_manifests(
-            client,
-            submission.files,
-            namespace=namespace,
-            default_namespace=submission.namespace or scope.namespace,
-            dry_run=dry_run,
-            apply_set=submission.apply_set,
-        )
-    )
+    results = scope.run(Sender(submission, namespace, scope.namespace, dry_run=dry_run).delete)
     show_results(results, dry_run=dry_run)
     if not results:
         click.echo(f"nothing to delete in namespace {submission.namespace or scope.namespace}")

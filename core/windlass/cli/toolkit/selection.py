@@ -35,7 +35,9 @@ def _listed_in(scope: Scope, paths: Sequence[str]) -> list[Target]:
     try:
         manifests = parse_files(read_files(paths, recursive=recursive))
     except BadRequestError as error:
-        error.hint = "this takes only manifests; `windlass apply -f FILE --print` converts a Compose file"
+        error.hint = (
+            "this takes only manifests; `windlass apply -f FILE --print` converts a Compose file or another format"
+        )
         raise
     targets = []
     for manifest in manifests:

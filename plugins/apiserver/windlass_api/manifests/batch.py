@@ -1,7 +1,6 @@
 """Apply or delete the objects of one request, in dependency order, one subrequest at a time."""
 
 import asyncio
-import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -10,6 +9,18 @@ from functools import partial
 import orjson
 
 from windlass.aio.fairness import offload
+from windlass.apimachinery.apply.batches import (
+    BEING_DELETED,
+    ESTABLISH_SECONDS,
+    POLL_SECONDS,
+    defined_types,
+    deleted_uid,
+    desired_state,
+    partial_check_warning,
+    placed_object,
+    rank,
+    warnings_in,
+)
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
@@ -37,14 +48,9 @@ from windlass_api.manifests.releasing import release, set_labels
 from windlass_api.manifests.results import Result, UnknownKindError
 from windlass_api.manifests.subrequests import Subrequests
 
-NAMESPACE = ("v1", "Namespace")
-CRD = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
 ACCESS_REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
-ESTABLISH_SECONDS = 20.0
-POLL_SECONDS = 0.05
 _OWN_RECORDS = frozenset(RECORDS) - {PART_OF}
 """An exported object has them, and only the server may set them."""
-_WARNING = re.compile(r'299 - "((?:[^"\\]|\\.)*)"')
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,13 +101,13 @@ class Batch:
     async def apply(self, manifests: Sequence[Manifest], ownership: Ownership | None) -> list[Result]:
         """Apply Namespaces, then CRDs, then the other objects in the order given."""
         self._ownership = ownership
-        return await self._each(sorted(manifests, key=_rank), self._apply)
+        return await self._each(sorted(manifests, key=rank), self._apply)
 
     async def delete(self, manifests: Sequence[Manifest], kept: Mapping[Identity, str]) -> list[Result]:
         """Delete the objects in the reverse of the order in which they are applied. `kept` says why some must stay."""
         for manifest in manifests:
             self._note_definition(manifest, manifest.obj)
-        return await self._each(sorted(manifests, key=_rank)[::-1], partial(self._delete, kept))
+        return await self._each(sorted(manifests, key=rank)[::-1], partial(self._delete, kept))
 
     async def _each(self, manifests: Sequence[Manifest], process: Callable[[Result], Awaitable[None]]) -> list[Result]:
         for manifest in manifests:
@@ -147,18 +153,18 @@ class Batch:
             return
         applied = await self._record_creation(path, result, response, before, membership)
         self._note_definition(manifest, applied)
-        result.warnings += _warnings(response)
+        result.warnings += warnings_in(response.headers)
         result.applied = applied if self._options.include_object else None
         result.uid = "" if self._options.dry_run else applied["metadata"].get("uid", "")
         if response.status == 201:
             result.action = "created"
         else:
-            same = before and _desired_state(before) == _desired_state(applied)
+            same = before and desired_state(before, RECORDS) == desired_state(applied, RECORDS)
             result.action = "unchanged" if same else "configured"
         if membership.warning and self._is_worth_a_warning(result, membership):
             result.warnings.append(membership.warning)
         if applied["metadata"].get("deletionTimestamp"):
-            result.warnings.append("the object is being deleted; apply it again once the deletion has finished")
+            result.warnings.append(BEING_DELETED)
 
     def _membership(self, result: Result, before: Obj | None) -> Membership:
         if before is None:
@@ -226,7 +232,7 @@ class Batch:
         """Return whether an object failed only because this dry run did not store an earlier one."""
         manifest = result.manifest
         if dependency := dry_run.missing_dependency(error, result.namespace, self._results):
-            result.warnings.append(dry_run.partial_check_warning(dependency))
+            result.warnings.append(partial_check_warning(dependency))
             return True
         source, _ = self._definitions.get((manifest.api_version, manifest.kind), (None, None))
         if error.code in (400, 422) and any(
@@ -262,10 +268,9 @@ class Batch:
         except NotFoundError:
             result.action = "absent"
         else:
-            deleted = orjson.loads(response.body)  # the object, or a Status
-            result.uid = (deleted.get("metadata") or {}).get("uid") or (deleted.get("details") or {}).get("uid", "")
+            result.uid = deleted_uid(orjson.loads(response.body))
             result.action = "deleted"
-            result.warnings += _warnings(response)
+            result.warnings += warnings_in(response.headers)
 
     async def _release_if_configured(self, result: Result, resource: Resource, path: str) -> bool:
         """Release an object that files are known to have only configured, and return whether it is one."""
@@ -328,14 +333,7 @@ class Batch:
         }
 
     def _note_definition(self, manifest: Manifest, obj: Obj) -> None:
-        if (manifest.api_version, manifest.kind) != CRD:
-            return
-        try:
-            spec = obj["spec"]
-            served = [f"{spec['group']}/{version['name']}" for version in spec["versions"] if version["served"]]
-            self._definitions |= {(api_version, spec["names"]["kind"]): (manifest, obj) for api_version in served}
-        except (KeyError, TypeError):
-            return  # a manifest that is only deleted needs no valid spec
+        self._definitions |= dict.fromkeys(defined_types(obj), (manifest, obj))
 
     async def _wait_until_served(self, manifest: Manifest) -> Resource:
         """Wait for the CRD controller to establish a CRD that this request applied."""
@@ -366,7 +364,7 @@ class Batch:
         dry_run.validate_custom_resource(kind, _placed_object(result, is_new=True))
         result.action = "created"
         result.applied = _placed_object(result, is_new=True) if self._options.include_object else None
-        result.warnings.append(dry_run.partial_check_warning(source))
+        result.warnings.append(partial_check_warning(source))
 
     async def _authorize(self, verb: str, resource: Resource, result: Result) -> None:
         name = result.manifest.name
@@ -375,10 +373,6 @@ class Batch:
         response = await self._subrequests.send(HttpRequest("POST", ACCESS_REVIEWS, (), {"Content-Type": JSON}, review))
         if not orjson.loads(response.body)["status"]["allowed"]:
             raise ForbiddenError(f'{resource.qualified} "{name}" is forbidden: the user cannot {verb} this resource')
-
-
-def _rank(manifest: Manifest) -> int:
-    return {NAMESPACE: 0, CRD: 1}.get((manifest.api_version, manifest.kind), 2)
 
 
 def _inherits_labels(manifest: Manifest) -> bool:
@@ -392,30 +386,15 @@ def _only_names_a_namespace(manifest: Manifest) -> bool:
 
 
 def _placed_object(result: Result, *, is_new: bool) -> Obj:
-    """Return the object in its namespace, without what would keep an exported object from being applied.
-
-    As in kubectl, a cluster-scoped object's namespace is ignored, and `uid` and `resourceVersion` guard only updates.
-    """
-    obj = result.manifest.obj
-    dropped = {"namespace", "managedFields", *(("uid", "resourceVersion") if is_new else ())}
-    metadata = {key: value for key, value in obj["metadata"].items() if key not in dropped}
+    """Return the object to send, with the labels of its ApplySet."""
+    obj = placed_object(result.manifest, result.namespace, is_new=is_new)
+    metadata = obj["metadata"]
     labels = metadata.get("labels") or {}
     if isinstance(labels, dict) and (result.membership or labels.keys() & _OWN_RECORDS):
         metadata["labels"] = {
             key: value for key, value in labels.items() if key not in _OWN_RECORDS
         } | result.membership
-    return {**obj, "metadata": metadata | ({"namespace": result.namespace} if result.namespace else {})}
-
-
-def _desired_state(obj: Obj) -> Obj:
-    """Return an object without the parts that controllers and the server change on their own."""
-    metadata = {key: value for key, value in obj["metadata"].items() if key not in ("resourceVersion", "managedFields")}
-    metadata["labels"] = {key: value for key, value in labels_of(obj).items() if key not in RECORDS}
-    return {**obj, "metadata": metadata, "status": None}
-
-
-def _warnings(response: HttpResponse) -> list[str]:
-    return [re.sub(r"\\(.)", r"\1", text) for text in _WARNING.findall(response.headers.get("warning", ""))]
+    return obj
 
 
 def _bad_field(field: str, message: str) -> BadRequestError:

@@ -6,6 +6,7 @@ created a moment earlier. Such an object is checked as far as possible and repor
 
 from collections.abc import Iterable
 
+from windlass.apimachinery.apply.batches import reports_absence
 from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.scheme import KindDefinition
@@ -14,31 +15,15 @@ from windlass.apimachinery.types import Obj
 from windlass.errors import ApiError, FieldError
 from windlass_api.manifests.results import Result
 
-_MISSING = {
-    "Namespace": 'namespaces "{}" not found',
-    "ServiceAccount": 'serviceaccount "{}" not found',
-    "PriorityClass": "no PriorityClass with name {} was found",
-    "RuntimeClass": 'RuntimeClass "{}" not found',
-    "Role": '.rbac.authorization.k8s.io "{}" not found',
-    "ClusterRole": 'clusterroles.rbac.authorization.k8s.io "{}" not found',
-}
-"""How the server reports that an object of each kind is missing."""
-
 
 def missing_dependency(error: ApiError, namespace: str, earlier: Iterable[Result]) -> Manifest | None:
     """Return the object that this dry run simulated creating and whose absence caused the error, if there is one."""
     for result in earlier:
         manifest = result.manifest
-        message = _MISSING.get(manifest.kind)
         in_scope = result.action == "created" and result.namespace in ("", namespace)
-        if message and in_scope and message.format(manifest.name) in error.message:
+        if in_scope and reports_absence(error, manifest):
             return manifest
     return None
-
-
-def partial_check_warning(dependency: Manifest) -> str:
-    """Return the warning for an object whose dependency does not exist yet."""
-    return f'admission was not fully checked: a dry run does not store {dependency.kind} "{dependency.name}"'
 
 
 def validate_custom_resource(kind: KindDefinition, obj: Obj) -> None:

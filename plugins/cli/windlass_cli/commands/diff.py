@@ -3,13 +3,15 @@
 import difflib
 import sys
 from collections.abc import Sequence
+from functools import partial
 
 import click
 
 from windlass import NotFoundError, Obj
 from windlass.cli.toolkit.command import ScopedCommand, file_options, given_namespace
 from windlass.cli.toolkit.documents import LAST_APPLIED, without_managed_fields
-from windlass.client.manifests import ObjectResult, apply_manifests
+from windlass.cli.toolkit.sending import Sender
+from windlass.client.manifests import ObjectResult
 from windlass.commands import Scope, echo_styled, read_submission, scoped_command, show_results
 from windlass.documents import to_yaml
 from windlass.objects import annotations_of, labels_of
@@ -42,19 +44,8 @@ def diff(
     submission = read_submission(
         paths, recursive=recursive, namespace=namespace, prune=prune, connection=scope.connection
     )
-    results = scope.run(
-        lambda client: apply_manifests(
-            client,
-            submission.files,
-            namespace=namespace,
-            default_namespace=submission.namespace or scope.namespace,
-            dry_run=True,
-            force=force_conflicts,
-            field_manager=field_manager,
-            include_object=True,
-            apply_set=submission.apply_set,
-        )
-    )
+    sender = Sender(submission, namespace, scope.namespace, dry_run=True)
+    results = scope.run(partial(sender.apply, force=force_conflicts, field_manager=field_manager, include_object=True))
     # Reading an unchanged object again would only show what controllers have done since the dry run.
     changes = [
         result for result in results if result.action != "unchanged" and (result.object or result.action == "pruned")

@@ -50,7 +50,7 @@ def test_diff_ignores_what_a_controller_changes_after_the_dry_run(monkeypatch):
 
     write("busy.yaml", config_map("busy"))
     run("apply", "-f", "busy.yaml")
-    monkeypatch.setattr("windlass_cli.commands.diff.apply_manifests", dry_run_then_annotate)
+    monkeypatch.setattr("windlass.cli.toolkit.sending.apply_manifests", dry_run_then_annotate)
     assert run("diff", "-f", "busy.yaml") == []
 
 

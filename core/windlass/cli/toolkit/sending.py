@@ -1,0 +1,83 @@
+"""Send a submission to the manifests endpoint or, if the server lacks that, object by object."""
+
+from typing import TYPE_CHECKING
+
+from windlass.cli.manifest_files import parse_files
+from windlass.cli.submission import Submission
+from windlass.client.client import Client
+from windlass.client.manifests import ManifestError, ObjectResult, apply_manifests, delete_manifests
+from windlass.errors import ApiError, BadRequestError, ForbiddenError, NotFoundError
+
+if TYPE_CHECKING:
+    from windlass.apimachinery.parsing.manifests import Manifest
+    from windlass.cli.toolkit.each_object import EachObject
+
+
+class Sender:
+    """Applies or deletes a submission. The arguments, results and errors are those of `apply_manifests`."""
+
+    def __init__(self, submission: Submission, namespace: str, default_namespace: str, *, dry_run: bool) -> None:
+        self._submission = submission
+        self._namespace = namespace
+        self._default_namespace = submission.namespace or default_namespace
+        self._dry_run = dry_run
+
+    async def apply(
+        self, client: Client, *, force: bool, field_manager: str, include_object: bool
+    ) -> list[ObjectResult]:
+        """Apply the objects."""
+        try:
+            return await apply_manifests(
+                client,
+                self._submission.files,
+                namespace=self._namespace,
+                default_namespace=self._default_namespace,
+                dry_run=self._dry_run,
+                force=force,
+                field_manager=field_manager,
+                include_object=include_object,
+                apply_set=self._submission.apply_set,
+            )
+        except (NotFoundError, ForbiddenError) as error:
+            manifests = await self._without_endpoint(client, error)
+        return await self._each(client).apply(
+            manifests, dry_run=self._dry_run, force=force, field_manager=field_manager
+        )
+
+    async def delete(self, client: Client) -> list[ObjectResult]:
+        """Delete the objects."""
+        try:
+            return await delete_manifests(
+                client,
+                self._submission.files,
+                namespace=self._namespace,
+                default_namespace=self._default_namespace,
+                dry_run=self._dry_run,
+                apply_set=self._submission.apply_set,
+            )
+        except (NotFoundError, ForbiddenError) as error:
+            manifests = await self._without_endpoint(client, error)
+        return await self._each(client).delete(manifests, dry_run=self._dry_run)
+
+    async def preview(self, client: Client) -> list[ObjectResult]:
+        """Return the results of `--dry-run=client`."""
+        return await self._each(client).preview(parse_files(self._submission.files))
+
+    def _each(self, client: Client) -> "EachObject":
+        from windlass.cli.toolkit.each_object import EachObject  # noqa: PLC0415 - imports the YAML parser
+
+        return EachObject(client, self._namespace, self._default_namespace)
+
+    async def _without_endpoint(self, client: Client, error: ApiError) -> "list[Manifest]":
+        """Return the objects. Raises the error if the server does have the endpoint, or is not Windlass."""
+        served = await self._each(client).served("windlass.dev/v1")
+        if not served or "Manifests" in served:
+            raise error
+        if feature := self._submission.needs_apply_set:
+            raise ManifestError(
+                f"nothing was changed: {feature} needs the plugin windlass-api-manifests, which the server has not "
+                "loaded; it comes with the full Windlass, and [plugins] in the server's configuration must allow it"
+            )
+        if not (manifests := parse_files(self._submission.files)):
+            raise BadRequestError("the manifests contain no objects")
+        return manifests

@@ -39,6 +39,16 @@ from windlass.plugin.registration import CommandRegistration, DriverRegistration
 from windlass.version import __version__
 
 if TYPE_CHECKING:
+    from windlass.plugin.contexts import (
+        AuthenticatorContext,
+        DriverContext,
+        HttpContext,
+        MetricsContext,
+        NodeContext,
+        PrerequisitesContext,
+        SchedulerContext,
+        StoreContext,
+    )
     from windlass.plugin.hookspecs import hookimpl, hookspec
     from windlass.plugin.interfaces.admission import AdmissionPlugin, AdmissionRequest
     from windlass.plugin.interfaces.authn import (
@@ -69,6 +79,7 @@ __all__ = [
     "Attachment",
     "Attributes",
     "Authenticator",
+    "AuthenticatorContext",
     "Authorizer",
     "Change",
     "ChangeType",
@@ -82,19 +93,23 @@ __all__ = [
     "ControllerRegistration",
     "Credentials",
     "Decision",
+    "DriverContext",
     "DriverRegistration",
     "ForbiddenError",
     "Guard",
     "GuardError",
+    "HttpContext",
     "InvalidError",
     "KeyExistsError",
     "KindDefinition",
     "MethodNotAllowedError",
     "MetricQuery",
+    "MetricsContext",
     "MetricsSource",
     "NetworkDriver",
     "NetworkDriverError",
     "NetworkInUseError",
+    "NodeContext",
     "NodeNetworkConfig",
     "NodeVolumeDriver",
     "NotFoundError",
@@ -103,6 +118,7 @@ __all__ = [
     "ObjectReader",
     "Page",
     "PluginError",
+    "PrerequisitesContext",
     "Progress",
     "PublishRequest",
     "Published",
@@ -111,8 +127,10 @@ __all__ = [
     "RevisionMismatchError",
     "RuntimeDriver",
     "RuntimeDriverError",
+    "SchedulerContext",
     "SchedulerPluginRegistration",
     "Store",
+    "StoreContext",
     "StoreUnavailableError",
     "Stored",
     "Strategy",
@@ -131,6 +149,8 @@ __all__ = [
 ]
 # Every command imports this module, and few need a hook or an interface.
 _MODULES = {
+    "plugin.contexts": "AuthenticatorContext DriverContext HttpContext MetricsContext NodeContext PrerequisitesContext "
+    "SchedulerContext StoreContext",
     "plugin.hookspecs": "hookimpl hookspec",
     "plugin.interfaces.admission": "AdmissionPlugin AdmissionRequest",
     "plugin.interfaces.authn": "Attributes Authenticator Authorizer Credentials Decision ObjectReader UserInfo",

@@ -157,13 +157,13 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
     "--proxy",
     default="auto",
     show_default=True,
-    help="Service proxy: nftables, userspace or none. auto uses nftables if available, otherwise userspace.",
+    help="Service proxy: nftables, userspace, a plugin's or none. auto uses nftables if available, otherwise userspace.",
 )
 @click.option(
     "--network-policies",
     default="auto",
     show_default=True,
-    help="NetworkPolicy driver: nftables or none. auto uses nftables if available.",
+    help="NetworkPolicy driver: nftables, a plugin's or none. auto uses nftables if available.",
 )
 @click.option("--cluster-domain", default="cluster.local", show_default=True, help="DNS domain of the cluster.")
 @click.option("--resolv-conf", type=_FILE, help="The node's resolv.conf file. Detected by default.")

@@ -90,7 +90,7 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
     config, plugins, node_name = last.config, last.plugins, config.node_name or socket.gethostname().lower()
     runtime = last.build("runtimes", partial(main.build_runtime, config, node_name, plugins))
     network = last.build("network_drivers", partial(main.build_network, config, node_name, plugins))
-    proxy = last.build("service_proxies", partial(main.build_proxy, config, plugins))
+    proxy = last.build("service_proxies", partial(main.build_proxy, config, node_name, plugins))
     policies = last.build("policy_drivers", partial(main.build_policies, config, node_name, plugins))
     built = {
         name: last.build("volume_drivers", partial(main.build_volume_driver, config, node_name, plugins, name))

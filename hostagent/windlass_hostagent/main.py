@@ -5,7 +5,7 @@ import os
 import socket
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -29,7 +29,7 @@ from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
 from windlass.plugin.isolation.watchdog import watched_loop
 from windlass.plugin.loading.in_use import write_in_use
-from windlass.plugin.loading.manager import PluginManager
+from windlass.plugin.loading.manager import DriverHook, PluginManager
 from windlass.plugin.reports.publishing import publish_node_report
 from windlass.serving.api_servers import MEMORY
 from windlass_hostagent.agent import HostAgent, NodeSettings
@@ -161,9 +161,8 @@ def build_network(config: AgentConfig, node_name: str, manager: PluginManager) -
     """Build the network driver; None if it is disabled or cannot work. Raises ConfigError and PluginError."""
     if not _has_network(config) or os.geteuid() != 0:
         return None
-    network: NetworkDriver = manager.driver(
-        hookspecs.register_network_drivers, config.network, {"node_name": node_name}
-    )
+    services = {"node_name": node_name, "state_dir": str(config.data_dir / "network")}
+    network: NetworkDriver = manager.driver(hookspecs.register_network_drivers, config.network, services)
     return network
 
 
@@ -172,24 +171,42 @@ def _has_network(config: AgentConfig) -> bool:
     return config.network != "none" and choose_runtime(config.runtime) != "hollow"
 
 
-def build_proxy(config: AgentConfig, manager: PluginManager) -> ProxyDriver | None:
+def with_replacements(config: AgentConfig, plugins: PluginManager) -> AgentConfig:
+    """Resolve `auto` to a third party's proxy or policy driver that has taken the place of `nftables`."""
+
+    def resolve(name: str, hook: DriverHook) -> str:
+        if name != "auto" or not _has_network(config) or os.geteuid() != 0:
+            return name
+        drivers = plugins.drivers(hook)
+        others = (other for other, owned in drivers.items() if plugins.records[owned.owner].is_third_party)
+        return name if "nftables" in drivers else next(others, name)
+
+    proxy = resolve(config.proxy, hookspecs.register_service_proxies)
+    policies = resolve(config.network_policies, hookspecs.register_policy_drivers)
+    return replace(config, proxy=proxy, network_policies=policies)
+
+
+def build_proxy(config: AgentConfig, node_name: str, manager: PluginManager) -> ProxyDriver | None:
     """Build the Service proxy; None if it is disabled or the node is simulated. Raises ConfigError and PluginError."""
     name = config.proxy
     if name == "auto":
         name = choose_proxy() if _has_network(config) else "none"
-    proxy: ProxyDriver | None = manager.driver(hookspecs.register_service_proxies, name, {}) if name != "none" else None
-    return proxy
+    return _build_chosen(hookspecs.register_service_proxies, name, config, node_name, manager)
 
 
 def build_policies(config: AgentConfig, node_name: str, manager: PluginManager) -> PolicyDriver | None:
     """Build the NetworkPolicy driver; None if it is disabled or cannot work. Raises ConfigError and PluginError."""
-    name, section = config.network_policies, {"node_name": node_name}
+    name = config.network_policies
     if name == "auto":
         name = choose_policies() if os.geteuid() == 0 and _has_network(config) else "none"
-    policies: PolicyDriver | None = (
-        manager.driver(hookspecs.register_policy_drivers, name, section) if name != "none" else None
-    )
-    return policies
+    return _build_chosen(hookspecs.register_policy_drivers, name, config, node_name, manager)
+
+
+def _build_chosen(
+    hook: DriverHook, name: str, config: AgentConfig, node_name: str, manager: PluginManager
+) -> Any | None:
+    extension = None if name == "none" else build_extension(manager, hook, name, node_name, config.data_dir)
+    return extension.driver if extension else None
 
 
 def build_dns(config: AgentConfig, node_name: str, manager: PluginManager) -> Extension[DnsDriver] | None:
@@ -281,7 +298,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
     config.data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
     if config.manifest_dir is None:
         (config.data_dir / DEFAULT_MANIFESTS).mkdir(exist_ok=True, mode=0o700)
-    runtime_name = choose_runtime(config.runtime)
+    config, runtime_name = with_replacements(config, plugins), choose_runtime(config.runtime)
     runtime, network = build_runtime(config, node_name, plugins), build_network(config, node_name, plugins)
     settings = NodeSettings(
         node_name=node_name,
@@ -298,7 +315,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         probe_nodes=plugins.section(PLUGIN).get("probe_nodes", True),
         maintenance=maintenance_settings(config),
         pod_options=pod_options(config, log_root(plugins) if runtime_name != "hollow" else ""),
-        proxy=build_proxy(config, plugins),
+        proxy=build_proxy(config, node_name, plugins),
         policies=build_policies(config, node_name, plugins),
         degraded=fallbacks(proxy=config.proxy, policies=config.network_policies) if _has_network(config) else (),
         dns=build_dns(config, node_name, plugins) if network is not None else None,

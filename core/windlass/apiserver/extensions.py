@@ -67,7 +67,7 @@ class Extensions:
         found = []
         for owned in self._plugins.drivers(hook).values():
             with self.building(hook, owned.owner):
-                built = self._build(owned)
+                built = self._build(hook, owned)
                 if built is None:
                     continue
                 if guard is not None and self._plugins.records[owned.owner].is_third_party:
@@ -76,12 +76,12 @@ class Extensions:
                 self._plugins.note_in_use(hook, [owned])
         return found
 
-    def _build(self, owned: Owned[Any]) -> Any:
-        server, section = self._server, self._plugins.section(owned.owner)
+    def _build(self, hook: Callable[[], Sequence[Any]], owned: Owned[Any]) -> Any:
+        server = self._server
         if isinstance(owned.value, ServerRegistration):
-            return owned.value.build(replace(server, config=section))
+            return owned.value.build(replace(server, config=self._plugins.section(owned.owner)))
         shared = {"metrics": server.metrics, "resources": self.resources, "clock": server.clock}
-        return owned.value.build(section | shared)
+        return self._plugins.build(hook, owned, shared)
 
     def add_middleware(self, app: ApiApp) -> None:
         """Append authentication, authorization and the plugins' middleware in call order. Raises PluginError.
@@ -108,7 +108,7 @@ class Extensions:
         for owned in sorted(found, key=self._claiming_order):
             record = self._plugins.records[owned.owner]
             with self.building(hookspecs.register_routes, owned.owner):
-                built = self._build(owned)
+                built = self._build(hookspecs.register_routes, owned)
                 if not record.is_third_party and (taken := third_parties.keys() & map(_prefix, built or ())):
                     record.disabled[f"routes/{owned.value.name}"] = OVERRIDDEN
                     for prefix in taken:

@@ -3,6 +3,9 @@
 A `register_*` hook is called at start-up in the processes that its docstring names, and again to list the plugins. It
 returns a sequence of registrations, or None. A plugin module implements any of them with `@windlass.hookimpl`.
 
+A registration's `build` receives one argument, the context that the hook names. The plugin's settings are in its
+`config`, and the services of the process are its other attributes. Only a scheduler plugin receives plain options.
+
 docs/plugin_hooks.md is generated from these docstrings.
 """
 
@@ -64,7 +67,7 @@ def register_kinds() -> Sequence[KindDefinition]:
 def register_stores() -> Sequence[DriverRegistration]:
     """Return `Store` builders, each named after its URL scheme. Runs in the API server. See docs/stores_and_auth.md.
 
-    `build(config)` also receives `url`, `data_dir` and `workers`.
+    `build` receives a `StoreContext`.
 
     Built-in: `windlass.store.plugin` (`memory`, `sqlite`, `zookeeper`).
     """
@@ -74,8 +77,8 @@ def register_stores() -> Sequence[DriverRegistration]:
 def register_authenticators() -> Sequence[DriverRegistration]:
     """Return `Authenticator` builders. Runs in the API server. See docs/stores_and_auth.md.
 
-    They are called in order until one returns a user. `build(config)` also receives `token_file`, `pki_dir`, `clock`
-    and `reader`, an `ObjectReader`. It returns None if the authenticator is not configured.
+    They are called in order until one returns a user. `build` receives an `AuthenticatorContext`. It returns None if
+    the authenticator is not configured.
 
     Built-in: `windlass_auth.plugin`, `windlass_oidc.plugin`.
     """
@@ -85,7 +88,8 @@ def register_authenticators() -> Sequence[DriverRegistration]:
 def register_authorizers() -> Sequence[DriverRegistration]:
     """Return `Authorizer` builders. Runs in the API server. See docs/stores_and_auth.md.
 
-    They are called in order until one has an opinion. If none has, the request is forbidden.
+    They are called in order until one has an opinion. If none has, the request is forbidden. `build` receives a
+    `DriverContext`.
 
     Built-in: `windlass_auth.plugin` (administrators, health checks, nodes, joining machines, RBAC).
     """
@@ -96,7 +100,7 @@ def register_admission_plugins() -> Sequence[DriverRegistration]:
     """Return `AdmissionPlugin` builders. Runs in the API server.
 
     Every plugin's `admit` (mutation) runs before any `validate`. Both get an `AdmissionRequest`, and either may be
-    `async def`.
+    `async def`. `build` receives a `DriverContext`.
 
     Built-in: `windlass_admission.plugin`. Example: `examples/plugins/require-labels`.
     """
@@ -106,11 +110,7 @@ def register_admission_plugins() -> Sequence[DriverRegistration]:
 def register_routes() -> Sequence[DriverRegistration]:
     """Return HTTP routes. Runs in the API server. See docs/extending_the_api.md.
 
-    `build(config)` returns a mapping of URI templates to Falcon resources, or None. It also receives:
-
-    - `metrics`: the `prometheus_client.CollectorRegistry` behind `/metrics`.
-    - `resources`: the `(group, version, plural)` of every served kind except custom resources, to keep labels finite.
-    - `clock`: the server's `Clock`.
+    `build` receives an `HttpContext`. It returns a mapping of URI templates to Falcon resources, or None.
 
     For the resources:
 
@@ -127,7 +127,7 @@ def register_routes() -> Sequence[DriverRegistration]:
 def register_middleware() -> Sequence[DriverRegistration]:
     """Return HTTP middleware. Runs in the API server. See docs/extending_the_api.md.
 
-    `build(config)` receives the same as for `register_routes`. It returns a Falcon middleware component, or None.
+    `build` receives an `HttpContext`. It returns a Falcon middleware component, or None.
 
     - `process_resource` runs for routes only, because resource paths are served by a sink.
     - `process_startup` and `process_shutdown` run once per worker, before the store opens and after it closes.
@@ -147,7 +147,7 @@ def register_api_resources() -> Sequence[ServerRegistration[Sequence[VirtualReso
     """Return builders of resources and subresources. Runs in the API server. Provisional. See docs/server_plugins.md.
 
     Their handlers compute each response, and the server stores nothing for them. They appear in discovery, OpenAPI,
-    authorization, admission and the audit log like any other resource.
+    authorization, admission and the audit log like any other resource. `build` receives a `ServerContext`.
 
     Built-in: `windlass_api.eviction.plugin`, `windlass_api.resource_metrics.plugin`.
     Examples: `examples/plugins/licence-seats`, `examples/framework`.
@@ -158,9 +158,9 @@ def register_api_resources() -> Sequence[ServerRegistration[Sequence[VirtualReso
 def register_kind_sources() -> Sequence[ServerRegistration[KindSource]]:
     """Return `KindSource` builders, for kinds that come and go. Runs in the API server. Provisional.
 
-    See docs/server_plugins.md.
+    `build` receives a `ServerContext`. See docs/server_plugins.md.
 
-    Built-in: `windlass_api.crds.plugin`.
+    Built-in: `windlass_api.crds.plugin`, `windlass_api.aggregation.plugin`.
     """
 
 
@@ -169,7 +169,7 @@ def register_commit_wrappers() -> Sequence[ServerRegistration[CommitWrapper]]:
     """Return `CommitWrapper` builders. Runs in the API server. Provisional. See docs/server_plugins.md.
 
     A wrapper reserves something before a write is committed, and releases it if the commit fails. The first one is the
-    outermost.
+    outermost. `build` receives a `ServerContext`.
 
     Built-in: `windlass_api.quota.plugin`, `windlass_api.services.plugin`. Example: `examples/plugins/licence-seats`.
     """
@@ -180,7 +180,7 @@ def register_server_controllers() -> Sequence[ServerRegistration[Controller]]:
     """Return controllers that run inside the API server. Provisional. See docs/server_plugins.md.
 
     Each runs in every API server process, without leader election, once the cache is loaded. It is restarted if it
-    raises. Work that needs a single leader belongs in `register_controllers`.
+    raises. Work that needs a single leader belongs in `register_controllers`. `build` receives a `ServerContext`.
 
     Built-in: `windlass_api.services.plugin`. Example: `examples/plugins/licence-seats`.
     """
@@ -191,6 +191,7 @@ def register_manifest_formats() -> Sequence[DriverRegistration]:
     """Return `ManifestFormat` builders. Runs in the API server and the `windlass` command. See docs/manifests.md.
 
     A format converts another tool's files to objects, for `apply`, `diff`, `delete` and the manifests endpoint.
+    `build` receives a `DriverContext`.
 
     Built-in: `windlass_compose.plugin`. Example: `examples/plugins/env_files.py`.
     """
@@ -200,6 +201,8 @@ def register_manifest_formats() -> Sequence[DriverRegistration]:
 def register_trace_formats() -> Sequence[DriverRegistration]:
     """Return `TraceFormat` builders. Runs in `windlass replay`, which gives each file to the first that claims it.
 
+    `build` receives a `DriverContext`.
+
     Built-in: `windlass_replay.plugin`. Example: `examples/plugins/sacct_traces.py`.
     """
 
@@ -208,9 +211,8 @@ def register_trace_formats() -> Sequence[DriverRegistration]:
 def register_schedulers() -> Sequence[DriverRegistration]:
     """Return schedulers. Runs in the manager, unless it has `--no-scheduler`.
 
-    `build(config)` also receives `scheduler_plugins`, the results of the next hook. It returns a function that takes a
-    `ControllerContext` and returns an object with `async run()`, once per leadership term. Under
-    `windlass plugins check` it also receives `report`, a function to call with each mistake in its configuration.
+    `build` receives a `SchedulerContext`. It returns a function that takes a `ControllerContext` and returns an object
+    with `async run()`, once per leadership term.
 
     Built-in: `windlass_scheduler.framework.plugin`. Example: `examples/framework`.
     """
@@ -232,7 +234,7 @@ def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
 def register_controllers() -> Sequence[ControllerRegistration]:
     """Return a `ControllerRegistration` for each controller. Runs in the manager. See docs/operators.md.
 
-    `build` takes a `ControllerContext` and returns an object with `async run()`. The manager runs it under leader
+    `build` receives a `ControllerContext` and returns an object with `async run()`. The manager runs it under leader
     election, and restarts it with back-off if it raises.
 
     Built-in: `windlass_controllers.plugin`. Example: `examples/plugins/websites`.
@@ -243,7 +245,7 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 def register_metrics_sources() -> Sequence[DriverRegistration]:
     """Return `MetricsSource` builders: the metrics that a HorizontalPodAutoscaler may name. Runs in the manager.
 
-    Sources are queried in order until one has the metric. `build(config)` also receives `client` and `clock`.
+    Sources are queried in order until one has the metric. `build` receives a `MetricsContext`.
 
     Built-in: `windlass_controllers.plugin` (Prometheus text from pods; last, the aggregated metrics APIs). Example:
     `examples/plugins/queue-length`.
@@ -254,8 +256,7 @@ def register_metrics_sources() -> Sequence[DriverRegistration]:
 def register_runtimes() -> Sequence[DriverRegistration]:
     """Return `RuntimeDriver` builders, with the operations of CRI. Runs in the host agent, which uses one.
 
-    `build(config)` also receives `node_name` and `state_dir`. If the agent's setting `registries` is not empty, that
-    table is in `image_registries`. A runtime may also implement `CpuWeighting`, `EarlyAttaching` and `PullReporting`.
+    `build` receives a `NodeContext`. A runtime may also implement `CpuWeighting`, `EarlyAttaching` and `PullReporting`.
 
     Built-in: `windlass_runtime.{docker,cri,process,hollow}.plugin`. Example: `examples/plugins/chroot-runtime`.
     """
@@ -265,7 +266,7 @@ def register_runtimes() -> Sequence[DriverRegistration]:
 def register_network_drivers() -> Sequence[DriverRegistration]:
     """Return `NetworkDriver` builders, with the operations of CNI. Runs in the host agent, which uses one.
 
-    A driver may also implement:
+    `build` receives a `NodeContext`. A driver may also implement:
 
     - `PodAttaching`, to get the pod's name, namespace, annotations and host ports.
     - `PeerRouting`, to route to the pods of other nodes.
@@ -285,7 +286,7 @@ def register_service_proxies() -> Sequence[DriverRegistration]:
     """Return `ProxyDriver` builders, which forward Service addresses and host ports. Runs in the host agent.
 
     With `AddressAnnouncing`, a driver also announces load balancer addresses on the node's link. With `AddressQuerying`
-    as well, its node takes them over from an unreachable one.
+    as well, its node takes them over from an unreachable one. `build` receives a `NodeContext`.
 
     Built-in: `windlass_network.{nftables,userspace}.plugin`.
     """
@@ -295,9 +296,9 @@ def register_service_proxies() -> Sequence[DriverRegistration]:
 def register_policy_drivers() -> Sequence[DriverRegistration]:
     """Return `PolicyDriver` builders, which enforce NetworkPolicies. Runs in the host agent.
 
-    A driver gets addresses and ports; selectors are already resolved. `build(config)` also receives `node_name`.
+    A driver gets addresses and ports; selectors are already resolved. `build` receives a `NodeContext`.
 
-    Built-in: `windlass_network.policy.plugin`.
+    Built-in: `windlass_network.policy.plugin`. Example: `examples/plugins/on-the-node/policy_file.py`.
     """
 
 
@@ -306,7 +307,7 @@ def register_volume_drivers() -> Sequence[DriverRegistration]:
     """Return `NodeVolumeDriver` builders, with the node operations of CSI. Runs in the host agent.
 
     A driver serves inline volumes by the key of their entry in the pod, and persistent volumes by the key of their
-    source (`local`, `nfs`) or by CSI driver name. `build(config)` also receives `node_name` and `state_dir`. A driver
+    source (`local`, `nfs`) or by CSI driver name. `build` receives a `NodeContext`. A driver
     may also implement `VolumeProvisioner`, `VolumeExpander`, `NodeVolumeExpander`, `VolumeSnapshotter`,
     `VolumeLimiter` and `VolumeBroker`.
 
@@ -318,9 +319,9 @@ def register_volume_drivers() -> Sequence[DriverRegistration]:
 def register_dns_drivers() -> Sequence[DriverRegistration]:
     """Return `DnsDriver` builders. Runs in the host agent, which uses the first. See docs/node_plugins.md.
 
-    `build(config)` also receives `node_name` and `state_dir`.
+    `build` receives a `NodeContext`.
 
-    Built-in: `windlass_hostagent.plugin` (`builtin`).
+    Built-in: `windlass_hostagent.plugin` (`builtin`). Example: `examples/plugins/on-the-node/hosts_dns.py`.
     """
 
 
@@ -328,7 +329,7 @@ def register_dns_drivers() -> Sequence[DriverRegistration]:
 def register_device_drivers() -> Sequence[DriverRegistration]:
     """Return `DeviceDriver` builders. Runs in the host agent. See docs/node_plugins.md.
 
-    `build(config)` also receives `node_name` and `state_dir`. It returns None if the node has no such devices.
+    `build` receives a `NodeContext`. It returns None if the node has no such devices.
     A driver may also implement:
 
     - `DeviceWatching`, to report changes at once instead of being polled.
@@ -349,7 +350,7 @@ def register_device_drivers() -> Sequence[DriverRegistration]:
 def register_container_listeners() -> Sequence[DriverRegistration]:
     """Return `ContainerListener` builders. Runs in the host agent. See docs/node_plugins.md.
 
-    `build(config)` also receives `node_name` and `state_dir`. It may return None.
+    `build` receives a `NodeContext`. It may return None.
 
     Example: `examples/plugins/one-file/container_log.py`.
     """
@@ -359,16 +360,9 @@ def register_container_listeners() -> Sequence[DriverRegistration]:
 def register_image_providers() -> Sequence[DriverRegistration]:
     """Return `ImageProvider` builders. Runs in the host agent.
 
-    `build(config)` also receives `node_name` and `state_dir`. It may return None.
+    `build` receives a `NodeContext`. It may return None.
 
-        class Archives:
-            registry = "archives.example"
-
-            async def provide(self, request):
-                (name,) = await request.runtime.import_images(archive_for(request.namespace, request.image))
-                return name
-
-    Built-in: `windlass_images.plugin`.
+    Built-in: `windlass_images.plugin`. Example: `examples/plugins/on-the-node/image_archives.py`.
     """
 
 
@@ -376,19 +370,9 @@ def register_image_providers() -> Sequence[DriverRegistration]:
 def register_node_workers() -> Sequence[DriverRegistration]:
     """Return `NodeWorker` builders, for work on pods' volumes and containers. Runs in the host agent. Provisional.
 
-    `build(config)` also receives `node_name` and `state_dir`. It may return None. See docs/node_plugins.md.
+    `build` receives a `NodeContext`. It may return None. See docs/node_plugins.md.
 
-        class Vacuum:
-            def is_needed(self, pod):
-                return "example.com/vacuum" in labels_of(pod)
-
-            async def run(self, node):
-                while pods := [pod for pod in node.pods() if self.is_needed(pod)]:
-                    for pod in pods:
-                        await node.exec(pod, "db", ["vacuumdb", "--all"], timeout_seconds=600)
-                    await node.clock.sleep(3600)
-
-    Built-in: `windlass_backups.plugin`.
+    Built-in: `windlass_backups.plugin`. Example: `examples/plugins/on-the-node/periodic_command.py`.
     """
 
 
@@ -397,14 +381,7 @@ def register_prerequisites() -> Sequence[DriverRegistration]:
     """Return builders of `Prerequisites`: what this plugin's drivers need from a machine. Runs in the `windlass` command.
 
     Each is named after its driver: `runtimes/NAME`, `network_drivers/NAME`, `stores/SCHEME` or, for `doctor` only,
-    `volume_drivers/NAME` and `device_drivers/NAME`. `build(config)` receives the plugin's section plus:
-
-    - `node_name`, and `simulated`: whether the node is a host of `up --nodes`, in a network namespace of its own.
-    - `has_pod_network`: false with `--network none`.
-    - `state_dir` and `run_dir`: for a daemon's data and its sockets. They exist once the daemon starts.
-    - `thorough`: true in `windlass doctor`. Leave slow checks out otherwise, because every `up` waits for them.
-    - `url` and `data_dir`, as for `register_stores`.
-    - `image_registries`, as for `register_runtimes`.
+    `volume_drivers/NAME` and `device_drivers/NAME`. `build` receives a `PrerequisitesContext`.
 
     Built-in: `windlass_runtime.docker.plugin`, `windlass.store.plugin`.
     """

@@ -1,5 +1,6 @@
 """A named driver or command, as `register_*` hooks return it."""
 
+import inspect
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
@@ -9,7 +10,7 @@ CommandGroup = Literal["applications", "cluster", "plugins", "daemons"]
 
 @dataclass(frozen=True, slots=True)
 class DriverRegistration:
-    """A named driver. `build` receives the driver's configuration and returns the driver.
+    """A named driver. `build` receives the context that the hook names, such as a `NodeContext`, and returns the driver.
 
     A name must be unique per driver kind across all plugins. A duplicate is a start-up error that names both plugins.
     `replaces` names the registrations of the same hook that this one turns off. It may reuse such a name.
@@ -17,10 +18,14 @@ class DriverRegistration:
     """
 
     name: str
-    build: Callable[[Mapping[str, Any]], Any]
+    build: Callable[[Any], Any]
     description: str = ""
     replaces: str | Sequence[str] = ()
     requires: Sequence[str] = ()
+
+    def __post_init__(self) -> None:
+        if context := _declared_context(self.build):
+            object.__setattr__(self, "build", _TypedBuilder(self.build, context))
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,3 +43,34 @@ class CommandRegistration:
     summary: str
     group: CommandGroup = "plugins"
     needs_linux: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class _TypedBuilder:
+    """Lets wrappers and tests that were written for Windlass 0.3 call a builder with a plain dictionary."""
+
+    builder: Callable[[Any], Any]
+    context: Any
+
+    def __call__(self, values: Mapping[str, Any]) -> Any:
+        return self.builder(self.context.of(values))
+
+
+def builder_of(registration: object) -> Any:
+    """Return the function or class that a registration was given as `build`; None if it has none."""
+    build = getattr(registration, "build", None)
+    return build.builder if isinstance(build, _TypedBuilder) else build
+
+
+def _declared_context(build: Callable[..., Any]) -> type | None:
+    """Return the context type with which a builder's parameter is annotated, also as a string."""
+    try:
+        annotation = next(iter(inspect.signature(build).parameters.values())).annotation
+    except (StopIteration, TypeError, ValueError, NameError):  # no parameter, or a signature that cannot be read
+        return None
+    name = str(getattr(annotation, "__name__", annotation)).rpartition(".")[2]
+    if not name.endswith("Context"):
+        return None
+    from windlass.plugin import contexts  # noqa: PLC0415 - every command imports this module
+
+    return getattr(contexts, name, None)

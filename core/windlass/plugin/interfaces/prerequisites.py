@@ -33,7 +33,7 @@ class Daemon:
     It starts before the host agent, outlives the agent's restarts, and stops once `windlass down` has removed the pods.
     `files` are written first, and those that start with `#!` are executable. `environment` adds variables. It is ready
     when `endpoint` (`unix://PATH` or `tcp://HOST:PORT`) accepts connections, and the runtime gets that address as
-    `config["endpoint"]`.
+    `context.config["endpoint"]`.
     """
 
     name: str
@@ -53,7 +53,7 @@ class Prerequisites:
     The other fields are for runtimes:
 
     - `daemon`: see `Daemon`.
-    - `endpoint_variable`: the environment variable with which users choose the runtime's `config["endpoint"]`.
+    - `endpoint_variable`: the environment variable with which users choose the runtime's `context.config["endpoint"]`.
       `windlass restart` and the systemd unit keep its value.
     - `auto_priority`: `--runtime auto` chooses the highest, and never one with 0. The built-in runtimes have 10 to 30.
     - `auto_warning`: what `up`, `status` and `doctor` print if `auto` chose this runtime.

@@ -8,6 +8,7 @@ from typing import Any
 
 from windlass.libc import die_with_parent
 from windlass.logs import configure_logging
+from windlass.plugin.building import let_yaml_dump_contexts
 from windlass.plugin.files import load_module
 from windlass.plugin.introspection import implementations
 from windlass.plugin.isolation.contracts import KINDS, DriverKind, is_plain
@@ -34,6 +35,7 @@ def _result(driver: Any, name: str) -> tuple[bool, Any]:
 
 def build(module: str, hook: str, name: str, config: dict[str, Any]) -> Any:
     """Build the driver as the plugin manager would."""
+    let_yaml_dump_contexts()
     found = [one for one in implementations(load_module(module)) if one.hook == hook and not one.is_wrapper]
     return next(driver for one in found for driver in one.function() or () if driver.name == name).build(config)
 

@@ -59,7 +59,7 @@ class IsolatedDriver:
     def __init__(
         self, which: Isolated, config: Mapping[str, Any], timeouts: Timeouts, on_failure: Callable[[str], None]
     ) -> None:
-        self._which, self._config, self._timeouts, self._on_failure = which, dict(config), timeouts, on_failure
+        self._which, self._config, self._timeouts, self._on_failure = which, config, timeouts, on_failure
         self._kind = KINDS[which.hook]
         self._process: subprocess.Popen[bytes] | None = None
         self._connection: socket.socket | None = None

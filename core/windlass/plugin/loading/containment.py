@@ -14,13 +14,15 @@ from windlass.config import PluginsConfig
 from windlass.errors import ConfigError, PluginError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
+from windlass.plugin.building import context_for, let_yaml_dump_contexts
+from windlass.plugin.contexts import DriverContext
 from windlass.plugin.isolation.guarding import GuardedAdmission, GuardedMethods, PluginCalls
 from windlass.plugin.isolation.inline import NamedAuthenticator, NamedAuthorizer, named_kind, translated_kind
 from windlass.plugin.isolation.startup import call_with_deadline
 from windlass.plugin.loading.contract import HOST_DRIVERS, protocol_mismatch
 from windlass.plugin.loading.records import PluginRecord, PluginState
 from windlass.plugin.loading.sections import Sections
-from windlass.plugin.registration import DriverRegistration
+from windlass.plugin.registration import DriverRegistration, builder_of
 
 GUARDS: Mapping[str, Callable[[Any, PluginCalls], Any]] = {
     hookspecs.register_admission_plugins.__name__: GuardedAdmission,
@@ -45,7 +47,7 @@ class Containment:
 
     def class_conforms(self, author: PluginRecord, hook: str, registration: Any) -> bool:
         """Check a driver whose `build` is its class. Other drivers are checked when they are built."""
-        build = getattr(registration, "build", None)
+        build = builder_of(registration)
         if author.is_third_party and isinstance(build, type) and (mismatch := protocol_mismatch(hook, build)):
             author.fail(f"{hook}: {mismatch}", breaks_contract=True)
             if self._config.on_contract_error == "fail":
@@ -77,6 +79,8 @@ class Containment:
         return replace(registration, build=build)
 
     def _driver_config(self, owner: str, hook: str, config: Mapping[str, Any]) -> dict[str, Any]:
+        if isinstance(config, DriverContext):
+            return config
         if hook == hookspecs.register_scheduler_plugins.__name__:
             try:
                 return self._sections.overridden(owner, config)
@@ -108,10 +112,12 @@ class Containment:
             section = self._sections.validated(record.name)
         except (ConfigError, PluginError):
             return  # reported by `Sections.errors`
+        let_yaml_dump_contexts()
         with TemporaryDirectory(ignore_cleanup_errors=True) as state_dir:
-            config = section | ({"node_name": "trial", "state_dir": state_dir} if hook in HOST_DRIVERS else {})
+            services = {"node_name": "trial", "state_dir": state_dir} if hook in HOST_DRIVERS else {}
+            context = context_for(hook, section, services)
             try:
-                call_with_deadline(partial(registration.build, config), self._config.deadline_seconds)
+                call_with_deadline(partial(registration.build, context), self._config.deadline_seconds)
             except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
                 if not record.breaks_contract:
                     record.fail(f"{hook}: {registration.name} cannot be built: {type(error).__name__}: {error}")

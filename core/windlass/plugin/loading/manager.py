@@ -22,6 +22,7 @@ from windlass.config.cluster_plugins import extend_path, read_entries
 from windlass.errors import ConfigError, PluginError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
+from windlass.plugin.building import context_for, let_yaml_dump_contexts
 from windlass.plugin.files import find_files
 from windlass.plugin.introspection import REGISTERING_HOOKS, SPECS
 from windlass.plugin.isolation.guarding import PluginCalls
@@ -254,8 +255,14 @@ class PluginManager:
                     raise PluginError(f"{reason}; block one of them ([plugins] blocked = [...])")
         return by_name
 
-    def driver(self, hook: DriverHook, name: str, config: Mapping[str, Any]) -> Any:
-        """Build the named driver from its plugin's section and `config`. Raises PluginError for an unknown name."""
+    def build(self, hook: Callable[[], Sequence[Any]], owned: Owned[Any], services: Mapping[str, Any]) -> Any:
+        """Call a registration's `build` with the hook's context, which has its plugin's section and the services."""
+        if any(record.is_third_party for record in self._loaded.values()):
+            let_yaml_dump_contexts()
+        return owned.value.build(context_for(hook.__name__, self.section(owned.owner), services))
+
+    def driver(self, hook: DriverHook, name: str, services: Mapping[str, Any]) -> Any:
+        """Build the named driver. Raises PluginError for an unknown name."""
         known = self.drivers(hook)
         if name not in known:
             installed = ", ".join(sorted(known)) or "none"
@@ -265,15 +272,15 @@ class PluginManager:
             blocked = f"; blocked plugins: {', '.join(self.config.blocked)}" if self.config.blocked else ""
             raise PluginError(f"{hook.__name__}: no driver named {name!r}; installed: {installed}{blocked}")
         owned = known[name]
-        driver = owned.value.build({**self.section(owned.owner), **config})
+        driver = self.build(hook, owned, services)
         if driver is not None:
             self.built[full_name(hook.__name__, name)] = owned.owner
         return driver
 
-    def build_all(self, hook: DriverHook, config: Mapping[str, Any]) -> dict[str, Any]:
+    def build_all(self, hook: DriverHook, services: Mapping[str, Any]) -> dict[str, Any]:
         """Build every driver of a hook, in call order. Drivers whose `build` returns None are left out."""
         found = self.drivers(hook).items()
-        built = {name: owned.value.build({**self.section(owned.owner), **config}) for name, owned in found}
+        built = {name: self.build(hook, owned, services) for name, owned in found}
         self.note_in_use(hook, (owned for name, owned in found if built[name] is not None))
         return {name: driver for name, driver in built.items() if driver is not None}
 

@@ -33,6 +33,7 @@ from windlass.plugin.loading.manager import Owned, PluginManager
 from windlass.plugin.loading.mistakes import driver_mistakes
 from windlass.plugin.loading.records import PluginState
 from windlass.plugin.node_workers import NodeWorker
+from windlass.plugin.registration import builder_of
 from windlass.plugin.traces import TraceFormat
 
 ADMISSION, SCHEDULER = hookspecs.register_admission_plugins.__name__, hookspecs.register_scheduler_plugins.__name__
@@ -69,20 +70,19 @@ def find_driver_mistakes(plugins: PluginManager, store: type) -> Iterator[str]:
                 continue
             with TemporaryDirectory(ignore_cleanup_errors=True) as directory:
                 driver = _try(plugins, partial(_build, plugins, hook, owned, directory))
-            if driver is None and isinstance(owned.value.build, type):
-                driver = owned.value.build
+            if driver is None and isinstance(builder_of(owned.value), type):
+                driver = builder_of(owned.value)
             if driver is not None:
                 for mistake in driver_mistakes(driver, protocols, is_complete=hook in mandatory):
                     yield f"{record.title}: {hook}: {mistake}"
 
 
 def find_route_mistakes(plugins: PluginManager) -> list[str]:
-    """Build the built-in routes with `report`, so that they check what other plugins add to them, such as dashboard pages."""
+    """Build the routes with `report`, so that they check what other plugins add to them, such as dashboard pages."""
     mistakes: list[str] = []
-    config = {"metrics": MagicMock(), "resources": frozenset(), "clock": SystemClock(), "report": mistakes.append}
+    services = {"metrics": MagicMock(), "resources": frozenset(), "clock": SystemClock(), "report": mistakes.append}
     for owned in plugins.registrations(hookspecs.register_routes):
-        if not plugins.records[owned.owner].is_third_party:
-            _try(plugins, partial(owned.value.build, config))
+        _try(plugins, partial(plugins.build, hookspecs.register_routes, owned, services))
     return mistakes
 
 
@@ -109,7 +109,9 @@ def _build(plugins: PluginManager, hook: str, owned: Owned[Any], directory: str)
         hookspecs.register_authenticators.__name__: identities,
         hookspecs.register_metrics_sources.__name__: {"client": MagicMock(), "clock": clock},
     }
-    return owned.value.build({**section, **provided.get(hook, {})})
+    return (
+        owned.value.build(section) if hook == SCHEDULER else plugins.build(SPECS[hook], owned, provided.get(hook, {}))
+    )
 
 
 def with_option_checks(plugins: PluginManager) -> list[SchedulerPluginRegistration]:

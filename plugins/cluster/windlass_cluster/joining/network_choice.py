@@ -11,6 +11,7 @@ import base64
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from windlass.apimachinery.types import Obj
@@ -109,10 +110,9 @@ def check_network_host(cluster: Cluster, drivers: Drivers) -> None:
     drivers.require(f"network_drivers/{cluster.network}", cluster)
     if cluster.network == DEFAULT:
         return  # `bridge` has no `check_host`, and its imports are slow
-    with silenced():
-        driver = drivers.plugins.driver(
-            hookspecs.register_network_drivers, cluster.network, {"node_name": cluster.node_name}
-        )
+    with silenced(), TemporaryDirectory() as state_dir:
+        services = {"node_name": cluster.node_name, "state_dir": state_dir}
+        driver = drivers.plugins.driver(hookspecs.register_network_drivers, cluster.network, services)
         problem = asyncio.run(driver.check_host()) if isinstance(driver, HostChecking) else ""
     if problem:
         raise ConfigError(f"network driver {cluster.network}: {problem}")

@@ -69,7 +69,7 @@ class Drivers:
         owned = self._registered[name]
 
         def build() -> Prerequisites:
-            built = owned.value.build({**self.plugins.section(owned.owner), **self._config(name, cluster, node)})
+            built = self.plugins.build(hookspecs.register_prerequisites, owned, self._services(name, cluster, node))
             if not isinstance(built, Prerequisites):
                 raise TypeError(f"expected Prerequisites, found {type(built).__name__}")
             return built
@@ -136,7 +136,7 @@ class Drivers:
             return ""  # no runtime is usable, so the cluster's own warning applies
         return "" if best == cluster.runtime or any(finding.level is Level.FAILED for finding in findings) else best
 
-    def _config(self, name: str, cluster: Cluster | None, node: str) -> dict[str, Any]:
+    def _services(self, name: str, cluster: Cluster | None, node: str) -> dict[str, Any]:
         if not node:
             node = cluster.identities()[0][0] if cluster and cluster.has_agents else "node"
         return {

@@ -1,0 +1,52 @@
+"""Create the context that a hook's builders receive."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from windlass.plugin import contexts, hookspecs
+
+CONTEXTS: Mapping[str, type[contexts.DriverContext]] = {
+    spec.__name__: context
+    for context, specs in {
+        contexts.StoreContext: [hookspecs.register_stores],
+        contexts.AuthenticatorContext: [hookspecs.register_authenticators],
+        contexts.HttpContext: [hookspecs.register_routes, hookspecs.register_middleware],
+        contexts.SchedulerContext: [hookspecs.register_schedulers],
+        contexts.MetricsContext: [hookspecs.register_metrics_sources],
+        contexts.PrerequisitesContext: [hookspecs.register_prerequisites],
+        contexts.NodeContext: [
+            hookspecs.register_runtimes,
+            hookspecs.register_network_drivers,
+            hookspecs.register_service_proxies,
+            hookspecs.register_policy_drivers,
+            hookspecs.register_volume_drivers,
+            hookspecs.register_dns_drivers,
+            hookspecs.register_device_drivers,
+            hookspecs.register_container_listeners,
+            hookspecs.register_image_providers,
+            hookspecs.register_node_workers,
+        ],
+    }.items()
+    for spec in specs
+}
+"""The context of each hook that has services."""
+ATTRIBUTES_ONLY = {
+    hookspecs.register_network_drivers.__name__: ("state_dir",),
+    hookspecs.register_policy_drivers.__name__: ("state_dir",),
+    hookspecs.register_service_proxies.__name__: ("node_name", "state_dir"),
+}
+"""Services that Windlass 0.3 did not pass. As new keys they would break `Driver(**config)`, or hide a setting."""
+
+
+def context_for(hook: str, section: Mapping[str, Any], services: Mapping[str, Any]) -> contexts.DriverContext:
+    """Return the context for one of a hook's builders, from its plugin's section and the process's services."""
+    context = CONTEXTS.get(hook, contexts.DriverContext)
+    return context._combine(section, services, ATTRIBUTES_ONLY.get(hook, ()))  # noqa: SLF001 - not for plugins
+
+
+def let_yaml_dump_contexts() -> None:
+    """Make PyYAML write a context as a dictionary, which it does not do for a subclass by itself."""
+    from yaml.representer import Representer, SafeRepresenter  # noqa: PLC0415 - only third-party builders need it
+
+    for representer in (SafeRepresenter, Representer):
+        representer.add_multi_representer(contexts.DriverContext, SafeRepresenter.represent_dict)

@@ -176,7 +176,10 @@ class Client:
         patch_type: str = MERGE_PATCH,
         subresource: str = "",
     ) -> Obj:
-        """Patch an object. The default `patch_type` is a JSON merge patch."""
+        """Patch an object. `patch_type` is the media type, by default that of a JSON merge patch.
+
+        A strategic merge patch has `application/strategic-merge-patch+json`.
+        """
         path = path_of(resource, namespace, name, subresource)
         return await self._object("PATCH", path, body=patch, headers={"Content-Type": patch_type})
 

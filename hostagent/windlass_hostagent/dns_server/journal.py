@@ -135,6 +135,10 @@ class SavedView:
         """Return whether a journal was found."""
         return self._is_ready
 
+    def all_keys(self) -> Sequence[ServiceKey]:
+        """Return the keys of all Services and namespaces."""
+        return list(self._services)
+
     def has_namespace(self, namespace: str) -> bool:
         """Return whether a namespace exists."""
         return namespace in self._namespaces

@@ -14,7 +14,14 @@ class ImageProviders:
     """Calls the providers, and remembers their results for the restarts of containers."""
 
     def __init__(self, providers: Sequence[Extension[ImageProvider]] = ()) -> None:
-        self._providers = {provider.driver.registry: provider for provider in providers}
+        self._providers: dict[str, Extension[ImageProvider]] = {}
+        for provider in providers:
+            if not (registry := getattr(provider.driver, "registry", "")):
+                provider.calls.failure("registry", f"{provider.name} is not used: set its attribute `registry`")
+                continue
+            if earlier := self._providers.get(registry):
+                earlier.calls.failure("registry", f"{earlier.name} is not used: {provider.title} also has {registry}")
+            self._providers[registry] = provider
         self._names: dict[tuple[str, str], str] = {}
 
     def handles(self, image: str) -> bool:

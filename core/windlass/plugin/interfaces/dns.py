@@ -40,6 +40,10 @@ class ServiceView(Protocol):
         """Return whether the cache has been filled. Until then, a missing Service may exist."""
         ...
 
+    def all_keys(self) -> Sequence[tuple[str, str]]:
+        """Return the keys of all Services and namespaces, as in `on_change`, which reports only later changes."""
+        ...
+
     def has_namespace(self, namespace: str) -> bool:
         """Return whether a namespace exists."""
         ...

@@ -34,4 +34,4 @@ def task(job, submitted, elapsed, cpus):
 
 @hookimpl
 def register_trace_formats():
-    return [DriverRegistration("sacct", lambda _config: Sacct(), "the output of Slurm's sacct")]
+    return [DriverRegistration("sacct", lambda _context: Sacct(), "the output of Slurm's sacct")]

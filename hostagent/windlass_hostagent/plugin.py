@@ -1,12 +1,11 @@
 """Registration of `windlass hostagent`, its section of the configuration, and its DNS and device drivers."""
 
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 from marshmallow import Schema, ValidationError, fields, validate, validates_schema
 
-from windlass import CommandRegistration, DriverRegistration, hookimpl
+from windlass import CommandRegistration, DriverRegistration, NodeContext, hookimpl
 from windlass.objects import is_extended
 from windlass_hostagent.command_table import COMMANDS
 from windlass_hostagent.registries import RegistriesSchema
@@ -94,16 +93,16 @@ def register_config_schema() -> Mapping[str, Any]:
     return {"section": "windlass-hostagent", "schema": AgentSchema}
 
 
-def _build_dns(config: Mapping[str, Any]) -> Any:
+def _build_dns(context: NodeContext) -> Any:
     from windlass_hostagent.dns_server.driver import BuiltinDns  # noqa: PLC0415 - only the agent needs dnslib
 
-    return BuiltinDns(Path(config["state_dir"]) if config.get("dns_standby", True) else None)
+    return BuiltinDns(context.state_dir if context.config.get("dns_standby", True) else None)
 
 
-def _build_devices(config: Mapping[str, Any]) -> Any:
+def _build_devices(context: NodeContext) -> Any:
     from windlass_hostagent.devices.files import DeviceFiles  # noqa: PLC0415 - other commands start faster
 
-    return DeviceFiles(config["devices"]) if config.get("devices") else None
+    return DeviceFiles(context.config["devices"]) if context.config.get("devices") else None
 
 
 @hookimpl

@@ -3,10 +3,10 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 from windlass.errors import ConfigError
+from windlass.plugin.contexts import PrerequisitesContext, StoreContext
 from windlass.plugin.hookspecs import hookimpl
 from windlass.plugin.interfaces.prerequisites import Prerequisites
 from windlass.plugin.registration import DriverRegistration
@@ -15,26 +15,26 @@ from windlass.store.interface import Store
 from windlass.store.managed import MANAGED, ManagedFiles, read_servers
 
 
-def _memory(_config: Mapping[str, Any]) -> Store:
+def _memory(_context: StoreContext) -> Store:
     from windlass.store.memory import MemoryStore  # noqa: PLC0415 - a process pays only for the store that it opens
 
     return MemoryStore()
 
 
-def _sqlite(config: Mapping[str, Any]) -> Store:
+def _sqlite(context: StoreContext) -> Store:
     from windlass.store.sqlite import SqliteStore  # noqa: PLC0415
     from windlass.store.sqlite.file import FILE_NAME  # noqa: PLC0415
 
-    shared = int(config.get("workers", 1)) > 1
-    path = Path(config["data_dir"]) / FILE_NAME
-    return SqliteStore(path, shared=shared, verify=config.get("verify", True), convert=not shared)
+    shared = context.workers > 1
+    path = context.data_dir / FILE_NAME
+    return SqliteStore(path, shared=shared, verify=context.config.get("verify", True), convert=not shared)
 
 
-def _zookeeper(config: Mapping[str, Any]) -> Store:
+def _zookeeper(context: StoreContext) -> Store:
     from windlass.store.zookeeper import ZooKeeperStore  # noqa: PLC0415
     from windlass.store.zookeeper.url import parse_url  # noqa: PLC0415
 
-    url, data_dir, settings = config["url"], Path(config["data_dir"]), _zookeeper_settings(config)
+    url, data_dir, settings = context.url, context.data_dir, _zookeeper_settings(context.config)
     if url == MANAGED:
         from windlass.store.managed_metrics import ENSEMBLE_METRICS  # noqa: PLC0415
 
@@ -46,23 +46,23 @@ def _zookeeper(config: Mapping[str, Any]) -> Store:
     return ZooKeeperStore(hosts, credentials, settings=settings)
 
 
-def _zookeeper_settings(config: Mapping[str, Any]) -> Any:
+def _zookeeper_settings(settings: Mapping[str, Any]) -> Any:
     from windlass.store.zookeeper.settings import BULK_TIMEOUTS, ZooKeeperSettings  # noqa: PLC0415
 
-    defaults = BULK_TIMEOUTS if config.get("bulk") else {}
+    defaults = BULK_TIMEOUTS if settings.get("bulk") else {}
     try:
-        return ZooKeeperSettings(**{**defaults, **config.get("zookeeper", {})})
+        return ZooKeeperSettings(**{**defaults, **settings.get("zookeeper", {})})
     except TypeError as error:
         raise ConfigError(f"invalid settings for the zookeeper store: {error}") from error
 
 
-def _zookeeper_prerequisites(config: Mapping[str, Any]) -> Prerequisites:
+def _zookeeper_prerequisites(context: PrerequisitesContext) -> Prerequisites:
     from windlass.store.zookeeper.prerequisites import check_ensemble  # noqa: PLC0415
 
-    if config["url"] == MANAGED:  # the cluster manager checks the ensemble that it runs
+    if context.url == MANAGED:  # the cluster manager checks the ensemble that it runs
         return Prerequisites()
     return Prerequisites(
-        partial(check_ensemble, config["url"], _zookeeper_settings(config), thorough=config["thorough"])
+        partial(check_ensemble, context.url, _zookeeper_settings(context.config), thorough=context.thorough)
     )
 
 

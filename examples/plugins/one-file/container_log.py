@@ -17,4 +17,4 @@ class ContainerLog:
 
 @windlass.hookimpl
 def register_container_listeners():
-    return [windlass.DriverRegistration("container-log", lambda _config: ContainerLog())]
+    return [windlass.DriverRegistration("container-log", lambda _context: ContainerLog())]

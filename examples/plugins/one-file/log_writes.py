@@ -16,4 +16,4 @@ class LogWrites:
 
 @windlass.hookimpl
 def register_middleware():
-    return [windlass.DriverRegistration("log-writes", lambda _config: LogWrites())]
+    return [windlass.DriverRegistration("log-writes", lambda _context: LogWrites())]

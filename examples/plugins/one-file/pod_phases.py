@@ -17,4 +17,4 @@ class PodPhases:
 
 @windlass.hookimpl
 def register_routes():
-    return [windlass.DriverRegistration("pod-phases", lambda _config: {"/pod-phases/{namespace}": PodPhases()})]
+    return [windlass.DriverRegistration("pod-phases", lambda _context: {"/pod-phases/{namespace}": PodPhases()})]

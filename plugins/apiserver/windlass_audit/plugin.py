@@ -6,7 +6,7 @@ from typing import Any
 
 from marshmallow import Schema, fields, validate
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, HttpContext, hookimpl
 
 windlass_hookspec_versions = (1,)
 ABSOLUTE = validate.Regexp("^/", error="must be an absolute path")
@@ -39,16 +39,18 @@ class AuditSchema(Schema):
     )
 
 
-def _build(config: Mapping[str, Any]) -> Any:
-    if "path" not in config:
+def _build(context: HttpContext) -> Any:
+    if "path" not in context.config:
         return None
     from windlass_audit.log_file import LogFile  # noqa: PLC0415 - every process loads this module
     from windlass_audit.middleware import Audit  # noqa: PLC0415
     from windlass_audit.policy import DEFAULT_POLICY, load_policy  # noqa: PLC0415
 
-    policy = load_policy(Path(config["policy"])) if "policy" in config else DEFAULT_POLICY
-    file = LogFile(Path(config["path"]), config["max_megabytes"] * 1024 * 1024, config["max_backups"])
-    return Audit(policy, file, config["clock"])
+    policy = load_policy(Path(context.config["policy"])) if "policy" in context.config else DEFAULT_POLICY
+    file = LogFile(
+        Path(context.config["path"]), context.config["max_megabytes"] * 1024 * 1024, context.config["max_backups"]
+    )
+    return Audit(policy, file, context.clock)
 
 
 @hookimpl(tryfirst=True)

@@ -5,7 +5,7 @@ from typing import Any
 
 from marshmallow import Schema, fields
 
-from windlass import DriverRegistration, hookimpl
+from windlass import AuthenticatorContext, DriverRegistration, hookimpl
 from windlass.plugin.interfaces.authn import Authenticator
 from windlass_oidc.options import OidcSchema
 
@@ -20,12 +20,12 @@ class AuthSchema(Schema):
     )
 
 
-def _build(config: Mapping[str, Any]) -> Authenticator | None:
-    if not config.get("oidc"):
+def _build(context: AuthenticatorContext) -> Authenticator | None:
+    if not context.config.get("oidc"):
         return None
     from windlass_oidc.authenticator import OidcAuthenticator  # noqa: PLC0415 - every process loads this module
 
-    return OidcAuthenticator(config["oidc"], config["clock"])
+    return OidcAuthenticator(context.config["oidc"], context.clock)
 
 
 @hookimpl

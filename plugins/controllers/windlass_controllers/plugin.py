@@ -6,7 +6,7 @@ from typing import Any
 
 from marshmallow import Schema, ValidationError, fields, validate, validates
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, MetricsContext, hookimpl
 from windlass.plugin.interfaces.controller import ControllerRegistration
 
 
@@ -61,10 +61,10 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 def register_metrics_sources() -> Sequence[DriverRegistration]:
     """Return the source for metrics that pods expose in the Prometheus text format."""
 
-    def build(config: Mapping[str, Any]) -> Any:
+    def build(context: MetricsContext) -> Any:
         from windlass_controllers.horizontalpodautoscaler.published import PublishedMetrics  # noqa: PLC0415
 
-        return PublishedMetrics(config["client"], config["clock"])
+        return PublishedMetrics(context.client, context.clock)
 
     return [DriverRegistration("published", build, "metrics that pods expose in the Prometheus text format")]
 
@@ -73,15 +73,15 @@ def register_metrics_sources() -> Sequence[DriverRegistration]:
 def register_metrics_apis() -> Sequence[DriverRegistration]:
     """Return the sources for the aggregated metrics APIs. They are last, because an adapter may claim any metric name."""
 
-    def build_custom(config: Mapping[str, Any]) -> Any:
+    def build_custom(context: MetricsContext) -> Any:
         from windlass_controllers.horizontalpodautoscaler.metrics_apis import CustomMetrics  # noqa: PLC0415
 
-        return CustomMetrics(config["client"], config["clock"])
+        return CustomMetrics(context.client, context.clock)
 
-    def build_external(config: Mapping[str, Any]) -> Any:
+    def build_external(context: MetricsContext) -> Any:
         from windlass_controllers.horizontalpodautoscaler.metrics_apis import ExternalMetrics  # noqa: PLC0415
 
-        return ExternalMetrics(config["client"], config["clock"])
+        return ExternalMetrics(context.client, context.clock)
 
     return [
         DriverRegistration("custom-metrics-api", build_custom, "Pods and Object metrics from custom.metrics.k8s.io"),

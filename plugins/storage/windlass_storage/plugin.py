@@ -1,22 +1,25 @@
 """Registers the built-in volume drivers, through the same hook as third-party ones."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from pkgutil import resolve_name
 from typing import Any
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, hookimpl
 
 windlass_hookspec_versions = (1,)
 DEFAULT_STATE = "/var/lib/windlass/volumes"
 
 
-def _stateless(name: str) -> Callable[[Mapping[str, Any]], Any]:
+def _stateless(name: str) -> Callable[[NodeContext], Any]:
     """Return a builder that imports the driver's class when it is called: every process loads this module."""
-    return lambda _config: resolve_name(f"windlass_storage.{name}")()
+    return lambda _context: resolve_name(f"windlass_storage.{name}")()
 
 
-def _with_state(name: str) -> Callable[[Mapping[str, Any]], Any]:
-    return lambda config: resolve_name(f"windlass_storage.{name}")(config.get("state_dir") or DEFAULT_STATE)
+def _with_state(name: str) -> Callable[[NodeContext], Any]:
+    def build(context: NodeContext) -> Any:
+        return resolve_name(f"windlass_storage.{name}")(str(context.state_dir or DEFAULT_STATE))
+
+    return build
 
 
 @hookimpl

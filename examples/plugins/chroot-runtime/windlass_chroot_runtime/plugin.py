@@ -10,7 +10,7 @@ from typing import Any
 import marshmallow
 from marshmallow import fields
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, hookimpl
 
 
 class Section(marshmallow.Schema):
@@ -19,10 +19,10 @@ class Section(marshmallow.Schema):
     images = fields.Dict(keys=fields.String(), values=fields.String(), load_default=dict)
 
 
-def _build(config: Mapping[str, Any]) -> Any:
+def _build(context: NodeContext) -> Any:
     from windlass_chroot_runtime.driver import ChrootDriver  # only where it runs
 
-    return ChrootDriver(config["state_dir"], config["images"])
+    return ChrootDriver(str(context.state_dir), context.config["images"])
 
 
 @hookimpl

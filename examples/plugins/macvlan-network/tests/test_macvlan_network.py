@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from windlass_macvlan_network.plugin import FORWARDING, MacvlanDriver
 
-from windlass import NetworkDriverError, NodeNetworkConfig
+from windlass import NetworkDriverError, NodeContext, NodeNetworkConfig
 from windlass.testing.conformance.network import NetworkConformance
 from windlass.testing.netns import private_network
 
@@ -34,7 +34,7 @@ class TestMacvlan(NetworkConformance):
             for link in ("wire0", "wire1"):
                 ip("link", "set", link, "up")
             FORWARDING.write_text("0")  # a new namespace inherits the machine's setting
-            driver = MacvlanDriver({"parent": "wire0"})
+            driver = MacvlanDriver(NodeContext(config={"parent": "wire0"}, state_dir=tmp_path))
             await self.set_up(
                 driver, NodeNetworkConfig("node1", "192.0.2.1", ("10.9.1.0/24",), ("10.9.0.0/16",), (), str(tmp_path))
             )
@@ -71,7 +71,7 @@ class TestMacvlan(NetworkConformance):
 async def test_a_missing_parent_error_names_the_setting(tmp_path, parent, why):
     with private_network():
         ip("link", "add", "wire0", "type", "veth", "peer", "name", "wire1")
-        driver = MacvlanDriver({"parent": parent})
+        driver = MacvlanDriver(NodeContext(config={"parent": parent}, state_dir=tmp_path))
         with pytest.raises(
             NetworkDriverError, match=rf'{why}.*parent = "LINK".*macvlan-network\].*--config FILE.*wire0'
         ):

@@ -14,7 +14,7 @@ from typing import Any
 
 import marshmallow
 
-from windlass import Attachment, DriverRegistration, NetworkDriverError, NodeNetworkConfig, hookimpl
+from windlass import Attachment, DriverRegistration, NetworkDriverError, NodeContext, NodeNetworkConfig, hookimpl
 from windlass_hostlib.hostnet.ipam import FileIpam
 
 HOST_LINK = "wlmacvlan0"
@@ -35,8 +35,8 @@ class Section(marshmallow.Schema):
 class MacvlanDriver:
     """A `NetworkDriver`: see `windlass.plugin.interfaces.network` for each method's contract."""
 
-    def __init__(self, config: Mapping[str, Any]) -> None:
-        self._parent = config["parent"]
+    def __init__(self, context: NodeContext) -> None:
+        self._parent = context.config["parent"]
         self._range = ipaddress.ip_network("0.0.0.0/32")
         self._cluster_cidrs: Sequence[str] = ()
         self._ipam: FileIpam | None = None

@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 from windlass_queue_length import plugin
 
-from windlass import MetricQuery
+from windlass import MetricQuery, MetricsContext
 
 QUERY = "SELECT count(*) FROM jobs"
 WORKER = """
@@ -42,7 +42,7 @@ def jobs(tmp_path):
 
 
 async def test_only_metrics_with_a_query_have_a_value(jobs):
-    source = plugin.QueueLength({"database": jobs, "queries": {"jobs-waiting": QUERY}})
+    source = plugin.QueueLength(MetricsContext.of({"database": jobs, "queries": {"jobs-waiting": QUERY}}))
     assert await source.external_metric(MetricQuery("default", "jobs-waiting")) == 100
     assert await source.external_metric(MetricQuery("default", "other")) is None
 

@@ -14,7 +14,7 @@ from typing import Any
 
 import marshmallow
 
-from windlass import DriverRegistration, MetricQuery, hookimpl
+from windlass import DriverRegistration, MetricQuery, MetricsContext, hookimpl
 
 
 class Section(marshmallow.Schema):
@@ -29,8 +29,8 @@ class Section(marshmallow.Schema):
 class QueueLength:
     """Provides the external metrics that have a configured query."""
 
-    def __init__(self, config: Mapping[str, Any]) -> None:
-        self._database, self._queries = config["database"], config["queries"]
+    def __init__(self, context: MetricsContext) -> None:
+        self._database, self._queries = context.config["database"], context.config["queries"]
 
     async def pods_metric(self, query: MetricQuery, pods: Sequence[Mapping[str, Any]]) -> None:
         """Return None: there are no pod metrics."""

@@ -4,7 +4,7 @@ import pluggy
 import pytest
 from windlass_require_labels.plugin import Hooks, RequireLabels, add_hooks
 
-from windlass import AdmissionRequest, InvalidError, UserInfo, hookimpl
+from windlass import AdmissionRequest, DriverContext, InvalidError, UserInfo, hookimpl
 
 
 def request(labels, owners=(), old=None, subresource=""):
@@ -29,24 +29,24 @@ def request(labels, owners=(), old=None, subresource=""):
 
 def test_a_missing_label_is_rejected_and_named():
     with pytest.raises(InvalidError, match="'team'"):
-        RequireLabels({"labels": ["team"]}).validate(request({}))
+        RequireLabels(DriverContext(config={"labels": ["team"]})).validate(request({}))
 
 
 def test_labelled_and_owned_workloads_pass():
-    plugin = RequireLabels({"labels": ["team"]})
+    plugin = RequireLabels(DriverContext(config={"labels": ["team"]}))
     plugin.validate(request({"team": "a"}))
     plugin.validate(request({}, owners=[{"kind": "ReplicaSet"}]))
 
 
 def test_an_update_may_not_remove_a_label():
-    plugin = RequireLabels({"labels": ["team"]})
+    plugin = RequireLabels(DriverContext(config={"labels": ["team"]}))
     with pytest.raises(InvalidError, match="'team'"):
         plugin.validate(request({}, old={"team": "a"}))
     plugin.validate(request({"team": "b"}, old={"team": "a"}))
 
 
 def test_existing_unlabelled_workloads_and_status_writes_pass():
-    plugin = RequireLabels({"labels": ["team"]})
+    plugin = RequireLabels(DriverContext(config={"labels": ["team"]}))
     plugin.validate(request({"tier": "x"}, old={}))
     plugin.validate(request({}, old={"team": "a"}, subresource="status"))
 
@@ -61,4 +61,4 @@ def test_another_plugin_can_exempt_a_workload(monkeypatch):
     manager = pluggy.PluginManager("windlass")
     manager.register(Exemptions())
     add_hooks(manager)
-    RequireLabels({"labels": ["team"]}).validate(request({}))
+    RequireLabels(DriverContext(config={"labels": ["team"]})).validate(request({}))

@@ -11,7 +11,7 @@ from typing import Any
 import marshmallow
 import pluggy
 
-from windlass import AdmissionRequest, DriverRegistration, InvalidError, hookimpl, hookspec
+from windlass import AdmissionRequest, DriverContext, DriverRegistration, InvalidError, hookimpl, hookspec
 
 log = logging.getLogger(__name__)
 WORKLOADS = frozenset({"deployments", "replicasets", "pods"})
@@ -38,8 +38,8 @@ class RequireLabels:
 
     name = "RequireLabels"
 
-    def __init__(self, config: Mapping[str, Any]) -> None:
-        self._labels = tuple(config["labels"])
+    def __init__(self, context: DriverContext) -> None:
+        self._labels = tuple(context.config["labels"])
 
     def admit(self, request: AdmissionRequest) -> None:
         """Change nothing."""

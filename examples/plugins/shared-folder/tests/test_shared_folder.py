@@ -3,7 +3,7 @@
 import pytest
 from windlass_shared_folder.plugin import SharedFolderDriver
 
-from windlass import PublishRequest, VolumeAccess, VolumeDriverError
+from windlass import NodeContext, PublishRequest, VolumeAccess, VolumeDriverError
 from windlass.testing.conformance.volume import VolumeConformance
 
 
@@ -16,7 +16,7 @@ class TestSharedFolder(VolumeConformance):
 
     @pytest.fixture
     def driver(self, tmp_path):
-        return SharedFolderDriver({"root": str(tmp_path / "shared")})
+        return SharedFolderDriver(NodeContext(config={"root": str(tmp_path / "shared")}, state_dir=tmp_path))
 
     @pytest.fixture
     def volume(self):

@@ -14,6 +14,7 @@ import marshmallow
 
 from windlass import (
     DriverRegistration,
+    NodeContext,
     Published,
     PublishRequest,
     VolumeAccess,
@@ -38,8 +39,8 @@ class SharedFolderDriver:
     sources = ("shared-folder.example.com",)
     stages = False
 
-    def __init__(self, config: Mapping[str, Any]) -> None:
-        self._root = Path(config["root"])
+    def __init__(self, context: NodeContext) -> None:
+        self._root = Path(context.config["root"])
 
     async def node_stage_volume(self, persistent_volume: dict[str, Any], staging: str) -> None:
         """Do nothing: there is nothing to attach."""

@@ -11,7 +11,7 @@ from typing import Any
 
 import marshmallow
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, hookimpl
 
 
 class Section(marshmallow.Schema):
@@ -21,10 +21,12 @@ class Section(marshmallow.Schema):
     max_volumes = marshmallow.fields.Integer(load_default=256, validate=marshmallow.validate.Range(min=1))
 
 
-def _build(config: Mapping[str, Any]) -> Any:
+def _build(context: NodeContext) -> Any:
     from windlass_sqlite_volumes.driver import SqliteVolumes  # only where it runs
 
-    return SqliteVolumes(Path(config["database"] or f"{config['state_dir']}/volumes.db"), config["max_volumes"])
+    return SqliteVolumes(
+        Path(context.config["database"] or context.state_dir / "volumes.db"), context.config["max_volumes"]
+    )
 
 
 @hookimpl

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 from marshmallow import Schema, fields, validate
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverContext, DriverRegistration, hookimpl
 from windlass_admission.pod_security.levels import LEVELS, MODES, VERSION
 
 if TYPE_CHECKING:
@@ -44,16 +44,16 @@ class PodSecuritySchema(Schema):
     )
 
 
-def build(config: Mapping[str, Any]) -> "PodSecurity":
+def build(context: DriverContext) -> "PodSecurity":
     """Build the plugin from its section."""
     from windlass_admission.pod_security.admission import Exemptions, PodSecurity, Policy  # noqa: PLC0415
 
     return PodSecurity(
-        {mode: Policy(config[mode], config[f"{mode}_version"]) for mode in MODES},
+        {mode: Policy(context.config[mode], context.config[f"{mode}_version"]) for mode in MODES},
         Exemptions(
-            frozenset(config["exempt_namespaces"]),
-            frozenset(config["exempt_usernames"]),
-            frozenset(config["exempt_runtime_classes"]),
+            frozenset(context.config["exempt_namespaces"]),
+            frozenset(context.config["exempt_usernames"]),
+            frozenset(context.config["exempt_runtime_classes"]),
         ),
     )
 

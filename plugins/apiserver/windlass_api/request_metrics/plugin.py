@@ -16,6 +16,7 @@ from prometheus_client import CollectorRegistry, Metric, generate_latest
 from prometheus_client.core import CounterMetricFamily, HistogramMetricFamily
 from prometheus_client.registry import Collector
 
+from windlass import HttpContext
 from windlass.aio.fairness import offload
 from windlass.caches import transient
 from windlass.plugin.apiserver import ServerRegistration
@@ -174,6 +175,10 @@ def _build_middleware(server: "Server") -> RequestMetrics:
     return middleware
 
 
+def _build_exposition(context: HttpContext) -> dict[str, Exposition]:
+    return {"/metrics": Exposition(context.metrics)}
+
+
 @hookimpl
 def register_middleware() -> Sequence[ServerRegistration[RequestMetrics]]:
     """Register the request counter."""
@@ -183,7 +188,7 @@ def register_middleware() -> Sequence[ServerRegistration[RequestMetrics]]:
 @hookimpl
 def register_routes() -> Sequence[DriverRegistration]:
     """Register `/metrics`."""
-    return [DriverRegistration("metrics", lambda config: {"/metrics": Exposition(config["metrics"])}, "/metrics")]
+    return [DriverRegistration("metrics", _build_exposition, "/metrics")]
 
 
 @hookimpl

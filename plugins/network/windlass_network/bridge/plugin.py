@@ -5,7 +5,7 @@ from typing import Any
 
 from marshmallow import Schema, ValidationError, fields, validate
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, hookimpl
 from windlass_network.bridge.modes import MODES
 
 windlass_hookspec_versions = (1,)
@@ -51,10 +51,10 @@ class BridgeSchema(NodeNetworkSchema):
     )
 
 
-def _build(config: Mapping[str, Any]) -> Any:
+def _build(context: NodeContext) -> Any:
     from windlass_network.bridge.driver import build  # noqa: PLC0415 - pyroute2 is large: only where it runs
 
-    return build(config)
+    return build(context.config)
 
 
 @hookimpl

@@ -5,7 +5,7 @@ from typing import Any
 
 from marshmallow import ValidationError, fields, validate, validates_schema
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, hookimpl
 from windlass_network.bridge.modes import MODES
 from windlass_network.bridge.plugin import NodeNetworkSchema
 from windlass_network.cni.conflist import BIN_DIRS, EXTERNAL, read_text
@@ -53,10 +53,10 @@ class CniSchema(NodeNetworkSchema):
             raise ValidationError("set conflist or conf_dir, not both")
 
 
-def _build(config: Mapping[str, Any]) -> Any:
+def _build(context: NodeContext) -> Any:
     from windlass_network.cni.driver import CniDriver  # noqa: PLC0415 - pyroute2 is large
 
-    return CniDriver(config)
+    return CniDriver(context.config)
 
 
 @hookimpl

@@ -60,7 +60,7 @@ def _check_nginx() -> Iterator[Finding]:
 @hookimpl
 def register_prerequisites() -> Sequence[DriverRegistration]:
     """Register the check for `windlass up --ingress`."""
-    return [DriverRegistration("commands/ingress", lambda _config: Prerequisites(_check_nginx))]
+    return [DriverRegistration("commands/ingress", lambda _context: Prerequisites(_check_nginx))]
 
 
 @hookimpl

@@ -1,14 +1,14 @@
 """Registration of the nftables proxy."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, hookimpl
 
 windlass_hookspec_versions = (1,)
 
 
-def _build(_config: Mapping[str, Any]) -> Any:
+def _build(_context: NodeContext) -> Any:
     from windlass_network.nftables.driver import NftablesProxy  # noqa: PLC0415 - pyroute2 is large: only where it runs
 
     return NftablesProxy()

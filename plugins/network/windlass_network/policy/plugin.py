@@ -1,17 +1,17 @@
 """Registration of the nftables enforcement of NetworkPolicies."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, hookimpl
 
 windlass_hookspec_versions = (1,)
 
 
-def _build(config: Mapping[str, Any]) -> Any:
+def _build(context: NodeContext) -> Any:
     from windlass_network.policy.driver import NftablesPolicies  # noqa: PLC0415 - only where it runs
 
-    return NftablesPolicies(str(config["node_name"]))
+    return NftablesPolicies(context.node_name)
 
 
 @hookimpl

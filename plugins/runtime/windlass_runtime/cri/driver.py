@@ -11,7 +11,7 @@ from typing import Any
 
 from grpclib.const import Status
 
-from windlass import Clock, ConfigError, RuntimeDriverError
+from windlass import Clock, ConfigError, NodeContext, RuntimeDriverError
 from windlass.aio import shielded
 from windlass.clock import SystemClock
 from windlass.plugin.interfaces.runtime import (
@@ -432,16 +432,18 @@ class CriDriver:
         return self._inventory.events.follow()
 
 
-def build(config: Mapping[str, Any], *, is_own_daemon: bool) -> CriDriver:
-    """Build the driver from its configuration section. Raises ConfigError."""
+def build(values: Mapping[str, Any], *, is_own_daemon: bool) -> CriDriver:
+    """Build the driver from its context. Raises ConfigError."""
+    context = NodeContext.of(values)
+    config = context.config
     endpoint = config.get("endpoint") or endpoint_of(config)
     if not endpoint.startswith("unix:///"):
         raise ConfigError(f"{NO_ENDPOINT}; pass --runtime-endpoint unix://PATH")
-    state_dir = Path(config["state_dir"]).absolute()
+    state_dir = context.state_dir.absolute()
     limits = {key: config[key] for key in ("log_max_bytes", "log_max_files") if key in config}
-    settings = Settings(str(config.get("node_name", "")), state_dir, LogSettings(state_dir / "logs", **limits))
+    settings = Settings(context.node_name, state_dir, LogSettings(state_dir / "logs", **limits))
     if is_own_daemon:
-        settings = replace(settings, registries=RegistrySettings.from_config(config, os.environ))
+        settings = replace(settings, registries=RegistrySettings.from_config(context, os.environ))
     else:
         settings = replace(
             settings, cgroup_driver=config.get("cgroup_driver", "cgroupfs"), cni_dirs=cni.directories(config)

@@ -6,7 +6,7 @@ from typing import Any
 
 from marshmallow import Schema, fields, validate
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
 
 windlass_hookspec_versions = (1,)
 
@@ -64,10 +64,10 @@ class CriSchema(Schema):
     )
 
 
-def _build(config: Mapping[str, Any], *, is_own_daemon: bool) -> Any:
+def _build(context: NodeContext, *, is_own_daemon: bool) -> Any:
     from windlass_runtime.cri.driver import build  # noqa: PLC0415 - gRPC and protobuf are large: only where it runs
 
-    return build(config, is_own_daemon=is_own_daemon)
+    return build(context, is_own_daemon=is_own_daemon)
 
 
 @hookimpl
@@ -81,10 +81,10 @@ def register_runtimes() -> Sequence[DriverRegistration]:
     ]
 
 
-def _prerequisites(config: Mapping[str, Any], *, is_own_daemon: bool) -> Any:
+def _prerequisites(context: PrerequisitesContext, *, is_own_daemon: bool) -> Any:
     from windlass_runtime.cri import prerequisites  # noqa: PLC0415 - only commands need it
 
-    return prerequisites.of_containerd(config) if is_own_daemon else prerequisites.of_socket(config)
+    return prerequisites.of_containerd(context) if is_own_daemon else prerequisites.of_socket(context)
 
 
 @hookimpl

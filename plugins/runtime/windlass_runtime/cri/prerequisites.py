@@ -4,14 +4,13 @@ import asyncio
 import os
 from collections.abc import Iterator, Mapping
 from functools import partial
-from pathlib import Path
 from typing import Any
 
-from windlass import RuntimeDriverError
+from windlass import PrerequisitesContext, RuntimeDriverError
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
 from windlass_hostlib.hostnet.tools import find_tool
 from windlass_oci.registries.checks import check_settings
-from windlass_oci.registries.settings import CONFIG_KEY, RegistrySettings
+from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime.cri import cni, containerd
 
 VARIABLE = "CONTAINER_RUNTIME_ENDPOINT"
@@ -25,23 +24,21 @@ MOUNT_OPTION_SYNTAX = frozenset(',:"\\')
 AS_ROOT = "run the command with sudo, or use --runtime hollow to simulate containers"
 
 
-def endpoint_of(config: Mapping[str, Any]) -> str:
+def endpoint_of(settings: Mapping[str, Any]) -> str:
     """Return the socket that the user has named, or ''."""
-    return str(os.environ.get(VARIABLE) or config.get("endpoint", ""))
+    return str(os.environ.get(VARIABLE) or settings.get("endpoint", ""))
 
 
-def of_containerd(config: Mapping[str, Any]) -> Prerequisites:
+def of_containerd(context: PrerequisitesContext) -> Prerequisites:
     """Return the prerequisites of a node with its own containerd."""
-    registries = RegistrySettings.from_config(config, os.environ)
-    daemon = containerd.daemon(
-        Path(config["state_dir"]), Path(config["run_dir"]), config.get("handlers", {}), registries
-    )
-    return Prerequisites(partial(_check_containerd, config, registries), daemon=daemon)
+    registries = RegistrySettings.from_config(context, os.environ)
+    daemon = containerd.daemon(context.state_dir, context.run_dir, context.config.get("handlers", {}), registries)
+    return Prerequisites(partial(_check_containerd, context, registries), daemon=daemon)
 
 
-def _check_containerd(config: Mapping[str, Any], registries: RegistrySettings) -> Iterator[Finding]:
+def _check_containerd(context: PrerequisitesContext, registries: RegistrySettings) -> Iterator[Finding]:
     failure = partial(Finding, Level.FAILED, "containerd")
-    handlers = containerd.HANDLERS | config.get("handlers", {})
+    handlers = containerd.HANDLERS | context.config.get("handlers", {})
     programs = ["containerd", "ctr", *map(containerd.program_of, (containerd.RUNC_SHIM, handlers["runc"]))]
     if missing := [name for name in programs if not find_tool(name)]:
         fix = "install containerd and runc (`apt install containerd`), or use --runtime process"
@@ -49,9 +46,9 @@ def _check_containerd(config: Mapping[str, Any], registries: RegistrySettings) -
         return
     if os.geteuid() != 0:
         yield failure("containerd needs root", AS_ROOT)
-    if found := sorted(MOUNT_OPTION_SYNTAX.intersection(config["state_dir"])):
+    if found := sorted(MOUNT_OPTION_SYNTAX.intersection(str(context.state_dir))):
         yield failure(f"containerd cannot keep images in a path with {found[0]!r}", "use another --data-dir")
-    for name, handler in config.get("handlers", {}).items():
+    for name, handler in context.config.get("handlers", {}).items():
         if not find_tool(program := containerd.program_of(handler)):
             detail = f"pods with the handler {name} will not start, because {program} is not installed"
             yield Finding(Level.WARNING, "containerd", detail, "install it, or correct `handlers`")
@@ -67,29 +64,29 @@ def _check_containerd(config: Mapping[str, Any], registries: RegistrySettings) -
     yield from check_settings(registries)
 
 
-def of_socket(config: Mapping[str, Any]) -> Prerequisites:
+def of_socket(context: PrerequisitesContext) -> Prerequisites:
     """Return the prerequisites of a node on a runtime that the user runs."""
-    return Prerequisites(partial(_check_socket, config), endpoint_variable=VARIABLE)
+    return Prerequisites(partial(_check_socket, context), endpoint_variable=VARIABLE)
 
 
-def _check_socket(config: Mapping[str, Any]) -> Iterator[Finding]:
-    failure, endpoint = partial(Finding, Level.FAILED, "cri"), endpoint_of(config)
-    if not endpoint and config["thorough"]:
+def _check_socket(context: PrerequisitesContext) -> Iterator[Finding]:
+    failure, endpoint = partial(Finding, Level.FAILED, "cri"), endpoint_of(context.config)
+    if not endpoint and context.thorough:
         yield Finding(Level.SKIPPED, "cri", f"{VARIABLE} is not set")
     elif not endpoint.startswith("unix:///"):
         yield failure(NO_ENDPOINT, f"set {VARIABLE}=unix://PATH, or use --runtime containerd")
-    elif config["simulated"]:
+    elif context.simulated:
         yield failure("the hosts of --nodes cannot share one CRI socket", "use --runtime containerd")
     elif os.geteuid() != 0:
         yield failure("a CRI runtime needs root", AS_ROOT)
     else:
-        yield from asyncio.run(_inspect(endpoint, config))
-        if config.get(CONFIG_KEY):
+        yield from asyncio.run(_inspect(endpoint, context))
+        if context.image_registries:
             detail = "the setting `registries` does not apply to a runtime that Windlass does not start"
             yield Finding(Level.WARNING, "cri", detail, "configure that runtime, or use --runtime containerd")
 
 
-async def _inspect(endpoint: str, config: Mapping[str, Any]) -> list[Finding]:
+async def _inspect(endpoint: str, context: PrerequisitesContext) -> list[Finding]:
     from windlass_runtime.cri.client import UNAVAILABLE, CriClient  # noqa: PLC0415 - other runtimes' commands need no gRPC
 
     client = CriClient(endpoint)
@@ -104,7 +101,7 @@ async def _inspect(endpoint: str, config: Mapping[str, Any]) -> list[Finding]:
         client.close()
     findings = [Finding(Level.OK, "cri", f"{version.runtime_name} {version.runtime_version} at {endpoint}")]
     for condition in status.status.conditions:
-        if condition.type == "NetworkReady" and not condition.status and not cni.directories(config):
+        if condition.type == "NetworkReady" and not condition.status and not cni.directories(context.config):
             fix = "set `cni_conf_dir` of the plugin windlass-runtime-cri, so that pods use Windlass's network"
             findings.append(Finding(Level.WARNING, "cri", f"the runtime has no pod network: {condition.message}", fix))
     return findings

@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from windlass import Clock, RuntimeDriverError
+from windlass import Clock, NodeContext, RuntimeDriverError
 from windlass.aio import every
 from windlass.clock import SystemClock
 from windlass.logs import get_logger
@@ -420,19 +420,21 @@ async def read_profile(name: str) -> str:
         raise RuntimeDriverError(message, reason="CreateContainerError") from error
 
 
-def build(config: Mapping[str, Any]) -> DockerDriver:
-    """Build the driver from its configuration section."""
+def build(values: Mapping[str, Any]) -> DockerDriver:
+    """Build the driver from its context."""
+    context = NodeContext.of(values)
+    config = context.config
     engine = DockerEngine(
         str(config.get("endpoint") or os.environ.get("DOCKER_HOST") or DEFAULT_ENDPOINT),
         call_seconds=float(config.get("call_seconds") or 30.0),
     )
     place = translate.Place(
-        node_name=str(config.get("node_name", "")),
+        node_name=context.node_name,
         oom_floor=lowest_oom_score_adj(),
         ulimits=dict(config.get("ulimits") or {}),
         withheld=capabilities.withheld(),
     )
-    state_dir = Path(config["state_dir"]).absolute() if config.get("state_dir") else None
+    state_dir = context.state_dir.absolute() if context.state_dir else None
     owned = OwnedImages(state_dir / "images.json" if state_dir else None)
     images = Images(engine, owned, float(config.get("pull_progress_seconds") or PULL_PROGRESS_SECONDS))
     return DockerDriver(engine, images, place=place, clock=config.get("clock") or SystemClock(), state_dir=state_dir)

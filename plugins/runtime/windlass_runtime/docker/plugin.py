@@ -5,7 +5,7 @@ from typing import Any
 
 from marshmallow import Schema, fields, validate
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
 
 windlass_hookspec_versions = (1,)
 
@@ -38,10 +38,10 @@ class DockerSchema(Schema):
     )
 
 
-def _build(config: Mapping[str, Any]) -> Any:
+def _build(context: NodeContext) -> Any:
     from windlass_runtime.docker.driver import build  # noqa: PLC0415 - the Docker SDK is large: only where it runs
 
-    return build(config)
+    return build(context)
 
 
 @hookimpl
@@ -50,10 +50,10 @@ def register_runtimes() -> Sequence[DriverRegistration]:
     return [DriverRegistration("docker", _build, "Containers on a local Docker daemon")]
 
 
-def _prerequisites(config: Mapping[str, Any]) -> Any:
+def _prerequisites(context: PrerequisitesContext) -> Any:
     from windlass_runtime.docker.prerequisites import build  # noqa: PLC0415 - only commands need it
 
-    return build(config)
+    return build(context)
 
 
 @hookimpl

@@ -3,17 +3,17 @@
 import os
 import shutil
 import socket
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import closing
 from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Any
 from urllib.parse import urlsplit
 
+from windlass import PrerequisitesContext
 from windlass.plugin.interfaces.prerequisites import Daemon, Finding, Level, Prerequisites
 from windlass_oci.registries.checks import check_docker
-from windlass_oci.registries.settings import CONFIG_KEY, RegistrySettings
+from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime.docker.cdi import check_cdi
 
 CHECK = "docker"
@@ -27,15 +27,14 @@ MOUNT_OPTION_SYNTAX = frozenset(',"\\')
 """dockerd puts its data directory into overlayfs' options without escaping these."""
 
 
-def build(config: Mapping[str, Any]) -> Prerequisites:
+def build(context: PrerequisitesContext) -> Prerequisites:
     """Return the prerequisites of one node."""
-    endpoint = os.environ.get(VARIABLE) or config.get("endpoint") or DEFAULT_ENDPOINT
-    if config["simulated"]:
-        state_dir = Path(config["state_dir"])
-        daemon = _private_daemon(state_dir, Path(config["run_dir"]))
-        return Prerequisites(partial(_check_dockerd, state_dir), daemon=daemon)
+    endpoint = os.environ.get(VARIABLE) or context.config.get("endpoint") or DEFAULT_ENDPOINT
+    if context.simulated:
+        daemon = _private_daemon(context.state_dir, context.run_dir)
+        return Prerequisites(partial(_check_dockerd, context.state_dir), daemon=daemon)
     return Prerequisites(
-        partial(_check_daemon, endpoint, config),
+        partial(_check_daemon, endpoint, context),
         systemd_units=("docker.service",),
         endpoint_variable=VARIABLE,
         auto_priority=lambda: 0 if _connection_error(endpoint) else AUTO_PRIORITY,
@@ -66,7 +65,7 @@ def _is_local(endpoint: str) -> bool:
         return False
 
 
-def _check_daemon(endpoint: str, config: Mapping[str, Any]) -> Iterator[Finding]:
+def _check_daemon(endpoint: str, context: PrerequisitesContext) -> Iterator[Finding]:
     if not _is_local(endpoint):
         detail = f"the Docker daemon at {endpoint} is on another machine, and a node needs a local one"
         yield Finding(Level.FAILED, CHECK, detail, f"unset {VARIABLE}, or use --runtime process")
@@ -76,12 +75,12 @@ def _check_daemon(endpoint: str, config: Mapping[str, Any]) -> Iterator[Finding]
     elif error:
         fix = "start it (`systemctl start docker`), or use --runtime process"
         yield Finding(Level.FAILED, CHECK, f"no Docker daemon responds at {endpoint}", fix)
-    elif config["has_pod_network"] and os.geteuid() != 0:
+    elif context.has_pod_network and os.geteuid() != 0:
         # The agent could not attach pods, and would send their probes to this machine's own ports.
         yield Finding(Level.FAILED, CHECK, "without root, pods on Docker would have no network", AS_ROOT)
-    elif config["thorough"] or CONFIG_KEY in config:
+    elif context.thorough or context.image_registries:
         # The shell's proxy is no reason to expect one in the daemon.
-        yield from _inspect(endpoint, RegistrySettings.from_config(config, {}))
+        yield from _inspect(endpoint, RegistrySettings.from_config(context, {}))
 
 
 def _inspect(endpoint: str, registries: RegistrySettings) -> list[Finding]:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from windlass import Clock, RuntimeDriverError
+from windlass import Clock, NodeContext, RuntimeDriverError
 from windlass.aio import wait_event
 from windlass.clock import SystemClock, parse_rfc3339, rfc3339_micro
 from windlass.plugin.interfaces.runtime import (
@@ -447,7 +447,8 @@ class HollowDriver:
             self._subscribers.discard(queue)
 
 
-def build(config: Mapping[str, Any]) -> HollowDriver:
-    """Build the driver from its configuration section."""
-    clock = config.get("clock") or SystemClock()
-    return HollowDriver(parse_config(config), clock, node_name=str(config.get("node_name", "")))
+def build(values: Mapping[str, Any]) -> HollowDriver:
+    """Build the driver from its context."""
+    context = NodeContext.of(values)
+    clock = context.config.get("clock") or SystemClock()
+    return HollowDriver(parse_config(context.config), clock, node_name=context.node_name)

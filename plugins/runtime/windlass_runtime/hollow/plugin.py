@@ -5,7 +5,7 @@ from typing import Any
 
 from marshmallow import Schema, fields
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, hookimpl
 from windlass.plugin.interfaces.prerequisites import Prerequisites
 
 windlass_hookspec_versions = (1,)
@@ -51,10 +51,10 @@ class HollowSchema(Schema):
     )
 
 
-def _build(config: Mapping[str, Any]) -> Any:
+def _build(context: NodeContext) -> Any:
     from windlass_runtime.hollow.driver import build  # noqa: PLC0415 - only where it runs
 
-    return build(config)
+    return build(context)
 
 
 @hookimpl
@@ -72,7 +72,7 @@ def register_prerequisites() -> Sequence[DriverRegistration]:
         "runs this machine's programs in pods with `image: host`, without isolation, volumes or a network of their own"
     )
     prerequisites = Prerequisites(auto_priority=lambda: 10, auto_warning=warning)
-    return [DriverRegistration("runtimes/hollow", lambda _config: prerequisites)]
+    return [DriverRegistration("runtimes/hollow", lambda _context: prerequisites)]
 
 
 @hookimpl

@@ -17,7 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from windlass import Clock, RuntimeDriverError
+from windlass import Clock, NodeContext, RuntimeDriverError
 from windlass.aio import within
 from windlass.clock import SystemClock
 from windlass.plugin.interfaces.pulls import PullProgress
@@ -467,15 +467,17 @@ def _signal(pid: int, number: int, *, group: bool = False) -> None:
             (os.killpg if group else os.kill)(pid, number)
 
 
-def build(config: Mapping[str, Any]) -> ProcessDriver:
-    """Build the driver from its configuration section."""
+def build(values: Mapping[str, Any]) -> ProcessDriver:
+    """Build the driver from its context."""
+    context = NodeContext.of(values)
+    config = context.config
     isolated = bool(config.get("isolated", os.geteuid() == 0))
     chosen = {key: int(config[key]) for key in ("log_max_bytes", "log_max_files", "pids_limit") if key in config}
     settings = Settings(isolated=isolated, **chosen)
     clock = config.get("clock") or SystemClock()
-    registries = RegistrySettings.from_config(config, os.environ)
+    registries = RegistrySettings.from_config(context, os.environ)
     return ProcessDriver(
-        Path(config["state_dir"]),
+        context.state_dir,
         clock=clock,
         settings=settings,
         network=Network(registries, clock, config.get("pull_progress_seconds", STALL_SECONDS)),

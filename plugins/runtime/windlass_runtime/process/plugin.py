@@ -7,9 +7,8 @@ from typing import Any
 
 from marshmallow import Schema, fields, validate
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
 from windlass.plugin.interfaces.prerequisites import Finding, Prerequisites
-from windlass_oci.registries.settings import CONFIG_KEY
 
 windlass_hookspec_versions = (1,)
 
@@ -51,10 +50,10 @@ class ProcessSchema(Schema):
     )
 
 
-def _build(config: Mapping[str, Any]) -> Any:
+def _build(context: NodeContext) -> Any:
     from windlass_runtime.process.driver import build  # noqa: PLC0415 - only where it runs
 
-    return build(config)
+    return build(context)
 
 
 @hookimpl
@@ -63,16 +62,16 @@ def register_runtimes() -> Sequence[DriverRegistration]:
     return [DriverRegistration("process", _build, "Linux namespaces without a daemon, or plain processes without root")]
 
 
-def _check(config: Mapping[str, Any]) -> Iterable[Finding]:
-    if not (config["thorough"] or CONFIG_KEY in config):
+def _check(context: PrerequisitesContext) -> Iterable[Finding]:
+    if not (context.thorough or context.image_registries):
         return ()
     from windlass_runtime.process.images.checks import check_pulls  # noqa: PLC0415 - most starts have nothing to check
 
-    return check_pulls(config)
+    return check_pulls(context)
 
 
-def _prerequisites(config: Mapping[str, Any]) -> Prerequisites:
-    return Prerequisites(partial(_check, config), auto_priority=lambda: 20 if os.geteuid() == 0 else 0)
+def _prerequisites(context: PrerequisitesContext) -> Prerequisites:
+    return Prerequisites(partial(_check, context), auto_priority=lambda: 20 if os.geteuid() == 0 else 0)
 
 
 @hookimpl

@@ -6,7 +6,7 @@ This is a separate plugin from the default policies (`windlass_scheduler.plugin`
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from windlass import CommandRegistration, DriverRegistration, hookimpl
+from windlass import CommandRegistration, DriverRegistration, SchedulerContext, hookimpl
 from windlass.logs import get_logger
 from windlass_scheduler.command_table import COMMANDS
 from windlass_scheduler.framework.config import SECTION, SchedulerSchema, option_errors
@@ -14,13 +14,13 @@ from windlass_scheduler.framework.config import SECTION, SchedulerSchema, option
 windlass_hookspec_versions = (1,)
 
 
-def _build(config: Mapping[str, Any]) -> Any:
+def _build(context: SchedulerContext) -> Any:
     # This module imports NumPy, so only the process that schedules loads it.
     from windlass_scheduler.framework.loop import scheduler_factory  # noqa: PLC0415
 
-    factory = scheduler_factory(config["scheduler_plugins"], config)
-    report = config.get("report") or (lambda mistake: get_logger(__name__).warning("plugin_mistake", detail=mistake))
-    for mistake in option_errors(config["scheduler_plugins"], config):
+    factory = scheduler_factory(context.scheduler_plugins, context.config)
+    report = context.report or (lambda mistake: get_logger(__name__).warning("plugin_mistake", detail=mistake))
+    for mistake in option_errors(context.scheduler_plugins, context.config):
         report(mistake)
     return factory
 

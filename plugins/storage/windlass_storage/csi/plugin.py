@@ -6,7 +6,7 @@ from typing import Any
 
 from marshmallow import Schema, fields, validate
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
 from windlass.plugin.interfaces.prerequisites import Prerequisites
 
 windlass_hookspec_versions = (1,)
@@ -25,16 +25,16 @@ class CsiSchema(Schema):
     )
 
 
-def _build(config: Mapping[str, Any]) -> Any:
+def _build(context: NodeContext) -> Any:
     from windlass_storage.csi.driver import CsiDriver  # noqa: PLC0415 - only the agent needs it
 
-    return CsiDriver(Path(config.get("kubelet_dir", KUBELET_DIR)), Path(config["state_dir"]), config["node_name"])
+    return CsiDriver(Path(context.config.get("kubelet_dir", KUBELET_DIR)), context.state_dir, context.node_name)
 
 
-def _prerequisites(config: Mapping[str, Any]) -> Prerequisites:
+def _prerequisites(context: PrerequisitesContext) -> Prerequisites:
     from windlass_storage.csi.checks import check  # noqa: PLC0415 - only `doctor` needs it
 
-    return Prerequisites(lambda: check(Path(config.get("kubelet_dir", KUBELET_DIR)), Path(config["data_dir"])))
+    return Prerequisites(lambda: check(Path(context.config.get("kubelet_dir", KUBELET_DIR)), context.data_dir))
 
 
 @hookimpl

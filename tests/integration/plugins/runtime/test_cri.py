@@ -11,7 +11,7 @@ from tests.support.containerd import running_containerd, started_driver
 from tests.support.registries import BASIC, MANIFEST, PASSWORD, USER, error, fake_registry
 from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_archive
 from tests.support.waiting import eventually
-from windlass import NetworkDriverError, RuntimeDriverError
+from windlass import NetworkDriverError, PrerequisitesContext, RuntimeDriverError
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass.plugin.interfaces.runtime import Mount, RegistryAuth
 from windlass.testing.clock import FakeClock
@@ -249,5 +249,5 @@ async def test_another_runtime_gets_the_cni_plugin_until_the_teardown(containerd
 
 def test_doctor_names_the_runtime_at_a_socket(containerd, monkeypatch):
     monkeypatch.setenv(prerequisites.VARIABLE, containerd.endpoint)
-    (finding,) = prerequisites.of_socket({"thorough": True, "simulated": False}).check()
+    (finding,) = prerequisites.of_socket(PrerequisitesContext.of({"thorough": True})).check()
     assert (finding.level, finding.detail.split()[0]) == (Level.OK, "containerd")

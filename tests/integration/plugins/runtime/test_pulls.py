@@ -11,7 +11,7 @@ import zstandard
 
 from tests.support.registries import BASIC, PASSWORD, USER, ImpatientClock, error, fake_registry, packed, sha256
 from tests.support.saved_images import Saved, docker_archive, entry, layer
-from windlass import RuntimeDriverError
+from windlass import PrerequisitesContext, RuntimeDriverError
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass.plugin.interfaces.pulls import PullProgress
 from windlass.plugin.interfaces.runtime import RegistryAuth
@@ -339,10 +339,10 @@ async def test_doctor_tries_the_configured_servers(registry, docker_config):
     registry.intercept = lambda _: error(401)
     docker_config.write_text('{"credsStore": "missing"}')
     config = {"image_registries": {"mirrors": {"r.example": [registry.url]}, "plain_http": [closed], "proxy": ""}}
-    findings = await asyncio.to_thread(list, check_pulls({**config, "thorough": True}))
+    findings = await asyncio.to_thread(list, check_pulls(PrerequisitesContext.of({**config, "thorough": True})))
     levels = {finding.detail: finding.level for finding in findings}
     assert levels[f"{docker_config} keeps logins in docker-credential-missing, which is not installed"] is Level.WARNING
     assert levels[f"pulls from {closed} may fail: cannot connect to {closed}: Connection refused"] is Level.WARNING
     assert levels[f"{registry.host} responds"] is Level.OK
     assert not any("from r.example" in detail for detail in levels)
-    assert len(list(check_pulls({**config, "thorough": False}))) == 1
+    assert len(list(check_pulls(PrerequisitesContext.of(config)))) == 1

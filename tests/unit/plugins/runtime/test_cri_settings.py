@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from windlass import ConfigError, RuntimeDriverError
+from windlass import ConfigError, PrerequisitesContext, RuntimeDriverError
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
 from windlass_oci.registries.settings import RegistrySettings
@@ -27,7 +27,10 @@ def cri_section(daemon):
 @pytest.mark.parametrize(("lowest", "is_restricted"), [(-1000, False), (0, True)])
 def test_oom_scores_are_restricted_where_they_cannot_be_lowered(lowest, is_restricted, monkeypatch):
     monkeypatch.setattr(containerd, "lowest_oom_score_adj", lambda: lowest)
-    assert cri_section(prerequisites.of_containerd(NODE).daemon)["restrict_oom_score_adj"] is is_restricted
+    assert (
+        cri_section(prerequisites.of_containerd(PrerequisitesContext.of(NODE)).daemon)["restrict_oom_score_adj"]
+        is is_restricted
+    )
 
 
 @pytest.mark.parametrize(
@@ -44,7 +47,9 @@ def test_the_cni_directory_is_named_as_the_version_expects(printed, setting, tmp
     (tmp_path / "containerd").write_text(f"#!/bin/sh\necho containerd github.com/containerd/containerd/v2 {printed}\n")
     (tmp_path / "containerd").chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert cri_section(prerequisites.of_containerd(NODE).daemon)["cni"] == setting | {"conf_dir": "/data/cni/net.d"}
+    assert cri_section(prerequisites.of_containerd(PrerequisitesContext.of(NODE)).daemon)["cni"] == setting | {
+        "conf_dir": "/data/cni/net.d"
+    }
 
 
 async def test_a_runtime_without_a_pod_network_is_not_ready(tmp_path, monkeypatch):
@@ -60,14 +65,18 @@ async def test_a_runtime_without_a_pod_network_is_not_ready(tmp_path, monkeypatc
 
 def test_handlers_are_programs_or_shims_and_stay_text():
     handlers = {"odd": '/opt/"x"\n[y]', "wasm": "io.containerd.wasmtime.v1"}
-    runtimes = cri_section(prerequisites.of_containerd({**NODE, "handlers": handlers}).daemon)["containerd"]["runtimes"]
+    runtimes = cri_section(prerequisites.of_containerd(PrerequisitesContext.of({**NODE, "handlers": handlers})).daemon)[
+        "containerd"
+    ]["runtimes"]
     assert runtimes["odd"]["options"] == {"BinaryName": handlers["odd"], "Root": "/run/node/handlers/odd"}
     assert runtimes["wasm"]["runtime_type"] == handlers["wasm"]
     assert containerd.program_of(handlers["wasm"]) == "containerd-shim-wasmtime-v1"
 
 
 def test_the_proxy_is_only_in_the_daemons_environment():
-    daemon = prerequisites.of_containerd({**NODE, "image_registries": {"proxy": "http://ann:secret@proxy.test"}}).daemon
+    daemon = prerequisites.of_containerd(
+        PrerequisitesContext.of({**NODE, "image_registries": {"proxy": "http://ann:secret@proxy.test"}})
+    ).daemon
     assert daemon.environment["HTTPS_PROXY"] == "http://ann:secret@proxy.test"
     assert "secret" not in f"{daemon.command}{daemon.files}"
 
@@ -102,14 +111,14 @@ def test_invalid_settings_are_rejected(section):
 def test_a_socket_that_cannot_work_stops_up(config, problem, monkeypatch):
     monkeypatch.delenv(prerequisites.VARIABLE, raising=False)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
-    (finding,) = prerequisites.of_socket(NODE | config).check()
+    (finding,) = prerequisites.of_socket(PrerequisitesContext.of(NODE | config)).check()
     assert finding.level is Level.FAILED
     assert problem in finding.detail
 
 
 def test_missing_programs_are_named(monkeypatch):
     monkeypatch.setattr(prerequisites, "find_tool", lambda name: name.startswith("c"))
-    (finding,) = prerequisites.of_containerd(NODE).check()
+    (finding,) = prerequisites.of_containerd(PrerequisitesContext.of(NODE)).check()
     assert (finding.level, finding.detail) == (Level.FAILED, "--runtime containerd needs runc")
 
 
@@ -150,7 +159,7 @@ def test_a_stream_without_a_status_is_no_success():
 
 
 def test_the_daemon_inherits_no_ignored_signal(capfd):
-    *launcher, program, _config = prerequisites.of_containerd(NODE).daemon.command
+    *launcher, program, _config = prerequisites.of_containerd(PrerequisitesContext.of(NODE)).daemon.command
     assert program == "containerd"
     os.waitpid(os.posix_spawn(launcher[0], [*launcher, "grep", "SigIgn", "/proc/self/status"], os.environ), 0)
     assert capfd.readouterr().out.split() == ["SigIgn:", "0" * 16]

@@ -4,11 +4,11 @@ import asyncio
 import os
 import shutil
 import ssl
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from yarl import URL
 
+from windlass import PrerequisitesContext
 from windlass.aio import within
 from windlass.clock import SystemClock
 from windlass.plugin.interfaces.prerequisites import Finding, Level
@@ -22,11 +22,11 @@ PROBE_SECONDS = 5.0
 """Half of the time that a plugin's checks have by default."""
 
 
-def check_pulls(config: Mapping[str, Any]) -> Iterator[Finding]:
+def check_pulls(context: PrerequisitesContext) -> Iterator[Finding]:
     """Check the settings, and for `doctor` also the system's CAs, Docker's logins and the configured servers."""
-    settings = RegistrySettings.from_config(config, os.environ)
+    settings = RegistrySettings.from_config(context, os.environ)
     yield from check_settings(settings)
-    if config["thorough"]:
+    if context.thorough:
         yield from _check_system_cas()
         yield from _check_logins()
         yield from asyncio.run(_probe_all(Network(settings, SystemClock())))

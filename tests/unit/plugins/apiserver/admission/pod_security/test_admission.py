@@ -4,6 +4,7 @@ import marshmallow
 import pytest
 from structlog.testing import capture_logs
 
+from windlass import DriverContext
 from windlass.errors import ForbiddenError, InvalidError
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.plugin.interfaces.authn import UserInfo
@@ -153,7 +154,7 @@ def test_a_namespaces_new_level_names_the_pods_that_break_it():
 
 def test_the_configuration_sets_defaults_for_unlabelled_namespaces():
     config = PodSecuritySchema().load({"enforce": "baseline", "exempt_namespaces": ["kube-system"]})
-    plugin = build(config)
+    plugin = build(DriverContext(config=config))
     with pytest.raises(ForbiddenError, match="baseline:latest"):
         validate(HOST, {}, plugin=plugin)
     assert validate(HOST, labels(enforce="privileged"), plugin=plugin) == []

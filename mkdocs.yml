@@ -68,6 +68,7 @@ nav:  # the same groups as in the table of README.md
       - comparing_policies.md
   - Plugins:
       - writing_plugins.md
+      - extension_points.md
       - plugins.md
       - operators.md
       - custom_kinds.md

@@ -11,6 +11,7 @@ from tests.support.repository import ROOT
 
 pytestmark = pytest.mark.long
 UNIT, INTEGRATION = "tests/unit/plugins/addons", "tests/integration/plugins/addons"
+SCHEDULER = "tests/integration/plugins/scheduler"
 PLUGINS = ("-p", "tests.integration.plugins.addons.installed_addons")
 
 
@@ -20,13 +21,26 @@ def main_job(name, *tests, needs=(), marks=()):
 
 
 MAIN_JOBS = [
+    main_job(
+        "backups",
+        f"{INTEGRATION}/backups/test_backup_tasks.py::test_backup_is_assigned_to_the_volume_s_node_through_a_holder",
+    ),
+    main_job(
+        "compose",
+        f"{INTEGRATION}/compose/test_rollouts.py::test_each_deployment_waits_for_its_own_migration",
+    ),
     main_job("dashboard", f"{INTEGRATION}/dashboard/test_gateway.py::test_a_link_logs_in_once_and_sets_no_cookie"),
+    main_job(
+        "devices",
+        f"{SCHEDULER}/test_resource_claims.py::test_pods_run_on_simulated_nodes_and_take_turns_on_a_device",
+    ),
     main_job(
         "diagnosis", f"{INTEGRATION}/diagnosis/test_why.py::test_an_error_is_printed_with_its_evidence_and_its_fix"
     ),
+    main_job("images", f"{INTEGRATION}/images/test_commands.py::test_an_archive_is_pushed_run_listed_and_deleted"),
     main_job(
         "queues",
-        "tests/integration/plugins/scheduler/test_queues.py::test_preemption_stops_the_whole_gang_and_is_no_failure",
+        f"{SCHEDULER}/test_queues.py::test_preemption_stops_the_whole_gang_and_is_no_failure",
     ),
     main_job("replay", f"{INTEGRATION}/replay/test_modes.py::test_tasks_wait_run_and_leave"),
 ]
@@ -40,4 +54,4 @@ def test_main_job(addons, tests, tmp_path):
     environment["PYTEST_ADDOPTS"] = environment["PYTEST_ADDOPTS"].replace("-p no:xdist", "")  # conftest uses its marker
     done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert re.search(r"^\d+ passed in ", done.stdout, re.MULTILINE), done.stdout
+    assert re.search(r"^\d+ passed(, \d+ warnings?)? in ", done.stdout, re.MULTILINE), done.stdout

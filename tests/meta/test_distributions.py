@@ -1,0 +1,72 @@
+"""Each distribution declares exactly the libraries and the add-ons that it imports."""
+
+import re
+import sys
+from functools import cache
+from importlib import metadata
+
+import pytest
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
+
+from tests.support.addons import ADDONS, NAMES, packages_of, project_of
+from tests.support.repository import ROOT
+
+IMPORT = re.compile(r"^ *(?:from ([\w.]+) import [\w(]|import ([\w.]+)(?: as \w+)?(?:  #.*)?$)", re.MULTILINE)
+ADDON_OF = {package.name: name for name in NAMES for package in packages_of(ADDONS / name)}
+KUBERNETES = [ROOT / "hostagent", *(folder for folder in ROOT.glob("plugins/*") if folder != ADDONS)]
+TEST_KIT = ("windlass/testing/", "windlass_pytest/", "/templates/")
+"""What runs only in tests, whose libraries are the author's to install."""
+
+
+def imported_by(*folders):
+    """Return the modules that the folders' packages import, apart from the standard library."""
+    paths = (path for folder in folders for package in packages_of(folder) for path in package.rglob("*.py"))
+    texts = (path.read_text() for path in paths if not any(part in str(path) for part in TEST_KIT))
+    found = {first or second for text in texts for first, second in IMPORT.findall(text)}
+    return {name for name in found if name.partition(".")[0] not in sys.stdlib_module_names}
+
+
+@cache
+def distributions():
+    return {**metadata.packages_distributions(), "google": ["protobuf"]}
+
+
+def libraries_of(*folders):
+    packages = {name.partition(".")[0] for name in imported_by(*folders) if not name.startswith("windlass")}
+    return {canonicalize_name(distributions().get(package, [package])[0]) for package in packages}
+
+
+def names(requirements):
+    return {canonicalize_name(Requirement(line).name) for line in requirements}
+
+
+def settings_of(project):
+    return project.get("tool", {}).get("windlass", {})
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_an_addons_dependencies_are_the_imported_libraries(name):
+    assert names(project_of(ADDONS / name)["project"]["dependencies"]) == libraries_of(ADDONS / name)
+
+
+def test_cores_dependencies_are_the_imported_libraries():
+    """Only the scheduler's Protocols import NumPy, and the scheduler brings it."""
+    assert names(project_of(ROOT / "core")["project"]["dependencies"]) == libraries_of(ROOT / "core") - {"numpy"}
+
+
+def test_the_root_adds_what_its_plugins_import_besides_cores_libraries():
+    """`zoneinfo` reads tzdata. pip is imported only by a process that has found one."""
+    project, of_core = project_of(ROOT), names(project_of(ROOT / "core")["project"]["dependencies"])
+    assert names(settings_of(project)["dependencies"]) == (libraries_of(*KUBERNETES) | {"tzdata"}) - {"pip", *of_core}
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_an_addon_declares_the_others_that_it_imports(name):
+    imported = {ADDON_OF.get(module.partition(".")[0], name) for module in imported_by(ADDONS / name)}
+    assert imported - {name} == set(settings_of(project_of(ADDONS / name)).get("add-ons", ()))
+
+
+def test_every_addon_has_a_project_and_a_readme():
+    assert sorted(folder.name for folder in ADDONS.iterdir() if folder.is_dir()) == NAMES
+    assert [name for name in NAMES if not (ADDONS / name / "README.md").is_file()] == []

@@ -18,6 +18,7 @@ MOVED = {
     "registration windlass-admission register_admission_plugins ValidatingAdmissionPolicy": (
         "registration windlass-extensions-policies register_admission_plugins ValidatingAdmissionPolicy"
     ),
+    "registration windlass-apps register_commands why": "registration windlass-diagnosis register_commands why",
     "registration windlass-scheduler-framework register_commands replay": (
         "registration windlass-scheduler-traces register_commands replay"
     ),

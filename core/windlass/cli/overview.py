@@ -11,6 +11,8 @@ from windlass.cli.own_commands import Command
 from windlass.plugin.registration import CommandGroup, CommandRegistration
 
 GROUPS = get_args(CommandGroup)
+FIRST = ("apply", "create", "delete", "diff", "why")
+"""These lead their group, whichever plugin has them. The others follow by plugin."""
 KUBECTL_COMMANDS = """
     annotate api-resources api-versions apply attach auth autoscale certificate cluster-info completion config cordon cp
     create debug delete describe diff drain edit events exec explain expose get kustomize label logs options patch plugin
@@ -40,6 +42,7 @@ def summary(command: Command) -> str:
 def write_groups(formatter: click.HelpFormatter, commands: Mapping[str, Command]) -> None:
     """Write one section per group, with the descriptions of all sections aligned."""
     width = max(map(len, commands))
+    commands = {name: commands[name] for name in (*FIRST, *commands) if name in commands}
     for group in GROUPS:
         if rows := [(name.ljust(width), summary(one)) for name, one in commands.items() if _group(one) == group]:
             with formatter.section(group.capitalize()):

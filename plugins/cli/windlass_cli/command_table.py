@@ -20,7 +20,6 @@ COMMANDS = [
     _command("create", "create:create", "Create a Secret, a ConfigMap or a namespace."),
     _core_command("delete", "Delete objects, by name or as manifest files list them."),
     _command("diff", "diff:diff", "Show what applying manifest files would change."),
-    _command("why", "why:why", "Show why something does not work."),
     _core_command("get", "List objects of any kind."),
     _command("describe", "describe:describe", "Show objects in detail, with their events."),
     _command("logs", "logs:logs", "Print the logs of a pod, or of all pods of a workload."),

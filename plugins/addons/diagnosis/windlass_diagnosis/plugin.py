@@ -1,4 +1,4 @@
-"""Registers the diagnosis route, the permission to call it, and the hook for checks.
+"""Registers the diagnosis route, the permission to call it, the command `why`, and the hook for checks.
 
 Everything else is imported by the first request, so an API server that is never asked pays nothing for it.
 """
@@ -8,11 +8,20 @@ import importlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar
 
-from windlass import Attributes, Clock, Decision, DriverRegistration, ObjectReader, UserInfo, hookimpl
+import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first request
+from windlass import (
+    Attributes,
+    Clock,
+    CommandRegistration,
+    Decision,
+    DriverRegistration,
+    ObjectReader,
+    UserInfo,
+    hookimpl,
+)
 from windlass.plugin.interfaces.authn import Rules
 from windlass_diagnosis import hooks
-
-PATH = "/windlass.dev/diagnosis"
+from windlass_diagnosis.command_table import COMMANDS, PATH
 
 windlass_hookspec_versions = (1,)
 
@@ -87,3 +96,9 @@ def register_routes() -> Sequence[DriverRegistration]:
 def register_authorizers() -> Sequence[DriverRegistration]:
     """Register the permission to call the route. It runs last, so only for requests that would be denied."""
     return [DriverRegistration("diagnosis", lambda _config: DiagnosisAuthorizer(), "lets users request a diagnosis")]
+
+
+@hookimpl
+def register_commands() -> Sequence[CommandRegistration]:
+    """Register the command."""
+    return COMMANDS

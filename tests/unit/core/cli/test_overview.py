@@ -49,6 +49,7 @@ def test_help_is_grouped():
     found = groups()
     assert list(found) == ["Options", "Applications", "Cluster", "Plugins", "Daemons"]
     assert found["Applications"].startswith("apply Create or update")
+    assert "would change. why Show why something does not work. get List" in found["Applications"]
     assert found["Cluster"].startswith("up Start a cluster")
     assert "hostagent Run" in found["Daemons"]
 

@@ -16,8 +16,8 @@ from windlass.commands import (
     parse_targets,
     scoped_command,
 )
+from windlass_diagnosis.command_table import PATH
 
-PATH = "/windlass.dev/diagnosis"
 HAS_ERRORS, IS_INCOMPLETE = 1, 3
 COLOURS = {"error": "red", "warning": "yellow", "note": "cyan"}
 

@@ -10,6 +10,8 @@ from pathlib import Path
 from pkgutil import resolve_name
 from typing import NamedTuple
 
+import click
+
 from windlass.cli.local.datadir import DataDir, default_data_dir
 from windlass.cli.local.recall import recorded_options
 from windlass.cli.own_commands import Command
@@ -149,7 +151,15 @@ def _data_dir(arguments: Sequence[str]) -> DataDir:
 
 
 def _read_tables(tables: Mapping[str, str]) -> dict[str, Found]:
-    return {command.name: Found(plugin, command) for plugin, table in tables.items() for command in resolve_name(table)}
+    found = {}
+    for plugin, table in tables.items():
+        try:
+            found |= {command.name: Found(plugin, command) for command in resolve_name(table)}
+        except ModuleNotFoundError as error:
+            from windlass.plugin.loading.installation import MISSING_FILES  # noqa: PLC0415 - imports importlib.metadata
+
+            click.echo(f"warning: plugin {plugin}: {error}; {MISSING_FILES}", err=True)
+    return found
 
 
 def _load(config: PluginsConfig) -> dict[str, Found]:

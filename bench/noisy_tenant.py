@@ -27,9 +27,9 @@ from footprint import cluster, processes
 from harness import objects
 from servers import HOST, clean_up_on_sigterm, memory_kib
 
+from windlass.cli.local.api import admin_context
 from windlass.cli.local.datadir import DataDir
 from windlass.serving.open_files import raise_open_files_limit
-from windlass_cluster.api import admin_context
 
 NOISY = "/api/v1/namespaces/noisy/configmaps"
 POD = "/api/v1/namespaces/noisy/pods/web"

@@ -11,8 +11,8 @@ import time
 from contextlib import contextmanager
 from pathlib import Path
 
+from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.datadir import DataDir
-from windlass_cluster.api import admin_context, fetch
 from windlass_cluster.cluster import Cluster, issue_identities
 
 HERE = Path(__file__).parent

@@ -29,9 +29,9 @@ from harness.churn import Churn
 from harness.client import ControlPlane
 from servers import HOST, WINDLASS, clean_up_on_sigterm, cpu_seconds, written_bytes
 
+from windlass.cli.local.api import admin_context
 from windlass.cli.local.datadir import DataDir
 from windlass.testing.netns import private_network
-from windlass_cluster.api import admin_context
 from windlass_cluster.images.busybox import ensure_busybox
 
 NODE, PORT = "soak", 6443

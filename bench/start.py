@@ -26,9 +26,9 @@ import docker
 from footprint import processes
 from servers import cpu_seconds, free_port, memory_kib
 
+from windlass.cli.local.api import admin_context
 from windlass.cli.local.datadir import DataDir
 from windlass.testing.dockerd import PrivateDockerd
-from windlass_cluster.api import admin_context
 
 REPLICAS = int(os.environ.get("BENCH_PODS", "50"))
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "2"))

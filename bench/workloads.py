@@ -20,8 +20,8 @@ from pathlib import Path
 from footprint import processes
 from servers import cpu_seconds, memory_kib, windlass
 
+from windlass.cli.local.api import admin_context
 from windlass.cli.local.datadir import DataDir
-from windlass_cluster.api import admin_context
 
 SCALE = float(os.environ.get("BENCH_SCALE", "1"))
 NODES, DEPLOYED, SETS, SHORT = (max(1, int(count * SCALE)) for count in (1000, 5000, 200, 10_000))

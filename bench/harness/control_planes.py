@@ -14,8 +14,8 @@ from pathlib import Path
 from servers import HERE, HOST, WINDLASS, Process, api_server, free_port
 
 from harness.client import ControlPlane
+from windlass.cli.local.api import admin_context
 from windlass.testing.zookeeper import Ensemble
-from windlass_cluster.api import admin_context
 
 INSTALLED = HERE.parent / "build/reference/kubernetes/bin"
 ZOOKEEPER_HEAP_MB = 2048

@@ -35,6 +35,16 @@ EXPLICIT_VERSION_TAG, UTC_TIME_LENGTH = 0xA0, 13
 EXTENSIONS_TAG, DNS_NAME_TAG, IP_ADDRESS_TAG = 0xA3, 0x82, 0x87
 ALTERNATIVE_NAMES_OID = bytes.fromhex("551d11")
 T = TypeVar("T")
+BUILT_IN_HOSTS = (
+    "127.0.0.1",
+    "::1",
+    "localhost",
+    "kubernetes",
+    "kubernetes.default",
+    "kubernetes.default.svc",
+    "kubernetes.default.svc.cluster.local",
+)
+"""Every API server's certificate has these."""
 
 
 class Validity(NamedTuple):

@@ -8,10 +8,10 @@ import pytest
 
 from tests.support.cluster import Cluster
 from windlass.auth.pki import CertificateAuthority, signing_request
+from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.datadir import DataDir
 from windlass.testing.ports import free_port
 from windlass_auth.authenticators.bootstrap_tokens import new_token, token_secret
-from windlass_cluster.api import admin_context, fetch
 
 ACCOUNT_TOKEN = {
     "apiVersion": "v1",

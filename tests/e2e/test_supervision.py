@@ -10,9 +10,9 @@ import pytest
 from tests.support.cluster import Cluster
 from tests.support.processes import kill
 from windlass.aio.liveness import last_beat
+from windlass.cli.local.processes.records import Records
 from windlass.testing.ports import free_port
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.records import Records
 
 PROCESSES = ("apiserver", "manager", "hostagent")
 

@@ -7,7 +7,7 @@ from functools import cached_property
 from http.client import HTTPSConnection
 from urllib.parse import urlsplit
 
-from windlass_cluster.api import admin_context
+from windlass.cli.local.api import admin_context
 from windlass_cluster.cluster import Cluster
 
 TIMEOUT_SECONDS = 240

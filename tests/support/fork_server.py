@@ -15,8 +15,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.processes.records import Records
 from windlass.cli.main import main as windlass
-from windlass_cluster.processes.records import Records
 
 
 def become(record, log_path, variables):

@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 from windlass.certificates import BACKDATE, Validity, is_rotating, read_validity
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.key_pairs import finish_replacements
 from windlass.clock import rfc3339
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.key_pairs import finish_replacements
 
 CA_WARNING = timedelta(days=365)
 REJOIN = "run `windlass token create` on a control-plane machine and its `windlass join` command here; volumes are kept"

@@ -1,1 +1,1 @@
-"""What core knows about the cluster on this machine, which the plugin `windlass-cluster` manages."""
+"""The cluster on this machine: its data directory and its control plane. The plugin `windlass-cluster` adds nodes."""

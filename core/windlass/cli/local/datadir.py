@@ -65,6 +65,11 @@ class DataDir:
         return self.root / "rollouts/plugins.json"
 
     @property
+    def rollout_default(self) -> Path:
+        """Whether this machine accepts rollouts if its configuration is silent."""
+        return self.root / "rollouts/default"
+
+    @property
     def database(self) -> Path:
         """The SQLite store."""
         return self.root / "state.db"

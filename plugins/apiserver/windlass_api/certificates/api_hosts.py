@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass.apimachinery.meta import labels_of
-from windlass.certificates import certified_hosts
+from windlass.certificates import BUILT_IN_HOSTS, certified_hosts
 from windlass.plugin.interfaces.authn import ObjectReader
 
 NAMESPACE = "kube-system"
@@ -21,16 +21,6 @@ RESERVED = "clients reach an API server there (--tls-san)"
 """Why a join is rejected, unless it comes from `API_SERVER_USER`."""
 API_SERVER_USER = "system:apiserver"
 CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane"
-BUILT_IN_HOSTS = (
-    "127.0.0.1",
-    "::1",
-    "localhost",
-    "kubernetes",
-    "kubernetes.default",
-    "kubernetes.default.svc",
-    "kubernetes.default.svc.cluster.local",
-)
-"""Every API server's certificate has these."""
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 

@@ -9,12 +9,12 @@ from pathlib import Path
 
 from windlass.apiserver.context import Server
 from windlass.apiserver.controllers.bootstrap import ensure_object
-from windlass.certificates import RELOAD_SECONDS
+from windlass.certificates import BUILT_IN_HOSTS, RELOAD_SECONDS
 from windlass.clock import housekeeping
 from windlass.errors import StoreUnavailableError, UnknownOutcomeError
 from windlass.logs import get_logger
 from windlass.registry.backend import Backend
-from windlass_api.certificates.api_hosts import BUILT_IN_HOSTS, HOSTS_KEY, NAMESPACE, PREFIX, HostSet, own_hosts
+from windlass_api.certificates.api_hosts import HOSTS_KEY, NAMESPACE, PREFIX, HostSet, own_hosts
 
 log = get_logger(__name__)
 

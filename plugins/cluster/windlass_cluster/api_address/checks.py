@@ -5,11 +5,12 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
+from windlass.cli.local.cluster import LOOPBACK
 from windlass.config import load_config
 from windlass.errors import ConfigError
 from windlass_api.certificates.api_hosts import addresses_of
 from windlass_cluster.api import Api
-from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts import host_network
 from windlass_network.loadbalancer.plan import balancer_ips, is_pooled, parse_pool
 from windlass_network.services.neighbours import Link, query_neighbours

@@ -9,13 +9,13 @@ from windlass.apimachinery.selectors import parse_field_selector
 from windlass.apimachinery.types import ObjView
 from windlass.apiserver.context import Server
 from windlass.apiserver.controllers.bootstrap import ensure_object
+from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.datadir import DataDir
 from windlass.clock import housekeeping
 from windlass.errors import CompactedError, StoreUnavailableError, UnknownOutcomeError
 from windlass.logs import get_logger
 from windlass.store.cache.watcher import SlowWatcherError, Watcher
 from windlass_api.certificates.api_hosts import addresses_of, is_control_plane, server_addresses
-from windlass_cluster.api_access import ApiAccess
 from windlass_cluster.api_address.service import NAME, NAMESPACE, assigned_address, endpoint_slice
 
 SLICE_KEY = f"discovery.k8s.io/endpointslices/{NAMESPACE}/{NAME}"

@@ -14,6 +14,8 @@ from typing import IO
 import click
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import warn
+from windlass.cli.local.ready import NotReadyError
 from windlass.cli.options import FILE, config_option, data_dir_option
 from windlass.clock import SystemClock
 from windlass.errors import BackupError, CorruptStoreError
@@ -25,9 +27,7 @@ from windlass.store.backup.format import Summary
 from windlass.store.interface import SkipsUnreadable, Store
 from windlass.store.sqlite.file import move_aside
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.lifecycle.ready import NotReadyError
 from windlass_cluster.lifecycle.zookeeper import stop_member
-from windlass_cluster.output import warn
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.restoring import restore_plugins
 from windlass_cluster.store.access import StoreAccess, check_stopped

@@ -9,7 +9,10 @@ from typing import Any
 import click
 import tomli_w
 
+from windlass.cli.local.cluster import LOOPBACK
+from windlass.cli.local.command_lines import WINDLASS, Options, apiserver_options, command_line, manager_options
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.plugins import load_checked_plugins
 from windlass.cli.local.recall import recall_plugins
 from windlass.cli.options import config_option, data_dir_option
 from windlass.cli.process_commands import process_commands
@@ -18,11 +21,10 @@ from windlass.config.option_files import file_options
 from windlass.logs import silenced
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.records import PluginState
-from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.members import members, runtime_endpoint
-from windlass_cluster.planning import command_lines
+from windlass_cluster.planning.command_lines import agent_options
 from windlass_cluster.planning.drivers import Drivers
-from windlass_cluster.planning.plugins import load_checked_plugins
 
 URL_PASSWORD = re.compile(r"(://[^/:@]*:)[^/@]*@")
 
@@ -50,27 +52,27 @@ def show(data_dir: DataDir, config_path: Path | None) -> None:
     click.echo(tomli_w.dumps(_plain({**shown, "plugins": settings})), nl=False)
 
 
-def _planned_options(cluster: Cluster, data_dir: DataDir, plugins: PluginManager) -> dict[str, command_lines.Options]:
+def _planned_options(cluster: Cluster, data_dir: DataDir, plugins: PluginManager) -> dict[str, Options]:
     """Return the options of each process. Of simulated hosts, the first one is shown."""
     agent = {}
     if cluster.has_agents:
         member = members(cluster, data_dir)[0]
         endpoint = runtime_endpoint(cluster, member, Drivers(plugins, data_dir))
-        running = command_lines.agent_options(cluster, data_dir, member.name, endpoint)
+        running = agent_options(cluster, data_dir, member.name, endpoint)
         agent["hostagent"] = member.options(cluster, data_dir) | running
     if cluster.joined:
         return agent
     addresses = dict.fromkeys((cluster.address, cluster.own_address, *(() if cluster.nodes else (LOOPBACK,))))
     return {
-        "apiserver": command_lines.apiserver_options(cluster, data_dir, [*addresses]),
-        "manager": command_lines.manager_options(cluster, data_dir),
+        "apiserver": apiserver_options(cluster, data_dir, [*addresses]),
+        "manager": manager_options(cluster, data_dir),
         **agent,
     }
 
 
-def _effective(command: click.Command, options: command_lines.Options, path: Path | None) -> dict[str, Any]:
+def _effective(command: click.Command, options: Options, path: Path | None) -> dict[str, Any]:
     """Parse the command line that the process would get, as the process does."""
-    line = command_lines.command_line(str(command.name), options, str(path or ""))[len(command_lines.WINDLASS) + 1 :]
+    line = command_line(str(command.name), options, str(path or ""))[len(WINDLASS) + 1 :]
     required = [option for option in file_options(command).values() if option.required]
     context = command.make_context(command.name, line, default_map={str(option.name): "" for option in required})
     values = {key: context.params[str(option.name)] for key, option in file_options(command).items()}

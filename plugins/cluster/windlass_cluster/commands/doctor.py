@@ -15,12 +15,13 @@ import click
 
 from windlass.apimachinery.meta import is_ready
 from windlass.apimachinery.types import Obj
+from windlass.cli.local.api import admin_context
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.client import Client, load_kubeconfig
 from windlass.errors import WindlassError
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass_cluster.api import Api, admin_context, read_nodes
+from windlass_cluster.api import Api, read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import clocks, degradations, host, network
 from windlass_cluster.doctor.connectivity import check_connectivity

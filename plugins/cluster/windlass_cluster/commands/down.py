@@ -1,32 +1,24 @@
 """`windlass down`: stop what `up` started and clean up the host, optionally keeping the pods."""
 
-import errno
 import sys
-from collections.abc import Collection
 from contextlib import suppress
-from pathlib import Path
 
 import click
 
+from windlass.cli.local.control_plane import GRACE_SECONDS, recover_records
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import warn
+from windlass.cli.local.purge import purge_data_dir
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError, WindlassError
-from windlass.plugin.hostfs import mounts, trees
 from windlass.store.marker import has_used_own_ensemble
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.growth.lock import unchanged
 from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.ingress import PROCESS, remove_ingress
 from windlass_cluster.lifecycle.members import members, remove_members, stop_agent
-from windlass_cluster.lifecycle.sequence import (
-    GRACE_SECONDS,
-    recover_records,
-    stop_apiserver,
-    stop_keeping_pods,
-    was_started,
-)
+from windlass_cluster.lifecycle.sequence import stop_apiserver, stop_keeping_pods, was_started
 from windlass_cluster.lifecycle.zookeeper import stop_member
-from windlass_cluster.output import warn
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.rollout_helper import stop_helper
@@ -111,30 +103,12 @@ def _announce_loss(data_dir: DataDir, *, yes: bool) -> None:
 
 def _purge(cluster: Cluster, data_dir: DataDir) -> None:
     """Remove the data directory, and report what remains of the cluster."""
-    credentials = data_dir.zookeeper_credentials
     member_dir = MemberDir(data_dir)
     if cluster.has_member:
         _warn_if_still_member(cluster, member_dir)
     # The generated credentials may also open a tree in the user's own ensemble, from an earlier --store.
     keeps_credentials = not (cluster.has_member or member_dir.exists) or has_used_own_ensemble(data_dir.root)
-    kept = _remove_own_entries(data_dir, keep=[credentials] if keeps_credentials else [])
-    if predating := [name for name in kept if name != credentials.name]:
-        click.echo(
-            f"{data_dir.root} was kept because it contains files that predate the cluster: {', '.join(predating)}"
-        )
-    in_zookeeper = cluster.store.startswith("zookeeper://")
-    if in_zookeeper:
-        click.echo("warning: the cluster's objects are still in ZooKeeper; delete its tree with `deleteall`", err=True)
-    if credentials.name in kept:
-        click.echo(
-            f"warning: {credentials} was kept, because it is the only key to the ZooKeeper tree; "
-            "delete it once the tree is deleted",
-            err=True,
-        )
-    complete = not in_zookeeper and not {credentials.name, data_dir.database.name, data_dir.pki.name} & set(kept)
-    click.echo(
-        "Windlass is down and its data removed" if complete else "Windlass is down, and some of its data remains"
-    )
+    purge_data_dir(cluster, data_dir, keep=[data_dir.zookeeper_credentials] if keeps_credentials else [])
 
 
 def _warn_if_still_member(cluster: Cluster, member_dir: MemberDir) -> None:
@@ -203,31 +177,3 @@ def _remove_ingresses(cluster: Cluster | None, data_dir: DataDir, processes: Pro
         except WindlassError as error:
             problems.append(str(error))
     return problems
-
-
-def _remove_own_entries(data_dir: DataDir, keep: Collection[Path]) -> list[str]:
-    """Remove a data directory, except older files and those in `keep`. Return the names that remain.
-
-    A mount point stays, empty. What is mounted below keeps its files. Raises WindlassError.
-    """
-    entries = [entry for entry in data_dir.own_entries() if entry not in keep]
-    try:
-        for entry in entries:
-            if not entry.is_symlink():
-                mounts.unmount_all(str(entry))
-    except OSError as error:
-        raise WindlassError(
-            f"nothing was removed from {data_dir.root}: {error}; stop the processes that use it and repeat the command"
-        ) from error
-    for entry in entries:
-        if entry.is_dir() and not entry.is_symlink():
-            trees.remove(str(entry))
-        else:
-            entry.unlink()
-    kept = sorted(entry.name for entry in data_dir.root.iterdir())
-    try:
-        data_dir.root.rmdir()
-    except OSError as error:
-        if error.errno not in (errno.ENOTEMPTY, errno.EBUSY):
-            raise
-    return kept

@@ -5,13 +5,17 @@ from dataclasses import replace
 import click
 
 from windlass.certificates import is_rotating
+from windlass.cli.local.cluster import changed_options
+from windlass.cli.local.control_plane import recover_records
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.options import check_address
+from windlass.cli.local.output import warn
+from windlass.cli.local.processes.environment import inherit_settings
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.commands.options import check_address
 from windlass_cluster.commands.restart import plan_again
-from windlass_cluster.commands.up import changed_options, start
+from windlass_cluster.commands.up import start
 from windlass_cluster.growth import preflight
 from windlass_cluster.growth.conversion import Conversion, check_retired_database, retire_database
 from windlass_cluster.growth.demotion import (
@@ -24,11 +28,8 @@ from windlass_cluster.growth.demotion import (
 )
 from windlass_cluster.growth.lock import changing
 from windlass_cluster.growth.watchdog import up_on_failure
-from windlass_cluster.lifecycle.sequence import recover_records
-from windlass_cluster.output import warn
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.environment import inherit_settings
 
 
 @click.command()

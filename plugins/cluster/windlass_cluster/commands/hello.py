@@ -9,13 +9,14 @@ from importlib import resources
 import click
 
 from windlass.apis.resources import PODS
+from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.client import Client, load_kubeconfig
 from windlass.client.manifests import apply_manifests, raise_for_failures
 from windlass.client.rollout import wait_until_ready
 from windlass.errors import ConfigError, WindlassError
-from windlass_cluster.api import admin_context, fetch, read_nodes
+from windlass_cluster.api import read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.images.busybox import ensure_busybox, usable_nodes
 

@@ -12,11 +12,11 @@ from urllib.parse import quote
 import click
 
 from windlass.cli.connection import Connection, connect, kubeconfig_options
+from windlass.cli.local.api import admin_context, error_message, fetch
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.main import ExtensibleGroup
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError, NotFoundError
-from windlass_cluster.api import admin_context, error_message, fetch
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.images.upload import ImagesError, images_path, send_archive
 

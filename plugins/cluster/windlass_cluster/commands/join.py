@@ -11,8 +11,16 @@ import click
 from click.core import ParameterSource
 
 from windlass.certificates import write_private
+from windlass.cli.local.api import fetch
+from windlass.cli.local.api_access import ApiAccess
+from windlass.cli.local.cluster import SERVICE_CIDRS, changed_options
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.options import check_address, with_file_choices
+from windlass.cli.local.plugins import load_checked_plugins
+from windlass.cli.local.preflight import AUTO, check_node_ip, is_local_address
+from windlass.cli.local.processes.location import check_not_moved_live
 from windlass.cli.local.recall import recall_plugins
+from windlass.cli.local.rollout_default import note_new_machine
 from windlass.cli.options import config_option, data_dir_option
 from windlass.config import PluginsConfig, load_config
 from windlass.errors import ConfigError, PluginError
@@ -20,19 +28,16 @@ from windlass.logs import silenced
 from windlass.plugin.loading.manager import PluginManager
 from windlass.tls import client_context
 from windlass_auth.authenticators.bootstrap_tokens import KEYS_PREFIX, NETWORK_PREFIX
-from windlass_cluster.api import fetch
-from windlass_cluster.api_access import ApiAccess
 from windlass_cluster.api_address.setting import wait_for_address
-from windlass_cluster.cluster import SERVICE_CIDRS, Cluster
-from windlass_cluster.commands.options import check_address, node_name_option, runtime_option
-from windlass_cluster.commands.starting import describe_readiness, supervised, supervision_options, with_file_choices
-from windlass_cluster.commands.up import changed_options, start
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands.options import node_name_option, runtime_option
+from windlass_cluster.commands.starting import describe_readiness, supervised, supervision_options
+from windlass_cluster.commands.up import start
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
 from windlass_cluster.expiry import describe_expiry
 from windlass_cluster.growth.demotion import as_worker
 from windlass_cluster.growth.preflight import check_api_port
 from windlass_cluster.growth.returning import end_node_processes, has_lost_its_role, is_registered, return_as_worker
-from windlass_cluster.hosts.host_network import is_local_address
 from windlass_cluster.joining import control_plane_keys
 from windlass_cluster.joining.bootstrap import FIXES, JoinError, Joining, server_url
 from windlass_cluster.joining.network_choice import (
@@ -48,12 +53,9 @@ from windlass_cluster.lifecycle.members import run_joined
 from windlass_cluster.lifecycle.sequence import sync_ingress
 from windlass_cluster.lifecycle.zookeeper import check_member
 from windlass_cluster.planning.drivers import Drivers
-from windlass_cluster.planning.plugins import check_drivers, load_checked_plugins
-from windlass_cluster.planning.preflight import AUTO
-from windlass_cluster.planning.ranges import check_node_ip
+from windlass_cluster.planning.plugins import check_drivers
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.location import check_not_moved_live
-from windlass_cluster.rollouts.starting import caught_up, note_new_machine
+from windlass_cluster.rollouts.starting import caught_up
 from windlass_cluster.store.preflight import check_store
 from windlass_cluster.volumes import purge_command
 from windlass_cluster.zookeeper.membership import enroll

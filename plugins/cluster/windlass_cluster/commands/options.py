@@ -6,9 +6,7 @@ import re
 import click
 
 from windlass.apimachinery.names import validate_dns1123_subdomain, validate_ip_address
-from windlass.plugin import hookspecs
-from windlass.plugin.loading.manager import PluginManager
-from windlass_cluster.planning.preflight import AUTO, MAX_NODE_NAME, default_node_name
+from windlass.cli.local.preflight import MAX_NODE_NAME, default_node_name
 
 
 def check_node_name(_ctx: click.Context, _param: click.Parameter, value: str) -> str:
@@ -18,14 +16,6 @@ def check_node_name(_ctx: click.Context, _param: click.Parameter, value: str) ->
             f"{value!r} is not a valid Node name: use at most {MAX_NODE_NAME} lower-case letters, digits, '-' and '.'"
         )
     return value
-
-
-def check_address(_ctx: click.Context, _param: click.Parameter, value: str) -> str:
-    """Reject a value of --node-ip that is not an IP address."""
-    try:
-        return value if value in ("", AUTO) else str(ipaddress.ip_address(value))
-    except ValueError:
-        raise click.BadParameter(f"{value!r} is not an IP address") from None
 
 
 def check_ipv4_address(_ctx: click.Context, _param: click.Parameter, value: str | None) -> str | None:
@@ -51,18 +41,6 @@ def check_names(_ctx: click.Context, _param: click.Parameter, values: tuple[str,
         if validate_ip_address(value) and validate_dns1123_subdomain(value.lower().removeprefix("*.")):
             raise click.BadParameter(f"{value!r}: expected a DNS name or an IP address, without a scheme or a port")
     return tuple(value.lower() for value in values)
-
-
-def check_store_url(plugins: PluginManager, url: str) -> None:
-    """Reject a value of --store that no installed store accepts."""
-    installed = plugins.drivers(hookspecs.register_stores)
-    scheme, _, rest = url.partition("://")
-    if scheme not in installed or (scheme in ("sqlite", "memory") and rest) or url == "zookeeper://":
-        raise click.BadParameter(
-            "expected sqlite, memory, zookeeper, zookeeper://host:port[,host:port...][/chroot], or a plugin's SCHEME://...; "
-            f"installed: {', '.join(sorted(installed))}",
-            param_hint="'--store'",
-        )
 
 
 node_name_option = click.option(

@@ -6,23 +6,24 @@ from pathlib import Path
 import click
 
 from windlass.cli.connection import connect, kubeconfig_options
+from windlass.cli.local.cluster import changed_options
+from windlass.cli.local.command_lines import Options, arguments
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.plugins import load_checked_plugins
+from windlass.cli.local.processes.environment import inherit_settings
+from windlass.cli.local.processes.location import check_not_live_copy, check_not_moved_live
+from windlass.cli.local.processes.records import ZOOKEEPER
 from windlass.cli.options import FILE, config_option, data_dir_option
 from windlass.errors import ConfigError
 from windlass_cluster.api_address.announced import extend_addresses
 from windlass_cluster.cluster import Cluster, issue_identities
-from windlass_cluster.commands.up import changed_options, plan_cluster, start, up
+from windlass_cluster.commands.up import plan_cluster, start, up
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
 from windlass_cluster.growth.lock import unchanged
 from windlass_cluster.lifecycle.rolling_restart import RestartError, restart_member, restart_processes
 from windlass_cluster.lifecycle.sequence import process_names
-from windlass_cluster.planning.command_lines import Options, arguments
 from windlass_cluster.planning.drivers import Drivers
-from windlass_cluster.planning.plugins import load_checked_plugins
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.environment import inherit_settings
-from windlass_cluster.processes.location import check_not_live_copy, check_not_moved_live
-from windlass_cluster.processes.records import ZOOKEEPER
 from windlass_cluster.rollouts.model import SETTLE_SECONDS
 
 CHANGEABLE = frozenset({"config", "plugins_dirs", "max_pods"})

@@ -11,17 +11,17 @@ from pathlib import Path
 import click
 
 from windlass.certificates import write_private
+from windlass.cli.local.command_lines import WINDLASS
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import warn
+from windlass.cli.local.processes.environment import running_environment, settings_in
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError, WindlassError
 from windlass.files import write_atomically
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.sequence import stop_keeping_pods
-from windlass_cluster.output import warn
-from windlass_cluster.planning.command_lines import WINDLASS
 from windlass_cluster.planning.drivers import Drivers, drivers_of
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.environment import running_environment, settings_in
 
 UNIT_DIRECTORY = Path("/etc/systemd/system")
 BOOTED = Path("/run/systemd/system")

@@ -1,22 +1,19 @@
-"""What `up`, `join` and `restart` share: the configuration file's choices, checks, and supervision."""
+"""What `up`, `join` and `restart` share: supervision, and the report of what has started."""
 
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, nullcontext
 from typing import Any, TypeVar
 
 import click
-from click.core import ParameterSource
 
 from windlass.apimachinery.meta import is_ready
+from windlass.cli.local.command_lines import WINDLASS
 from windlass.cli.local.datadir import DataDir
-from windlass.config import load_config
-from windlass.errors import ConfigError
+from windlass.cli.local.preflight import check_data_dir
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.growth.lock import unchanged
 from windlass_cluster.lifecycle.ingress import ingress_urls, ingress_warnings
-from windlass_cluster.planning.command_lines import CLUSTER_CHOICES, WINDLASS
-from windlass_cluster.planning.preflight import check_data_dir
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.foreground import in_foreground
 
@@ -69,28 +66,3 @@ def report_ingress(cluster: Cluster, data_dir: DataDir) -> bool:
     for warning in ingress_warnings(cluster, data_dir):
         click.echo(f"warning: {warning}", err=True)
     return bool(urls)
-
-
-def with_file_choices(context: click.Context) -> dict[str, Any]:
-    """Return a command's parameters, plus the file's `CLUSTER_CHOICES` that are not on the command line.
-
-    Call it after `load_checked_plugins`. Raises ConfigError if two sections disagree.
-    """
-    path, chosen = context.params["config_path"], dict[str, Any]()
-    for section in load_config(path).processes.values():
-        for key in section.keys() & CLUSTER_CHOICES:
-            value = section[key]
-            if key in ("cluster_cidr", "service_cidr"):
-                value = tuple(value) if isinstance(value, list) else (value,)
-            if chosen.setdefault(key, value) != value:
-                raise ConfigError(f"{path}: two sections have different values for {key}; set it in one of them")
-    for param in context.command.params:
-        if param.name in chosen and context.get_parameter_source(param.name) is ParameterSource.COMMANDLINE:
-            del chosen[param.name]
-        elif param.name in chosen:
-            try:
-                chosen[param.name] = param.process_value(context, chosen[param.name])
-            except click.BadParameter as error:
-                raise ConfigError(f"{path}: {param.name}: {error.message}") from error
-            context.set_parameter_source(param.name, ParameterSource.COMMANDLINE)
-    return context.params | chosen

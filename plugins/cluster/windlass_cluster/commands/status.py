@@ -2,35 +2,34 @@
 
 import json
 import sys
-from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 import click
 
 from windlass.apimachinery.types import Obj
-from windlass.cli import running_plugins
+from windlass.cli.local.api import REPORTS
+from windlass.cli.local.control_plane import recover_records
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.status_report import StatusReport, add_advice, add_api, add_plugins, add_processes
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError
 from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, balancer_records
-from windlass.plugin.reports.comparing import compare_reports, mark_stale
-from windlass_cluster.api import REPORTS, Api
+from windlass.plugin.reports.comparing import mark_stale
+from windlass_cluster.api import Api
 from windlass_cluster.api_address.service import PATH, WHY, assigned_address
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import degradations
 from windlass_cluster.doctor.ensemble import add_ensemble, members_without_node
 from windlass_cluster.doctor.node_states import describe_node, node_states
 from windlass_cluster.doctor.problems import describe_diagnosis, read_diagnosis
-from windlass_cluster.doctor.status_report import StatusReport
 from windlass_cluster.doctor.volume_backups import describe_backups
 from windlass_cluster.expiry import describe_expiry
 from windlass_cluster.lifecycle.daemons import daemon_names
 from windlass_cluster.lifecycle.ingress import ingress_urls, ingress_warnings
 from windlass_cluster.lifecycle.members import members
-from windlass_cluster.lifecycle.sequence import process_names, recover_records
+from windlass_cluster.lifecycle.sequence import process_names
 from windlass_cluster.lifecycle.unfinished import unfinished_conversion, unfinished_role_change
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.table import SUPERVISOR
 from windlass_cluster.rollouts.plugins.overview import read_overview
 
 
@@ -47,7 +46,7 @@ def status(data_dir: DataDir, output: str) -> None:
     if cluster := Cluster.load(data_dir):
         _add_cluster(report, cluster, data_dir)
     else:
-        _add_advice(report, f"no cluster in {data_dir.root}; start one with `windlass up`")
+        add_advice(report, f"no cluster in {data_dir.root}; start one with `windlass up`")
     if output == "json":
         click.echo(json.dumps(report.document, indent=2))
     sys.exit(0 if report.document["ready"] else 1)
@@ -56,7 +55,7 @@ def status(data_dir: DataDir, output: str) -> None:
 def _add_cluster(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> None:
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)
-    all_run = _add_processes(report, [*process_names(cluster, data_dir), *daemon_names(processes)], processes)
+    all_run = add_processes(report, [*process_names(cluster, data_dir), *daemon_names(processes)], processes)
     if cluster.has_member:
         add_ensemble(report, data_dir)
     _add_unfinished(report, cluster, data_dir)
@@ -67,7 +66,7 @@ def _add_cluster(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> N
     if all_run:
         _add_from_api(report, cluster, data_dir)
     else:
-        _add_advice(report, degradations.lost_address(cluster) or "Run `windlass up` to start the stopped processes")
+        add_advice(report, degradations.lost_address(cluster) or "Run `windlass up` to start the stopped processes")
     if cluster.ingress:
         urls = ingress_urls(cluster, data_dir)
         report.add("ingress", urls, [f"ingress: {text}" for text in urls or ["not responding"]], is_ready=bool(urls))
@@ -81,13 +80,9 @@ def _add_unfinished(report: StatusReport, cluster: Cluster, data_dir: DataDir) -
         )
 
 
-def _add_advice(report: StatusReport, advice: str) -> None:
-    report.add("advice", advice, [advice], is_ready=False)
-
-
 def _add_from_api(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> None:
     api = Api.of(cluster, data_dir)
-    is_serving = _add_api(report, api)
+    is_serving = add_api(report, api)
     if is_serving and (service := api.get(PATH)):
         _add_api_address(report, service)
     states = node_states(api, [member.name for member in members(cluster, data_dir)])
@@ -96,7 +91,7 @@ def _add_from_api(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> 
     nodes = api.visible("/api/v1/nodes", cluster)
     if nodes and not cluster.nodes:
         report.warn(*members_without_node(report, {node["metadata"]["name"] for node in nodes}))
-    _add_plugins(report, mark_stale(api.visible(REPORTS, cluster), nodes))
+    add_plugins(report, mark_stale(api.visible(REPORTS, cluster), nodes))
     if overview := read_overview(api, cluster, nodes):
         report.add("clusterPlugins", overview.as_json(), overview.lines())
         report.warn(*overview.warnings())
@@ -106,59 +101,9 @@ def _add_from_api(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> 
     report.warn(*degradations.of_options(cluster, data_dir), *degradations.of_nodes(nodes))
 
 
-def _add_processes(report: StatusReport, names: Sequence[str], processes: ProcessTable) -> bool:
-    """Add each process with its restarts and last exit, and the supervisor. Return whether all of `names` run."""
-    running, supervisor = processes.running(), processes.supervisor_pid()
-    states = []
-    for name in (*names, SUPERVISOR):
-        record = None if name == SUPERVISOR else processes.get(name)
-        pid = record.pid if record and name in running else None
-        if name == SUPERVISOR:
-            pid = supervisor
-        state: Obj = {"name": name, "running": bool(pid), "pid": pid or None, "log": str(processes.log_path(name))}
-        if record and record.last_exit:
-            last_exit = record.last_exit.removeprefix("was ")
-            state |= {"restarts": record.restarts, "lastExit": last_exit, "lastExitTime": record.last_exit_time}
-        states.append(state)
-    report.add("processes", states, _describe_processes(states))
-    if running and not supervisor:
-        report.warn("a process that exits will not be restarted; `windlass up` starts the supervisor")
-    elif unsupervised := sorted(running.intersection(names).difference(processes.kept())):
-        report.warn(f"{', '.join(unsupervised)} will not be restarted after an exit; run `windlass up`")
-    return running.issuperset(names)
-
-
-def _describe_processes(states: Sequence[Obj]) -> Iterator[str]:
-    width = max(len(state["name"]) for state in states) + 3
-    for state in states:
-        text = f"running, pid {state['pid']}" if state["running"] else "not running"
-        yield f"{state['name']:<{width}}{text:<24}{state['log']}"
-        if "lastExit" in state:
-            count = "1 restart" if state["restarts"] == 1 else f"{state['restarts']} restarts"
-            yield f"{'':<{width}}{count}; last exit: {state['lastExit']} at {state['lastExitTime']}"
-
-
-def _add_api(report: StatusReport, api: Api) -> bool:
-    """Add the result of `/readyz?verbose`: the failed checks, and the store's warnings. Return whether it is ready."""
-    code, body = api.fetch("/readyz?verbose")
-    lines, is_ready = body.decode(errors="replace").splitlines(), code == 200
-    failed = [] if is_ready else [line.removeprefix("[-]") for line in lines if line.startswith("[-]")] or lines
-    text = f"API {api.server}: " + ("ready" if is_ready else f"not ready: {'; '.join(failed)}")
-    report.add("api", {"server": api.server, "ready": is_ready, "failures": failed}, [text], is_ready=is_ready)
-    report.warn(*(line.removeprefix("[!]") for line in lines if line.startswith("[!]")))
-    return is_ready
-
-
 def _add_api_address(report: StatusReport, service: Obj) -> None:
     address, node = assigned_address(service), balancer_records(service).get(ANNOUNCED_BY)
     if address and node:
         report.add("apiAddress", {"address": address, "node": node}, [f"API address {address}: announced by {node}"])
     else:
         report.warn(f"no control plane announces the API's address; {WHY}")
-
-
-def _add_plugins(report: StatusReport, reports: Sequence[Obj]) -> None:
-    rows = list(running_plugins.rows(reports, wide=False))
-    value = [{"process": process, "instances": instances, "summary": text} for process, instances, text in rows]
-    report.add("plugins", value, [f"plugins of {process} {instances}: {text}" for process, instances, text in rows])
-    report.warn(*(" ".join(finding.describe().split()) for finding in compare_reports(reports)))

@@ -12,6 +12,8 @@ from windlass.apis.resources import CONFIGMAPS, SECRETS
 from windlass.auth.pki import certificate_key_hash
 from windlass.certificates import is_rotating
 from windlass.cli.connection import connect
+from windlass.cli.local.api_access import ApiAccess
+from windlass.cli.local.cluster import SERVICE_CIDRS
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.client import Client
@@ -24,8 +26,7 @@ from windlass_auth.authenticators.bootstrap_tokens import (
     token_data,
     token_secret,
 )
-from windlass_cluster.api_access import ApiAccess
-from windlass_cluster.cluster import SERVICE_CIDRS, Cluster
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.token_env import env
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR
 from windlass_cluster.joining import control_plane_keys, network_choice

@@ -2,7 +2,7 @@
 
 import shlex
 import time
-from dataclasses import fields, replace
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -10,43 +10,41 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
+from windlass.cli.local.api import admin_context, fetch
+from windlass.cli.local.api_access import ApiAccess
+from windlass.cli.local.cluster import LOOPBACK, SERVICE_CIDR, changed_options
+from windlass.cli.local.control_plane import recover_records
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.options import check_address, check_store_url, with_file_choices
+from windlass.cli.local.plugins import load_checked_plugins
+from windlass.cli.local.preflight import AUTO, check_node_ip
+from windlass.cli.local.processes.location import check_not_moved_live
+from windlass.cli.local.processes.records import ZOOKEEPER, check_python
 from windlass.cli.local.recall import plugins_dirs_now, recall_plugins
+from windlass.cli.local.rollout_default import note_new_machine
 from windlass.cli.options import config_option, data_dir_option
 from windlass.config import load_config
 from windlass.errors import ConfigError, WindlassError
-from windlass_cluster.api import admin_context, fetch
-from windlass_cluster.api_access import ApiAccess
 from windlass_cluster.api_address.checks import check_possible
 from windlass_cluster.api_address.setting import set_address, wait_for_address
-from windlass_cluster.cluster import LOOPBACK, Cluster, issue_identities
+from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.options import (
-    check_address,
     check_ipv4_address,
     check_names,
     check_ports,
-    check_store_url,
     node_name_option,
     runtime_option,
 )
 from windlass_cluster.commands.service import report_outdated_units
-from windlass_cluster.commands.starting import (
-    describe_readiness,
-    report_ingress,
-    supervised,
-    supervision_options,
-    with_file_choices,
-)
+from windlass_cluster.commands.starting import describe_readiness, report_ingress, supervised, supervision_options
 from windlass_cluster.doctor.degradations import lost_address, note_auto_warning, report_degradations
 from windlass_cluster.growth.preflight import check_api_port, check_objects_follow, is_opened_to_lan
 from windlass_cluster.hosts import simulated
-from windlass_cluster.hosts.addresses import SERVICE_CIDR
 from windlass_cluster.joining.network_choice import check_network_host
 from windlass_cluster.lifecycle.daemons import daemon_names
 from windlass_cluster.lifecycle.ingress import DEFAULT_PORTS, check_ingress
 from windlass_cluster.lifecycle.members import members, run_joined
 from windlass_cluster.lifecycle.sequence import (
-    recover_records,
     release_node_address,
     start_cluster,
     start_node_alone,
@@ -54,13 +52,10 @@ from windlass_cluster.lifecycle.sequence import (
     was_started,
 )
 from windlass_cluster.planning.drivers import AGENT, Drivers
-from windlass_cluster.planning.plugins import check_drivers, has_host_agent, load_checked_plugins
-from windlass_cluster.planning.preflight import AUTO
-from windlass_cluster.planning.ranges import check_node_ip, plan_addresses
-from windlass_cluster.processes import ProcessTable, check_python
-from windlass_cluster.processes.location import check_not_moved_live
-from windlass_cluster.processes.records import ZOOKEEPER
-from windlass_cluster.rollouts.starting import caught_up, note_new_machine
+from windlass_cluster.planning.plugins import check_drivers, has_host_agent
+from windlass_cluster.planning.ranges import plan_addresses
+from windlass_cluster.processes import ProcessTable
+from windlass_cluster.rollouts.starting import caught_up
 from windlass_cluster.store.preflight import check_store, is_member_unusable
 
 CHANGEABLE_WITH_PODS = frozenset({"config", "plugins_dirs", "store", "max_pods"})
@@ -355,10 +350,3 @@ def _reject_other_options(known: Cluster | None, cluster: Cluster, data_dir: Dat
         raise ConfigError(
             f"a cluster with different options is running in {data_dir.root}; stop it first with `{command}`"
         )
-
-
-def changed_options(known: Cluster, cluster: Cluster) -> set[str]:
-    """Return the fields in which two clusters differ, except for a Node address that `up` has chosen for both."""
-    ignored = {"node_ip"} if known.auto_node_ip and cluster.auto_node_ip else set()
-    compared = {setting.name for setting in fields(Cluster) if setting.compare} - ignored
-    return {name for name in compared if getattr(known, name) != getattr(cluster, name)}

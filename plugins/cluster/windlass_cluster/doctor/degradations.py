@@ -6,13 +6,12 @@ from typing import TYPE_CHECKING
 
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import warn
+from windlass.cli.local.preflight import is_local_address, is_loopback
 from windlass.files import write_atomically
 from windlass_cluster.api import read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.expiry import REJOIN
-from windlass_cluster.hosts.host_network import is_local_address
-from windlass_cluster.output import warn
-from windlass_cluster.planning.preflight import is_loopback
 
 if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
     from windlass_cluster.planning.drivers import Drivers

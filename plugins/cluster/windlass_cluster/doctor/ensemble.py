@@ -3,9 +3,9 @@
 from collections.abc import Collection, Iterator
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.status_report import StatusReport
 from windlass.errors import WindlassError
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass_cluster.doctor.status_report import StatusReport
 from windlass_cluster.lifecycle.zookeeper import check_not_removed
 from windlass_cluster.zookeeper import jvm
 from windlass_cluster.zookeeper.member_dir import MemberDir

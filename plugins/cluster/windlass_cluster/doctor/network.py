@@ -3,9 +3,11 @@
 import os
 from collections.abc import Collection
 
+from windlass.cli.local.cluster import LOOPBACK
+from windlass.cli.local.preflight import is_port_free
 from windlass.errors import ConfigError
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor.host import run_program
 from windlass_cluster.hosts import addresses, host_network
 
@@ -67,7 +69,7 @@ def check_ports(cluster: Cluster | None, running: Collection[str]) -> Finding:
     address, port = (cluster.address, cluster.port) if cluster else (LOOPBACK, API_PORT)
     if "apiserver" in running:
         return Finding(Level.OK, "ports", f"the API server listens on {address}:{port}")
-    if not host_network.is_port_free(address, port):
+    if not is_port_free(address, port):
         fix = f"stop the program that `ss -ltnp sport = {port}` shows, or run `windlass up --port PORT`"
         return Finding(Level.FAILED, "ports", f"{address}:{port} is not available", fix)
     return Finding(Level.OK, "ports", f"{address}:{port} is free")

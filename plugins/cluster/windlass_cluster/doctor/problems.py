@@ -5,7 +5,8 @@ from collections.abc import Iterator
 import orjson
 
 from windlass.apimachinery.types import Obj
-from windlass_cluster.api import Api, error_message
+from windlass.cli.local.api import error_message
+from windlass_cluster.api import Api
 
 PATH = "/windlass.dev/diagnosis"
 RESPONSE_SECONDS = 20.0

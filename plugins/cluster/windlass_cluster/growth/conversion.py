@@ -17,7 +17,9 @@ from functools import partial
 import orjson
 
 from windlass.certificates import write_private
+from windlass.cli.local.control_plane import GRACE_SECONDS
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import progress, report
 from windlass.clock import SystemClock
 from windlass.errors import ConfigError
 from windlass.plugin.interfaces.prerequisites import Finding, Level
@@ -27,9 +29,7 @@ from windlass.store.interface import Store, value_limit
 from windlass.store.sqlite.file import move_aside
 from windlass.store.zookeeper.url import ENVIRONMENT
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.lifecycle.sequence import GRACE_SECONDS
 from windlass_cluster.lifecycle.zookeeper import start_member
-from windlass_cluster.output import progress, report
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.sockets import hold_sockets
 from windlass_cluster.store.access import StoreAccess

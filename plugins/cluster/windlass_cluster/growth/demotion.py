@@ -15,7 +15,12 @@ from urllib.parse import urlsplit
 from windlass.apimachinery.types import Obj
 from windlass.auth.pki import certificate_key_hash
 from windlass.auth.revocation import NODE_PREFIX
+from windlass.cli.local.api import admin_context, error_message, fetch
+from windlass.cli.local.api_access import ApiAccess
+from windlass.cli.local.control_plane import GRACE_SECONDS
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.identities import write_user_kubeconfig
+from windlass.cli.local.output import report, warn
 from windlass.client.failover import SELECTOR, servers_of
 from windlass.errors import ConfigError, WindlassError
 from windlass.serving.api_servers import MEMORY, remembered_servers
@@ -23,14 +28,12 @@ from windlass.store.marker import MARKER_FILE
 from windlass.store.zookeeper.url import ENVIRONMENT
 from windlass_api.certificates.api_hosts import CONTROL_PLANE_LABEL
 from windlass_auth.ingress import INGRESS_NODE_ROLE
-from windlass_cluster.api import Api, admin_context, error_message, fetch
-from windlass_cluster.api_access import ApiAccess
-from windlass_cluster.cluster import Cluster, write_user_kubeconfig
+from windlass_cluster.api import Api
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR
 from windlass_cluster.lifecycle.rolling_restart import restart_processes
-from windlass_cluster.lifecycle.sequence import GRACE_SECONDS, process_names, stop_apiserver
+from windlass_cluster.lifecycle.sequence import process_names, stop_apiserver
 from windlass_cluster.lifecycle.zookeeper import stop_member
-from windlass_cluster.output import report, warn
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper.member_dir import MemberDir

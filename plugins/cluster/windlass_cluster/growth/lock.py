@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import progress
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.output import progress
 
 
 @contextmanager

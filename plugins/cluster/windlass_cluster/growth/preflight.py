@@ -3,12 +3,12 @@
 from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import warn
+from windlass.cli.local.preflight import is_port_free
 from windlass.config import load_config
 from windlass.errors import ConfigError
 from windlass.store.marker import StoreMarker
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.hosts import host_network
-from windlass_cluster.output import warn
 
 SQLITE, ZOOKEEPER = "sqlite", "zookeeper"
 
@@ -46,7 +46,7 @@ def is_opened_to_lan(known: Cluster, cluster: Cluster) -> bool:
 
 def check_api_port(cluster: Cluster) -> None:
     """Raise ConfigError if an API server could not listen at an address that this machine does not serve yet."""
-    if not host_network.is_port_free(cluster.node_ip, cluster.port):
+    if not is_port_free(cluster.node_ip, cluster.port):
         raise ConfigError(
             f"the API server cannot listen on {cluster.node_ip}:{cluster.port}; stop the program that `ss -ltnp` shows there"
         )

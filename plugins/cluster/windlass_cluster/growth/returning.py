@@ -11,15 +11,16 @@ from urllib.parse import urlsplit
 
 from windlass.auth.pki import authority_hashes
 from windlass.certificates import write_private
+from windlass.cli.local.api import admin_context, fetch
+from windlass.cli.local.control_plane import GRACE_SECONDS
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import progress, report
 from windlass.errors import ConfigError
-from windlass_cluster.api import admin_context, fetch
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.growth.demotion import as_worker, delete_keys, has_keys
 from windlass_cluster.growth.preflight import ZOOKEEPER, scheme_of
 from windlass_cluster.joining.bootstrap import JoinError, Joining
-from windlass_cluster.lifecycle.sequence import GRACE_SECONDS, stop_keeping_pods
-from windlass_cluster.output import progress, report
+from windlass_cluster.lifecycle.sequence import stop_keeping_pods
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.observation import observe, why_removed

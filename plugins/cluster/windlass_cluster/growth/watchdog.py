@@ -7,9 +7,9 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from windlass.cli.local.command_lines import WINDLASS
 from windlass.cli.local.datadir import DataDir
-from windlass_cluster.output import progress, warn
-from windlass_cluster.planning.command_lines import WINDLASS
+from windlass.cli.local.output import progress, warn
 
 SCRIPT = 'read -r _ || "$@" || "$@"'
 """A line on standard input dismisses the shell. The first `up` fails if it adopts an API server that is shutting down."""

@@ -8,7 +8,6 @@ from itertools import chain
 from windlass.errors import ConfigError
 
 CLUSTER_CIDR = "10.244.0.0/16"
-SERVICE_CIDR = "10.96.0.0/12"
 NODE_CIDR = "10.243.0.0/16"
 FALLBACK_POOLS = ("10.128.0.0/9", "10.0.0.0/9", "172.16.0.0/12", "198.18.0.0/15", "100.64.0.0/10")
 """Private and reserved ranges. Each is searched from its end, because networks and container engines allocate from the start."""

@@ -15,20 +15,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from windlass.cli.local.processes.records import search_path
 from windlass.errors import ConfigError
 from windlass_cluster.hosts.addresses import UsedNetwork
 
 NODE_LINK = "windlass-node"
 RESOLVER_FILES = (Path("/etc/resolv.conf"), Path("/run/systemd/resolve/resolv.conf"))
 """With systemd-resolved, the first names only the local stub, and the second the real servers."""
-SYSTEM_PATH = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/bin", "/bin")
 COMMAND_SECONDS = 30
-
-
-def search_path() -> str:
-    """Return PATH with the system's directories, which `su` without `-` and cron leave out."""
-    known = os.environ.get("PATH", "").split(os.pathsep)
-    return os.pathsep.join(dict.fromkeys(filter(None, (*known, *SYSTEM_PATH))))
 
 
 def find_program(name: str) -> str | None:
@@ -79,17 +73,6 @@ def _ssh_client() -> Iterator[UsedNetwork]:
         yield UsedNetwork.of(client, f"SSH client {client}")
 
 
-def is_local_address(address: str) -> bool:
-    """Return whether a server on this machine can listen on the address."""
-    family = socket.AF_INET6 if ipaddress.ip_address(address).version == 6 else socket.AF_INET
-    try:
-        with socket.socket(family, socket.SOCK_DGRAM) as probe:
-            probe.bind((address, 0))
-    except OSError:
-        return False
-    return True
-
-
 def link_with(address: str) -> tuple[dict[str, Any], ipaddress.IPv4Network]:
     """Return the link that has an IPv4 address, as `ip` describes it, and the address's network. Raises ConfigError."""
     for link, entry in _entries(address):
@@ -117,15 +100,6 @@ def _entries(address: str) -> Iterator[tuple[dict[str, Any], dict[str, Any]]]:
     """Yield each link that has an address, with the address's entry."""
     for link in _query("address", "show"):
         yield from ((link, entry) for entry in link.get("addr_info", ()) if entry.get("local") == address)
-
-
-def is_port_free(address: str, port: int) -> bool:
-    """Return whether a TCP server could listen on the address and port now."""
-    try:
-        socket.create_server((address, port), family=socket.AF_INET6 if ":" in address else socket.AF_INET).close()
-    except OSError:
-        return False
-    return True
 
 
 def outgoing_address() -> str:

@@ -16,6 +16,7 @@ from typing import Any
 
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.plugins import load_checked_plugins
 from windlass.cli.local.recall import recall_plugins
 from windlass.config.cluster_plugins import read_entries
 from windlass.errors import ConfigError, PluginError
@@ -26,7 +27,6 @@ from windlass.plugin.loading.manager import PluginManager
 from windlass_auth.authenticators.bootstrap_tokens import NETWORK_PREFIX, companion_secret
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.planning.drivers import Drivers
-from windlass_cluster.planning.plugins import load_checked_plugins
 
 DRIVER, SOURCE, SECTION = "network-driver", "network-driver-source", "network-driver-section"
 HAS_PLUGINS = "cluster-plugins"

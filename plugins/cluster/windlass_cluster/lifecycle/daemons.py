@@ -6,14 +6,14 @@ from contextlib import suppress
 from urllib.parse import urlsplit
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.processes.records import SERVERS, ZOOKEEPER
+from windlass.cli.local.ready import wait_until
 from windlass.files import write_atomically
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.prerequisites import Daemon
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts.simulated import Host, runtime_dir
-from windlass_cluster.lifecycle.ready import wait_until
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.records import SERVERS, ZOOKEEPER
 from windlass_cluster.processes.rollout_helper import HELPER
 
 STOP_SECONDS = 30

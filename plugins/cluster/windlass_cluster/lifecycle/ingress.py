@@ -13,16 +13,20 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from windlass.cli.local.cluster import LOOPBACK
+from windlass.cli.local.command_lines import WINDLASS, arguments
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.preflight import is_local_address, is_port_free
+from windlass.cli.local.processes.records import ProcessRecord, clean_environment
+from windlass.cli.local.ready import NotReadyError, log_tail, wait_until
 from windlass.errors import ConfigError, WindlassError
 from windlass_auth.ingress import INGRESS_NODE_ROLE, INGRESS_USER
 from windlass_cluster.api import Api
-from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.members import Member, members
-from windlass_cluster.lifecycle.ready import NotReadyError, log_tail, require_served, wait_until
-from windlass_cluster.planning.command_lines import WINDLASS, arguments
-from windlass_cluster.processes import ProcessRecord, ProcessTable, clean_environment
+from windlass_cluster.lifecycle.ready import require_served
+from windlass_cluster.processes import ProcessTable
 
 if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
     from windlass_cluster.planning.drivers import Drivers
@@ -50,10 +54,10 @@ def check_ingress(cluster: Cluster, known: Cluster | None, data_dir: DataDir, dr
     if known is not None and known.ingress == cluster.ingress:
         return  # a cluster that served on its Node address alone may share the ports with other servers
     own = _ports(known) if known is not None and serving else ()
-    addresses = () if cluster.nodes else filter(host_network.is_local_address, (LOOPBACK, cluster.node_ip))
+    addresses = () if cluster.nodes else filter(is_local_address, (LOOPBACK, cluster.node_ip))
     for address in addresses:
         for port in _ports(cluster):
-            if port not in own and not host_network.is_port_free(address, port):
+            if port not in own and not is_port_free(address, port):
                 raise ConfigError(
                     f"the ingress cannot listen on {address}:{port}: the port is in use or privileged. Stop the program "
                     "that `ss -ltnp` shows for it, or choose other ports, as in `--ingress 8080:8443`"

@@ -9,25 +9,21 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
+from windlass.cli.local.api import OTHER_CA
+from windlass.cli.local.command_lines import WINDLASS, Options, arguments, command_line
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import progress, warn
+from windlass.cli.local.processes.records import clean_environment
 from windlass.errors import WindlassError
-from windlass_cluster.api import OTHER_CA, Api
+from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster, renew_node_certificate
 from windlass_cluster.expiry import REJOIN, check_node_certificate
 from windlass_cluster.hosts import simulated
 from windlass_cluster.hosts.simulated import Host
 from windlass_cluster.lifecycle.daemons import start_daemon, stop_daemons
 from windlass_cluster.lifecycle.ready import wait_for_node, wait_untainted
-from windlass_cluster.output import progress, warn
-from windlass_cluster.planning.command_lines import (
-    WINDLASS,
-    Options,
-    agent_options,
-    arguments,
-    command_line,
-    node_options,
-)
-from windlass_cluster.processes import ProcessTable, clean_environment
+from windlass_cluster.planning.command_lines import agent_options, node_options
+from windlass_cluster.processes import ProcessTable
 
 if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
     from windlass_cluster.planning.drivers import Drivers

@@ -13,11 +13,12 @@ from datetime import UTC, datetime
 import orjson
 
 from windlass.apimachinery.meta import is_ready
+from windlass.cli.local.ready import RESTART_HOLDER
 from windlass.clock import rfc3339_micro
 from windlass_cluster.api import Api
 from windlass_cluster.hosts.simulated import NETNS_DIR
 from windlass_cluster.lifecycle.members import Member
-from windlass_cluster.lifecycle.ready import RESTART_HOLDER, node_lease_path
+from windlass_cluster.lifecycle.ready import node_lease_path
 
 MAX_SECONDS = 120.0
 """An agent that takes longer has failed."""

@@ -4,26 +4,22 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 
+from windlass.cli.local.control_plane import GRACE_SECONDS, MANAGER_LEASE, start_apiserver, start_manager
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import report
+from windlass.cli.local.processes.records import ZOOKEEPER
+from windlass.cli.local.ready import LeaseRenewal, wait_until
 from windlass.errors import WindlassError
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.ingress import end_controller, ingress_process, start_ingress, wait_for_ingress
 from windlass_cluster.lifecycle.members import Member, members, start_agent, wait_alive
 from windlass_cluster.lifecycle.node_lease import ExtendAddresses, kept_ready
-from windlass_cluster.lifecycle.ready import LeaseRenewal, wait_for_api, wait_until
-from windlass_cluster.lifecycle.sequence import (
-    GRACE_SECONDS,
-    MANAGER_LEASE,
-    label_control_plane,
-    start_apiserver,
-    start_manager,
-)
+from windlass_cluster.lifecycle.ready import wait_for_api
+from windlass_cluster.lifecycle.sequence import label_control_plane
 from windlass_cluster.lifecycle.zookeeper import end_member_if_spared, start_member
-from windlass_cluster.output import report
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.records import ZOOKEEPER
 from windlass_cluster.processes.sockets import hold_sockets
 
 DNS_PORT = 53

@@ -9,13 +9,24 @@ from typing import TYPE_CHECKING, NoReturn
 from urllib.parse import urlsplit
 
 from windlass.apimachinery.meta import labels_of
+from windlass.cli.local.api import admin_context, error_message, fetch
+from windlass.cli.local.api_access import ApiAccess
+from windlass.cli.local.control_plane import (
+    GRACE_SECONDS,
+    MANAGER_LEASE,
+    ROLLBACK_GRACE_SECONDS,
+    close_apiserver,
+    start_apiserver,
+    start_manager,
+)
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import report, warn
+from windlass.cli.local.processes.records import ZOOKEEPER
+from windlass.cli.local.ready import wait_until
 from windlass.errors import ConfigError, WindlassError
-from windlass.serving import handover
 from windlass_api.certificates.api_hosts import CONTROL_PLANE_LABEL
-from windlass_cluster.api import Api, admin_context, error_message, fetch, other_servers, read_nodes
-from windlass_cluster.api_access import ApiAccess
-from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.api import Api, other_servers, read_nodes
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts import host_network, simulated
 from windlass_cluster.lifecycle.daemons import daemon_names
 from windlass_cluster.lifecycle.ingress import (
@@ -26,14 +37,10 @@ from windlass_cluster.lifecycle.ingress import (
     wait_for_ingress,
 )
 from windlass_cluster.lifecycle.members import members, remove_members, start_agent, stop_agent, wait_alive
-from windlass_cluster.lifecycle.ready import wait_for_api, wait_until
+from windlass_cluster.lifecycle.ready import wait_for_api
 from windlass_cluster.lifecycle.unfinished import unfinished_role_change
 from windlass_cluster.lifecycle.zookeeper import roll_back_member, start_member, stop_member
-from windlass_cluster.output import report, warn
-from windlass_cluster.planning.command_lines import apiserver_options, command_line, manager_options
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.location import check_not_live_copy
-from windlass_cluster.processes.records import ZOOKEEPER
 from windlass_cluster.processes.rollout_helper import stop_helper
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.membership import admit
@@ -41,12 +48,6 @@ from windlass_cluster.zookeeper.membership import admit
 if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
     from windlass_cluster.planning.drivers import Drivers
 
-GRACE_SECONDS = 20
-"""Longer than the API server takes to drain its connections."""
-ROLLBACK_GRACE_SECONDS = 5
-"""Short, because these processes never became ready and the user is waiting for the error."""
-WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 - recognized, not bound
-MANAGER_LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/windlass-manager"
 NODE_CONTINUES = (
     "The host agent and its pods keep running, and use the other control planes. See `windlass status`, and run "
     "`windlass up` again."
@@ -65,18 +66,6 @@ def process_names(cluster: Cluster, data_dir: DataDir) -> list[str]:
     if cluster.has_member:
         control_plane.insert(0, ZOOKEEPER)
     return [*control_plane, *(one.process for one in found), *map(ingress_process, found if cluster.ingress else ())]
-
-
-def recover_records(data_dir: DataDir, processes: ProcessTable) -> None:
-    """Record the cluster's processes again if `run` was deleted. Raises ConfigError if the records are another's."""
-    check_not_live_copy(data_dir)
-    if not data_dir.cluster_file.exists() or not data_dir.logs.is_dir() or data_dir.run.exists():
-        return
-    data_dir.prepare()
-    for record in processes.all():
-        processes.save(record)
-    if not processes.all():
-        data_dir.pods_kept.touch(0o600)  # containers may have outlived the processes
 
 
 def start_cluster(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
@@ -264,54 +253,12 @@ def label_control_plane(cluster: Cluster, api: Api) -> None:
         warn(f"cannot label node {cluster.node_name} as a control plane: {error_message(code, body)}")
 
 
-def listen_addresses(cluster: Cluster, held: Collection[tuple[str, int]] = ()) -> list[str]:
-    """Return the addresses that the API server is to listen on. Raises ConfigError if its port is in use.
-
-    `held` are the addresses and ports that the previous server has left open.
-    """
-
-    def is_free(address: str) -> bool:
-        is_held = any(port == cluster.port and host in (address, *WILDCARDS) for host, port in held)
-        return is_held or host_network.is_port_free(address, cluster.port)
-
-    addresses = [cluster.address, *([cluster.node_ip] if cluster.has_private_address else ())]
-    for address in addresses:
-        if not is_free(address):
-            raise ConfigError(
-                f"cannot listen on {address}:{cluster.port}: the port is in use or privileged; choose another with --port"
-            )
-    # With --node-ip, loopback keeps earlier kubeconfigs working. It is optional: another cluster may have it.
-    if not cluster.nodes and LOOPBACK not in addresses and is_free(LOOPBACK):
-        addresses.append(LOOPBACK)
-    return addresses
-
-
-def start_apiserver(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
-    """Start the API server. Raises ConfigError if its port is in use."""
-    sockets = handover.borrow(data_dir.api_keeper)
-    held = handover.addresses_of(sockets)
-    for sock in sockets:
-        sock.close()
-    options = apiserver_options(cluster, data_dir, listen_addresses(cluster, held))
-    processes.start("apiserver", command_line("apiserver", options, cluster.config), cluster.environment_in(data_dir))
-
-
 def stop_apiserver(data_dir: DataDir, processes: ProcessTable, grace_seconds: float = GRACE_SECONDS) -> None:
-    """Stop the API server and close its ports, which a restart would keep open. Let another take the shared address."""
-    with handover.dismissing(data_dir.api_keeper):
-        processes.stop("apiserver", grace_seconds)
-    handover.dismiss(data_dir.api_keeper)  # a server that was still starting may have left another
+    """Stop the API server, and let another take the shared address."""
+    close_apiserver(data_dir, processes, grace_seconds)
     if address := ApiAccess.load(data_dir).address:
         with suppress(ConfigError):  # it expires in any case
             host_network.release_announced(address)
-
-
-def start_manager(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
-    """Start the manager unless it runs."""
-    command = command_line("manager", manager_options(cluster, data_dir), cluster.config)
-    # A controller may run a command, as windlass-backups runs `windlass backup`.
-    environment = {**cluster.environment_in(data_dir), "WINDLASS_DATA_DIR": str(data_dir.root.absolute())}
-    processes.start("manager", command, environment)
 
 
 def _route_pods(cluster: Cluster, data_dir: DataDir, underlay: simulated.Underlay) -> None:

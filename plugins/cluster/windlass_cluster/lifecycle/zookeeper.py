@@ -8,13 +8,13 @@ from dataclasses import replace
 
 from windlass.certificates import LIFETIME_SECONDS, write_private
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.identities import certificate_seconds
+from windlass.cli.local.preflight import default_node_name, is_port_free
+from windlass.cli.local.processes.records import KEEPER_MODULE, ZOOKEEPER
+from windlass.cli.local.ready import wait_until
 from windlass.errors import ConfigError, StoreUnavailableError
-from windlass_cluster.cluster import Cluster, certificate_seconds
-from windlass_cluster.hosts.host_network import is_port_free
-from windlass_cluster.lifecycle.ready import wait_until
-from windlass_cluster.planning.preflight import default_node_name
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.records import KEEPER_MODULE, ZOOKEEPER
 from windlass_cluster.zookeeper import jvm
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.membership import PORTS_PER_MEMBER, free_port, member_address, publish_roster

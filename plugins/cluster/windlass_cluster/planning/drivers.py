@@ -7,6 +7,8 @@ from functools import partial
 from typing import Any, TypeVar
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import warn
+from windlass.cli.local.preflight import AUTO
 from windlass.cli.local.recall import recall_plugins
 from windlass.config import load_config
 from windlass.errors import ConfigError, PluginError, WindlassError
@@ -17,8 +19,6 @@ from windlass.plugin.isolation.startup import call_with_deadline
 from windlass.plugin.loading.manager import PluginManager
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts.simulated import runtime_dir
-from windlass_cluster.output import warn
-from windlass_cluster.planning.preflight import AUTO
 
 T = TypeVar("T")
 AGENT = "windlass-hostagent"

@@ -1,17 +1,17 @@
 """Complete and check the addresses that `windlass up` was given, before anything is created."""
 
-import ipaddress
 import os
 from collections.abc import Sequence
 from dataclasses import replace
 
+from windlass.cli.local.cluster import SERVICE_CIDR
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import report
 from windlass.errors import ConfigError
 from windlass_api.services.ranges import ServiceRanges
-from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts import addresses, host_network, simulated
-from windlass_cluster.hosts.addresses import CLUSTER_CIDR, SERVICE_CIDR, UsedNetwork
-from windlass_cluster.output import report
+from windlass_cluster.hosts.addresses import CLUSTER_CIDR, UsedNetwork
 from windlass_hostlib.hostnet.ranges import check_ranges
 
 POD_RANGE_OPTION = "`cluster_cidrs` in the --config file"
@@ -91,13 +91,3 @@ def _reject_new_overlaps(cluster: Cluster, known: Cluster | None, used: Sequence
     for cidr, option in options.items():
         if cidr not in before and (overlap := addresses.find_overlap(cidr, used)) is not None:
             raise ConfigError(f"range {cidr} overlaps this machine's {overlap.source}; choose another with {option}")
-
-
-def check_node_ip(address: str) -> None:
-    """Raise ConfigError unless the value of --node-ip is an address of this machine."""
-    parsed = ipaddress.ip_address(address)
-    if address != LOOPBACK and (parsed.is_unspecified or not host_network.is_local_address(address)):
-        raise ConfigError(
-            f"--node-ip {address} is not an address of this machine; "
-            "give one that `ip address` shows, or `--node-ip auto`"
-        )

@@ -1,14 +1,5 @@
-"""The background processes of a cluster on this machine.
+"""What a cluster with nodes adds to `windlass.cli.local.processes`."""
 
-A supervisor is the parent of them all. It restarts those that exit or hang, and rotates their logs. Commands find the processes
-through the records in `run/` and stop them directly, so they also work without a supervisor. The processes
-outlive the supervisor, and the next one adopts them. A shell starts that one after a crash.
-
-The back-off is 1 to 30 seconds. A process is killed, after its stacks are logged, if its event loop has not run for 60
-seconds, or 20 minutes while it waits for a disk.
-"""
-
-from windlass_cluster.processes.records import ProcessRecord, check_python, clean_environment
 from windlass_cluster.processes.table import ProcessTable
 
-__all__ = ["ProcessRecord", "ProcessTable", "check_python", "clean_environment"]
+__all__ = ["ProcessTable"]

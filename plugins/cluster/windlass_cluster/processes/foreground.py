@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from typing import NoReturn
 
 from windlass.aio.liveness import CHECK_SECONDS
-from windlass_cluster.processes.control import SOCKET, Control
+from windlass.cli.local.processes.control import SOCKET, Control
 from windlass_cluster.processes.table import ProcessTable
 
 

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+from windlass.cli.local.processes.records import ProcessRecord
 from windlass.libc import libc
 from windlass.serving.handover import leave_keeper
-from windlass_cluster.processes.records import ProcessRecord
 
 PIDFD_GETFD = 438
 """The system call, which Python does not wrap. It needs Linux 5.6 and the permission to trace the process."""

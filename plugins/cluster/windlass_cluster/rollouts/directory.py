@@ -3,23 +3,14 @@
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
 from windlass.cli.local.datadir import DataDir
-from windlass.files import make_directories, write_atomically
+from windlass.cli.local.rollout_default import Default
 
 PLUGIN, SECTION, KEY = "windlass-rollouts", "windlass-cluster", "accept_rollouts"
 OPTED_OUT = f"it does not accept rollouts; set {KEY} = true under [plugins.config.{SECTION}] in its configuration"
-
-
-class Default(StrEnum):
-    """Whether a machine accepts rollouts if its configuration is silent. A new one adopts the cluster's choice, once."""
-
-    ACCEPT = "accept"
-    REJECT = "reject"
-    NEW = "new"
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,13 +43,12 @@ class RolloutDir:
     def default(self) -> Default:
         """The recorded default. A data directory of an earlier release has none."""
         with suppress(FileNotFoundError, ValueError):
-            return Default((self.root / "default").read_text())
+            return Default(self.data_dir.rollout_default.read_text())
         return Default.REJECT
 
     def record_default(self, default: Default) -> None:
         """Record the default."""
-        make_directories(self.root)
-        write_atomically(self.root / "default", default, sync=True)
+        default.record(self.data_dir)
 
     def accepts(self, section: Mapping[str, Any]) -> bool:
         """Return whether the machine accepts rollouts, given its configuration section."""

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from windlass_cluster import output
+from windlass.cli.local import output
 from windlass_cluster.rollouts.model import Phase, Progress, Rollout, RolloutError, State
 
 if TYPE_CHECKING:  # `windlass status` imports this module, and the client would add half to its start-up time

@@ -12,13 +12,14 @@ from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NODES
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import warn
+from windlass.cli.local.rollout_default import Default
 from windlass.errors import WindlassError
 from windlass.store.backup.format import BackupReader
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.output import warn
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts import wire
-from windlass_cluster.rollouts.directory import Default, RolloutDir
+from windlass_cluster.rollouts.directory import RolloutDir
 from windlass_cluster.rollouts.machine import hosts
 from windlass_cluster.rollouts.machine.journal import Journal
 from windlass_cluster.rollouts.machine.step import Host

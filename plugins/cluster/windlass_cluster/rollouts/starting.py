@@ -5,13 +5,14 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import progress, warn
+from windlass.cli.local.rollout_default import Default
 from windlass.config.cluster_plugins import read_entries
 from windlass.errors import WindlassError
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.output import progress, warn
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts import wire
-from windlass_cluster.rollouts.directory import KEY, OPTED_OUT, SECTION, Default, RolloutDir
+from windlass_cluster.rollouts.directory import KEY, OPTED_OUT, SECTION, RolloutDir
 from windlass_cluster.rollouts.machine import hosts
 from windlass_cluster.rollouts.machine.connection import OUTAGE_SECONDS, Connection, RequestError, known_servers
 from windlass_cluster.rollouts.machine.journal import Journal, catch_up_name
@@ -19,13 +20,6 @@ from windlass_cluster.rollouts.machine.plugin_sets import PluginSets
 from windlass_cluster.rollouts.machine.step import Host, Plan
 from windlass_cluster.rollouts.model import PLUGINS, Rollout, RolloutError, State
 from windlass_cluster.rollouts.plan import BUSY, CHANGED, UNWATCHED
-
-
-def note_new_machine(data_dir: DataDir) -> None:
-    """Record the default of a data directory that has never had a cluster. Call it before the CA is created."""
-    if not data_dir.cluster_file.exists():
-        founds_cluster = not (data_dir.pki / "ca.crt").exists()
-        RolloutDir(data_dir).record_default(Default.ACCEPT if founds_cluster else Default.NEW)
 
 
 @contextmanager

@@ -12,13 +12,14 @@ from windlass.apimachinery.meta import labels_of
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NODES
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.rollout_default import Default
 from windlass.client import Client
 from windlass.config.cluster_plugins import FILE_VARIABLE, NODE_VARIABLE
 from windlass.errors import WindlassError
 from windlass.files import make_directories
 from windlass.logs import get_logger
 from windlass_cluster.rollouts import wire
-from windlass_cluster.rollouts.directory import KEY, Default, RolloutDir
+from windlass_cluster.rollouts.directory import KEY, RolloutDir
 from windlass_cluster.rollouts.model import Rollout
 
 LABEL_SECONDS = 15

@@ -9,11 +9,11 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.resources import CERTIFICATESIGNINGREQUESTS, CONFIGMAPS, NODES, SECRETS
 from windlass.auth.pki import FRONT_PROXY, authority_hashes
 from windlass.auth.service_accounts.keys import KEY_FILE
+from windlass.cli.local.output import report
 from windlass.client import Client, list_pages
 from windlass.errors import NotFoundError
 from windlass_auth.authenticators.bootstrap_tokens import NAMESPACE, SECRET_TYPE
 from windlass_cluster.joining.bootstrap import INFO_NAME, INFO_NAMESPACE, REPLACED_CAS, cluster_info
-from windlass_cluster.output import report
 from windlass_cluster.rotation.staging import Staging
 from windlass_kinds.core.v1.nodes.annotations import JOIN_KEY
 

@@ -9,8 +9,9 @@ from windlass.auth.pki import CertificateAuthority
 from windlass.auth.service_accounts.keys import KEY_FILE, key_id_of
 from windlass.certificates import RELOAD_SECONDS
 from windlass.cli.local.datadir import DataDir
-from windlass_cluster.cluster import Cluster, certificate_seconds
-from windlass_cluster.output import progress, report
+from windlass.cli.local.identities import certificate_seconds
+from windlass.cli.local.output import progress, report
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.rotation.machines import Agents, Machine, Outcomes
 from windlass_cluster.rotation.orders import Order, Progress, RotationError, load_key, seal
 from windlass_cluster.rotation.staging import Staging, Step

@@ -8,10 +8,11 @@ from cryptography.hazmat.primitives import serialization
 from windlass.auth.pki import FRONT_PROXY, CertificateAuthority, certificate_key_hash, signing_request
 from windlass.auth.service_accounts.keys import KEY_FILE, NEXT_KEY_FILE, OLD_KEYS
 from windlass.certificates import write_private
+from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.datadir import DataDir
-from windlass_cluster.api_access import ApiAccess
-from windlass_cluster.cluster import Cluster, certificate_seconds, write_user_kubeconfig
-from windlass_cluster.key_pairs import finish_replacements, replace_pair
+from windlass.cli.local.identities import certificate_seconds, write_user_kubeconfig
+from windlass.cli.local.key_pairs import finish_replacements, replace_pair
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.unfinished import unfinished_role_change
 from windlass_cluster.rotation.orders import Order, Progress, RotationError, load_key, unseal, verify
 from windlass_cluster.rotation.pod_files import stale_pods

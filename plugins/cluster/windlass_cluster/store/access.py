@@ -8,6 +8,8 @@ from pathlib import Path
 from typing import TypeVar
 from urllib.parse import urlsplit
 
+from windlass.cli.local.api import admin_context, fetch
+from windlass.cli.local.control_plane import recover_records
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
 from windlass.config import load_config
@@ -18,9 +20,7 @@ from windlass.serving.api_servers import MEMORY, remembered_servers
 from windlass.store.interface import Store
 from windlass.store.managed import MANAGED
 from windlass.store.marker import StoreMarker
-from windlass_cluster.api import admin_context, fetch
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.lifecycle.sequence import recover_records
 from windlass_cluster.lifecycle.zookeeper import running_member
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper.member_dir import MemberDir

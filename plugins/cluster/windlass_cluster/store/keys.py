@@ -7,10 +7,10 @@ from pathlib import Path, PurePosixPath
 from windlass.auth.service_accounts.keys import KEY_FILE
 from windlass.certificates import write_private
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import report, warn
 from windlass.errors import BackupError
 from windlass.store.backup.files import CA_FILE, CONFIG_FILE, OPTIONS_FILE, PLAIN_FILES
 from windlass.store.zookeeper.url import CREDENTIALS_FILE
-from windlass_cluster.output import report, warn
 
 
 def install_keys(

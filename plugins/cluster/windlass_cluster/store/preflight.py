@@ -3,12 +3,12 @@
 import time
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import progress
 from windlass.errors import StoreUnavailableError, UnusableStoreError, WindlassError
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass.store.marker import MARKER_FILE, StoreMarker
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.zookeeper import check_member
-from windlass_cluster.output import progress
 from windlass_cluster.planning.drivers import Drivers, report_findings, store_driver
 from windlass_cluster.zookeeper.member_dir import MemberDir
 

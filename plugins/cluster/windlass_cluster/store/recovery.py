@@ -3,13 +3,14 @@
 from dataclasses import replace
 
 from windlass.certificates import write_private
+from windlass.cli.local.cluster import LOOPBACK
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError
 from windlass.files import sync_directory
 from windlass.store.backup.transfer import advance_past_lost_history
 from windlass.store.interface import Store
 from windlass_api.services.server_leases import forget_servers
-from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.sequence import stop_keeping_pods
 from windlass_cluster.lifecycle.zookeeper import check_not_removed
 from windlass_cluster.processes import ProcessTable

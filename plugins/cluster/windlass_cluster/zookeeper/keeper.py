@@ -14,6 +14,7 @@ from pathlib import Path
 from windlass.aio.liveness import HUNG_SECONDS, Silence, beat
 from windlass.certificates import read_validity, write_private
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.processes.records import ZOOKEEPER
 from windlass.errors import WindlassError
 from windlass.files import write_atomically
 from windlass.libc import die_with_parent
@@ -21,7 +22,6 @@ from windlass.logs import configure_logging, get_logger
 from windlass.serving import handover
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.records import ZOOKEEPER
 from windlass_cluster.zookeeper import jvm
 from windlass_cluster.zookeeper.member_dir import KEY_STORE, MemberDir
 from windlass_cluster.zookeeper.membership import reconcile

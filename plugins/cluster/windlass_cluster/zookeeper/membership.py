@@ -6,12 +6,14 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import TYPE_CHECKING, TypeVar
 
+from windlass.cli.local.cluster import LOOPBACK
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.identities import certificate_seconds
+from windlass.cli.local.output import progress, warn
+from windlass.cli.local.preflight import is_port_free
 from windlass.errors import ConfigError, StoreUnavailableError
 from windlass.files import sync_directory
-from windlass_cluster.cluster import LOOPBACK, Cluster, certificate_seconds
-from windlass_cluster.hosts.host_network import is_port_free
-from windlass_cluster.output import progress, warn
+from windlass_cluster.cluster import Cluster
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.observation import NoQuorumError, connected, locked
 from windlass_cluster.zookeeper.plan import Mode, View, majority, next_roles, next_roster, why_not_removable

@@ -6,9 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from windlass.cli.local.api import admin_context, fetch
 from windlass.errors import StoreUnavailableError
 from windlass.tls import client_context
-from windlass_cluster.api import admin_context, fetch
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.plan import SERVING, Mode, View
 from windlass_cluster.zookeeper.roster import Member, Roster, parse_roles, parse_version

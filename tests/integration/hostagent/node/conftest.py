@@ -23,10 +23,10 @@ from tests.support.processes import has_exited, kill
 from tests.support.repository import ROOT
 from tests.support.waiting import wait_until
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.processes.control import SOCKET
+from windlass.cli.local.processes.records import clean_environment
 from windlass.testing.dockerd import PrivateDockerd
 from windlass.testing.ports import free_port
-from windlass_cluster.processes.control import SOCKET
-from windlass_cluster.processes.records import clean_environment
 from windlass_runtime.process.records import Records
 
 WAIT_SECONDS = 120.0

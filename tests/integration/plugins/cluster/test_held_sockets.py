@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
+from windlass.cli.local.processes.records import ProcessRecord, _start_ticks
 from windlass.serving.handover import dismiss
-from windlass_cluster.processes.records import ProcessRecord, _start_ticks
 from windlass_cluster.processes.sockets import hold_sockets
 
 pytestmark = pytest.mark.root

@@ -6,6 +6,7 @@ from dataclasses import asdict, replace
 import pytest
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.preflight import default_node_name
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor.degradations import note_auto_warning, of_nodes, of_options
@@ -13,7 +14,6 @@ from windlass_cluster.hosts import host_network
 from windlass_cluster.hosts.addresses import UsedNetwork
 from windlass_cluster.planning import ranges
 from windlass_cluster.planning.drivers import Drivers
-from windlass_cluster.planning.preflight import default_node_name
 
 DEFAULT = Cluster("sqlite", "docker", 6443, "n1", "127.0.0.1", "", service_cidrs=(), auto_node_ip=True)
 

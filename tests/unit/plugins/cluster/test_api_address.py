@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 
 from windlass.certificates import certified_hosts
+from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.datadir import DataDir
 from windlass.client.kubeconfig import Kubeconfig
 from windlass.errors import ConfigError
-from windlass_cluster.api_access import ApiAccess
 from windlass_cluster.api_address import checks
 from windlass_cluster.cluster import Cluster, issue_identities, publish_access
 

@@ -12,13 +12,13 @@ from click.testing import CliRunner
 
 from tests.support.waiting import wait_until
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.status_report import StatusReport, add_api
 from windlass.cli.main import cli
 from windlass.config import PLUGINS_VARIABLE
 from windlass.errors import ConfigError, StoreUnavailableError
 from windlass.store.marker import StoreMarker
 from windlass_cluster.cluster import Cluster, issue_identities
-from windlass_cluster.commands import down, status, up
-from windlass_cluster.doctor.status_report import StatusReport
+from windlass_cluster.commands import down, up
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.store import preflight
@@ -160,7 +160,7 @@ def test_a_malformed_server_is_rejected(data_dir, servers):
 
 def test_status_shows_failed_checks_and_warnings(capsys):
     readyz = 500, b"[+]ping ok\n[-]store failed: full\n[!]unreadable\nreadyz check failed\n"
-    assert not status._add_api(StatusReport(prints=True), SimpleNamespace(server="URL", fetch=lambda _: readyz))
+    assert not add_api(StatusReport(prints=True), SimpleNamespace(server="URL", fetch=lambda _: readyz))
     assert capsys.readouterr() == ("API URL: not ready: store failed: full\n", "warning: unreadable\n")
 
 

@@ -9,12 +9,12 @@ import pytest
 from click.testing import CliRunner
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.status_report import StatusReport
 from windlass.cli.main import cli
 from windlass.errors import StoreUnavailableError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import rotate_ca
 from windlass_cluster.doctor import ensemble as ensemble_status
-from windlass_cluster.doctor.status_report import StatusReport
 from windlass_cluster.lifecycle.unfinished import unfinished_role_change
 from windlass_cluster.rotation import preflight
 from windlass_cluster.rotation.machines import Machine

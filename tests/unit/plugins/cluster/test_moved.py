@@ -7,11 +7,12 @@ import pytest
 from click.testing import CliRunner
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.processes import location
 from windlass.cli.local.recall import recorded_options
 from windlass.cli.main import cli
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import service
-from windlass_cluster.processes import ProcessTable, location
+from windlass_cluster.processes import ProcessTable
 
 OPTIONS = ("sqlite", "hollow", 6443, "n1", "127.0.0.1", "")
 

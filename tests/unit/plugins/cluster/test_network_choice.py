@@ -5,6 +5,7 @@ import json
 import pytest
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.plugins import load_checked_plugins
 from windlass.config import INHERITED_VARIABLE, load_config
 from windlass.errors import ConfigError, PluginError
 from windlass.plugin.interfaces.authn import Attributes, UserInfo
@@ -19,7 +20,6 @@ from windlass_cluster.joining.network_choice import (
     settings_secret,
 )
 from windlass_cluster.planning.drivers import Drivers
-from windlass_cluster.planning.plugins import load_checked_plugins
 
 PLUGIN = """
 from windlass import DriverRegistration, hookimpl

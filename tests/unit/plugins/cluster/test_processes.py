@@ -18,12 +18,13 @@ import pytest
 
 from tests.support.waiting import wait_until
 from windlass.aio import liveness
+from windlass.cli.local.processes import supervisor
+from windlass.cli.local.processes.control import SOCKET
+from windlass.cli.local.processes.records import ProcessRecord, clean_environment, spawn
+from windlass.cli.local.processes.supervisor import next_delay
 from windlass.errors import ConfigError, WindlassError
 from windlass.plugin.hostfs.log_rotation import rotate
-from windlass_cluster.processes import ProcessRecord, ProcessTable, supervisor
-from windlass_cluster.processes.control import SOCKET
-from windlass_cluster.processes.records import clean_environment, spawn
-from windlass_cluster.processes.supervisor import next_delay
+from windlass_cluster.processes import ProcessTable
 
 SLEEPER = [sys.executable, "-c", "import sys, signal; print('up', flush=True); signal.pause()"]
 

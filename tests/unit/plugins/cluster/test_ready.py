@@ -6,13 +6,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from windlass_cluster.lifecycle import ready
+from windlass.cli.local import ready
+from windlass_cluster.lifecycle import ready as nodes
 
 
 @pytest.fixture
 def processes(monkeypatch, tmp_path):
     """A process that runs, and a clock on which every poll takes ten seconds."""
-    monkeypatch.setattr(ready, "time", SimpleNamespace(monotonic=count(0, 10).__next__, sleep=lambda _: None))
+    for module in (ready, nodes):
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=count(0, 10).__next__, sleep=lambda _: None))
     return SimpleNamespace(get=lambda _: SimpleNamespace(running=True), log_path=lambda name: tmp_path / name)
 
 
@@ -62,14 +64,14 @@ def test_up_waits_for_the_readiness_taints_only_if_a_controller_removes_them(
     reads = count()
 
     def get(path):
-        if path == ready.REPORTS:
+        if path == nodes.REPORTS:
             return {
                 "items": [{"spec": {"process": "manager", "plugins": [{"drivers": [f"controllers/{controller}"]}]}}]
             }
         keys = ["dedicated", *(["node.kubernetes.io/not-ready"] if next(reads) < tainted_reads else [])]
         return {"spec": {"taints": [{"key": key} for key in keys]}}
 
-    ready.wait_untainted(SimpleNamespace(get=get), "one")
+    nodes.wait_untainted(SimpleNamespace(get=get), "one")
     lines = capsys.readouterr().err.splitlines()
     assert [" ".join(line.split()[:2]) for line in lines] == printed
     assert all("controllers/nodelifecycle" in line for line in lines)
@@ -87,4 +89,4 @@ def test_a_lease_is_new_by_its_date_or_once_it_changes(year, is_new):
 def test_an_api_server_without_pods_is_reported_at_once(processes):
     api = SimpleNamespace(fetch=lambda path: (404 if path.startswith("/api/v1/pods") else 200, b""))
     with pytest.raises(ready.NotReadyError, match=r"does not serve pods, so no pod can run; .* windlass-kinds-core"):
-        ready.wait_for_api(api, processes)
+        nodes.wait_for_api(api, processes)

@@ -11,6 +11,7 @@ from click.testing import CliRunner
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.certificates import certified_hosts, read_validity, write_private
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.ready import NotReadyError
 from windlass.cli.main import cli
 from windlass.errors import WindlassError
 from windlass.serving.api_servers import MEMORY
@@ -19,7 +20,6 @@ from windlass.testing.clock import FakeClock
 from windlass_cluster import api
 from windlass_cluster.cluster import Cluster, issue_identities, renew_node_certificate
 from windlass_cluster.lifecycle import members, sequence
-from windlass_cluster.lifecycle.ready import NotReadyError
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.roster import Member, Roster, State

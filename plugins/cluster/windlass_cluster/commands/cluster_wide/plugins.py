@@ -12,10 +12,10 @@ import click
 
 from windlass.apimachinery.selectors import parse_label_selector
 from windlass.cli.connection import Connection, connection_options
+from windlass.cli.local import output
 from windlass.cli.options import FILE
 from windlass.errors import BadRequestError, ConfigError, PluginError
 from windlass.plugin.reports.comparing import shortened
-from windlass_cluster import output
 from windlass_cluster.commands.cluster_wide.session import call, follow
 from windlass_cluster.resolving.resolver import Resolver
 from windlass_cluster.rollouts.client import Machine, Rollouts, check_idle

@@ -5,8 +5,8 @@ from functools import partial
 from typing import TypeVar
 
 from windlass.cli.connection import Connection
+from windlass.cli.local import output
 from windlass.errors import ForbiddenError
-from windlass_cluster import output
 from windlass_cluster.rollouts.client import Rollouts
 from windlass_cluster.rollouts.model import Rollout, RolloutError
 from windlass_cluster.rollouts.progress import show_progress

@@ -9,12 +9,12 @@ import orjson
 
 from windlass.cli.connection import Connection, connect, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import progress, report, warn
 from windlass.cli.options import FILE, data_dir_option
 from windlass.errors import ConfigError, PluginError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.backup import backup, passphrase_option
 from windlass_cluster.commands.cluster_wide.session import call, follow
-from windlass_cluster.output import progress, report, warn
 from windlass_cluster.resolving.resolution import Resolution
 from windlass_cluster.resolving.resolver import Resolver
 from windlass_cluster.resolving.wheels import Wheel

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryFile
 
+from windlass.cli.local.processes.records import clean_environment
 from windlass.config.cluster_plugins import FILE_VARIABLE
 from windlass.libc import libc
-from windlass_cluster.processes import clean_environment
 from windlass_cluster.rollouts.machine.step import Host
 from windlass_cluster.rollouts.model import RolloutError
 

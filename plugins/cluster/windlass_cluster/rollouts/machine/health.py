@@ -7,12 +7,12 @@ from datetime import UTC, datetime, timedelta
 from tempfile import NamedTemporaryFile
 
 from windlass.apis.resources import PLUGINREPORTS
+from windlass.cli.local.command_lines import WINDLASS
+from windlass.cli.local.processes.records import ZOOKEEPER
+from windlass.cli.local.ready import log_tail
 from windlass.client.client import path_of
 from windlass.clock import parse_rfc3339
-from windlass_cluster.lifecycle.ready import log_tail
-from windlass_cluster.planning.command_lines import WINDLASS
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.records import ZOOKEEPER
 from windlass_cluster.rollouts.machine.children import MAX_OUTPUT_CHARACTERS, run_child
 from windlass_cluster.rollouts.machine.connection import Connection, RequestError
 from windlass_cluster.rollouts.machine.control_plane import own_reports

@@ -10,11 +10,12 @@ from functools import partial
 from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.rollout_default import Default
 from windlass.config import load_config
 from windlass.files import make_directories
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.rollouts.directory import KEY, PLUGIN, SECTION, Default, RolloutDir
+from windlass_cluster.rollouts.directory import KEY, PLUGIN, SECTION, RolloutDir
 from windlass_cluster.rollouts.machine.connection import Connection
 from windlass_cluster.rollouts.machine.step import Host
 from windlass_cluster.rollouts.machine.wheels import download

@@ -9,11 +9,11 @@ from packaging.requirements import Requirement
 from packaging.utils import parse_wheel_filename
 
 from windlass.apimachinery.selectors import parse_label_selector
+from windlass.cli.local import output
 from windlass.errors import PluginError
 from windlass.plugin.loading.installation import check_packages
 from windlass.plugin.loading.minimum_version import version_error
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
-from windlass_cluster import output
 from windlass_cluster.resolving.environments import Build, describe_platform, find_mismatch, supports
 from windlass_cluster.resolving.problem import Request
 from windlass_cluster.resolving.resolution import Resolution

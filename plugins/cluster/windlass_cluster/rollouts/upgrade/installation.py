@@ -25,9 +25,10 @@ from pathlib import Path
 from typing import Literal
 
 import windlass
+from windlass.cli.local.processes import table
 from windlass.files import make_directories, sync_directory, write_atomically
 from windlass.libc import checked, libc
-from windlass_cluster.processes.table import SUPERVISOR_COMMAND
+from windlass_cluster.processes import ProcessTable
 
 SWITCH_SOURCE = """
 import fcntl, os, sys
@@ -206,12 +207,12 @@ def find_problem(installation: Installation, run_dir: Path) -> str:
 
 def _supervised(installation: Installation) -> Iterator[Path]:
     """Yield the `run` directory of each supervisor that uses the environment."""
-    arguments = list(SUPERVISOR_COMMAND[1:])
+    commands = [[*table.RUN_MODULE[1:], kind.SUPERVISOR_MODULE] for kind in (table.ProcessTable, ProcessTable)]
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         with suppress(OSError, IndexError):
             program, *words = os.fsdecode(path.read_bytes()).split("\0")
-            if words[: len(arguments)] == arguments and Path(program).parents[1].samefile(installation.prefix):
-                yield Path(words[len(arguments)])
+            if words[:3] in commands and Path(program).parents[1].samefile(installation.prefix):
+                yield Path(words[3])
 
 
 @contextmanager

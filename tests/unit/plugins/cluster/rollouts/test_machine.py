@@ -11,19 +11,19 @@ import pytest
 
 from tests.support.small_wheels import write_wheel
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.rollout_default import Default, note_new_machine
 from windlass.config import load_config
 from windlass.config.cluster_plugins import FILE_VARIABLE, NODE_VARIABLE, extend_path, read_entries
 from windlass.version import __version__, commit
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.rollouts.directory import Default, RolloutDir
+from windlass_cluster.rollouts.directory import RolloutDir
 from windlass_cluster.rollouts.machine import inspection, plugin_sets, releases, wheels
 from windlass_cluster.rollouts.machine.hosts import accepts_rollouts, adopt_default
 from windlass_cluster.rollouts.machine.plugin_sets import PluginSets, concerned_processes
 from windlass_cluster.rollouts.machine.step import Host, Plan
 from windlass_cluster.rollouts.machine.wheels import download, unpack_wheel
 from windlass_cluster.rollouts.model import Change, File, Plugin, Rollout, RolloutError
-from windlass_cluster.rollouts.starting import note_new_machine
 
 CONTROL_PLANE = Cluster("sqlite", "hollow", 6443, "node", "127.0.0.1", "")
 EVERY_PROCESS = ("apiserver", "manager", "hostagent")

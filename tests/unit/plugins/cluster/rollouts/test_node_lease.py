@@ -7,11 +7,11 @@ from types import SimpleNamespace
 import orjson
 import pytest
 
+from windlass.cli.local.ready import RESTART_HOLDER, LeaseRenewal
 from windlass_cluster.api_address.announced import extend_addresses
 from windlass_cluster.lifecycle import node_lease, rolling_restart
 from windlass_cluster.lifecycle.members import Member
 from windlass_cluster.lifecycle.node_lease import LeaseKeeper
-from windlass_cluster.lifecycle.ready import RESTART_HOLDER, LeaseRenewal
 from windlass_network.services import link_addresses
 
 MEMBER = Member("node", "192.0.2.1")

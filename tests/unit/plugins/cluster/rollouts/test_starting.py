@@ -8,13 +8,14 @@ import pytest
 
 from windlass.apis.resources import NODES
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.rollout_default import Default
 from windlass.clock import rfc3339
 from windlass.config.cluster_plugins import read_entries
 from windlass.errors import WindlassError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts import restoring, starting, wire
-from windlass_cluster.rollouts.directory import Default, RolloutDir
+from windlass_cluster.rollouts.directory import RolloutDir
 from windlass_cluster.rollouts.machine import plugin_sets
 from windlass_cluster.rollouts.machine.connection import RequestError
 from windlass_cluster.rollouts.machine.coordinator import UPLOAD_AGE, collect

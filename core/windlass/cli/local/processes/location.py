@@ -8,9 +8,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.processes.records import Records, current_boot_id
 from windlass.errors import ConfigError
 from windlass.files import write_atomically
-from windlass_cluster.processes.records import Records, current_boot_id
 
 FILE = "location"
 

@@ -14,7 +14,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from windlass.errors import ConfigError
-from windlass_cluster.hosts.host_network import search_path
 
 SYSTEMD_VARIABLES = ("NOTIFY_SOCKET", "LISTEN_FDS", "WATCHDOG_USEC", "WATCHDOG_PID")
 DROPPED_VARIABLES = ("LANGUAGE", "PYTHONINSPECT", "PYTHONIOENCODING", "PYTHONOPTIMIZE", *SYSTEMD_VARIABLES)
@@ -29,6 +28,7 @@ OPTIONAL_KEYS = {
     "lastExitTime": "last_exit_time",
 }
 """The keys of a record's file, with their fields."""
+SYSTEM_PATH = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/bin", "/bin")
 
 
 def check_python() -> None:
@@ -249,3 +249,9 @@ class Records:
     def log_path(self, name: str) -> Path:
         """Return the file that gets a process's output."""
         return self.log_dir / f"{name}.log"
+
+
+def search_path() -> str:
+    """Return PATH with the system's directories, which `su` without `-` and cron leave out."""
+    known = os.environ.get("PATH", "").split(os.pathsep)
+    return os.pathsep.join(dict.fromkeys(filter(None, (*known, *SYSTEM_PATH))))

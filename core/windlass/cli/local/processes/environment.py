@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from windlass_cluster.processes.records import Records
+from windlass.cli.local.processes.records import Records
 
 SETTINGS = re.compile(r"WINDLASS_\w+|PATH|PYTHONPATH|SSL_CERT_(FILE|DIR)|(?i:(https?|no)_proxy)", re.ASCII)
 NOT_SETTINGS = re.compile(

@@ -7,6 +7,7 @@ import socket
 from pathlib import Path
 
 from windlass.apimachinery.names import validate_dns1123_subdomain
+from windlass.cli.local.cluster import LOOPBACK
 from windlass.errors import ConfigError
 
 AUTO = "auto"
@@ -34,3 +35,33 @@ def is_loopback(host: str) -> bool:
         return ipaddress.ip_address(host).is_loopback
     except ValueError:
         return host == "localhost"
+
+
+def is_local_address(address: str) -> bool:
+    """Return whether a server on this machine can listen on the address."""
+    family = socket.AF_INET6 if ipaddress.ip_address(address).version == 6 else socket.AF_INET
+    try:
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.bind((address, 0))
+    except OSError:
+        return False
+    return True
+
+
+def is_port_free(address: str, port: int) -> bool:
+    """Return whether a TCP server could listen on the address and port now."""
+    try:
+        socket.create_server((address, port), family=socket.AF_INET6 if ":" in address else socket.AF_INET).close()
+    except OSError:
+        return False
+    return True
+
+
+def check_node_ip(address: str) -> None:
+    """Raise ConfigError unless the value of --node-ip is an address of this machine."""
+    parsed = ipaddress.ip_address(address)
+    if address != LOOPBACK and (parsed.is_unspecified or not is_local_address(address)):
+        raise ConfigError(
+            f"--node-ip {address} is not an address of this machine; "
+            "give one that `ip address` shows, or `--node-ip auto`"
+        )

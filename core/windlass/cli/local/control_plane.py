@@ -1,0 +1,78 @@
+"""Start and stop the API server and the manager."""
+
+from collections.abc import Collection
+
+from windlass.cli.local.cluster import LOOPBACK, LocalCluster
+from windlass.cli.local.command_lines import apiserver_options, command_line, manager_options
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.preflight import is_port_free
+from windlass.cli.local.processes.location import check_not_live_copy
+from windlass.cli.local.processes.table import ProcessTable
+from windlass.errors import ConfigError
+from windlass.serving import handover
+
+GRACE_SECONDS = 20
+"""Longer than the API server takes to drain its connections."""
+ROLLBACK_GRACE_SECONDS = 5
+"""Short, because these processes never became ready and the user is waiting for the error."""
+WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 - recognized, not bound
+MANAGER_LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/windlass-manager"
+
+
+def recover_records(data_dir: DataDir, processes: ProcessTable) -> None:
+    """Record the cluster's processes again if `run` was deleted. Raises ConfigError if the records are another's."""
+    check_not_live_copy(data_dir)
+    if not data_dir.cluster_file.exists() or not data_dir.logs.is_dir() or data_dir.run.exists():
+        return
+    data_dir.prepare()
+    for record in processes.all():
+        processes.save(record)
+    if not processes.all():
+        data_dir.pods_kept.touch(0o600)  # containers may have outlived the processes
+
+
+def listen_addresses(cluster: LocalCluster, held: Collection[tuple[str, int]] = ()) -> list[str]:
+    """Return the addresses that the API server is to listen on. Raises ConfigError if its port is in use.
+
+    `held` are the addresses and ports that the previous server has left open.
+    """
+
+    def is_free(address: str) -> bool:
+        is_held = any(port == cluster.port and host in (address, *WILDCARDS) for host, port in held)
+        return is_held or is_port_free(address, cluster.port)
+
+    addresses = [cluster.address, *([cluster.node_ip] if cluster.has_private_address else ())]
+    for address in addresses:
+        if not is_free(address):
+            raise ConfigError(
+                f"cannot listen on {address}:{cluster.port}: the port is in use or privileged; choose another with --port"
+            )
+    # With --node-ip, loopback keeps earlier kubeconfigs working. It is optional: another cluster may have it.
+    if not cluster.nodes and LOOPBACK not in addresses and is_free(LOOPBACK):
+        addresses.append(LOOPBACK)
+    return addresses
+
+
+def start_apiserver(cluster: LocalCluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Start the API server. Raises ConfigError if its port is in use."""
+    sockets = handover.borrow(data_dir.api_keeper)
+    held = handover.addresses_of(sockets)
+    for sock in sockets:
+        sock.close()
+    options = apiserver_options(cluster, data_dir, listen_addresses(cluster, held))
+    processes.start("apiserver", command_line("apiserver", options, cluster.config), cluster.environment_in(data_dir))
+
+
+def close_apiserver(data_dir: DataDir, processes: ProcessTable, grace_seconds: float) -> None:
+    """Stop the API server and close its ports, which a restart would keep open."""
+    with handover.dismissing(data_dir.api_keeper):
+        processes.stop("apiserver", grace_seconds)
+    handover.dismiss(data_dir.api_keeper)  # a server that was still starting may have left another
+
+
+def start_manager(cluster: LocalCluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Start the manager unless it runs."""
+    command = command_line("manager", manager_options(cluster, data_dir), cluster.config)
+    # A controller may run a command, as windlass-backups runs `windlass backup`.
+    environment = {**cluster.environment_in(data_dir), "WINDLASS_DATA_DIR": str(data_dir.root.absolute())}
+    processes.start("manager", command, environment)

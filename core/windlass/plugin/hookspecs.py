@@ -237,7 +237,7 @@ def register_controllers() -> Sequence[ControllerRegistration]:
     `build` receives a `ControllerContext` and returns an object with `async run()`. The manager runs it under leader
     election, and restarts it with back-off if it raises.
 
-    Built-in: `windlass_controllers.plugin`. Example: `examples/plugins/websites`.
+    Built-in: `windlass_controllers.plugin`, `windlass.controllers.plugin`. Example: `examples/plugins/websites`.
     """
 
 

@@ -105,7 +105,7 @@ def test_reports_of_live_processes_stay_and_the_others_are_deleted(windlass_clus
     left = {one["spec"]["process"]: one for one in cluster.list("pluginreports", "")}
     assert left.keys() == {"apiserver", "manager", "hostagent"}
     assert left["hostagent"] == before
-    used = entries(left["manager"])["windlass-controllers"]["drivers"]
+    used = entries(left["manager"])["windlass-garbage-collection"]["drivers"]
     assert [name for name in used if name.startswith("controllers/")] == ["controllers/garbagecollector"]
     assert "stores/memory" in {name for one in entries(left["apiserver"]).values() for name in one.get("drivers", ())}
 

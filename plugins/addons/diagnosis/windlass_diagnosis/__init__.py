@@ -8,7 +8,23 @@ they outlast the fault. Where it can, a check confirms the cause in the current 
 Other plugins add checks with the names below; see docs/extending_the_api.md.
 """
 
-from windlass_diagnosis.hooks import Check
-from windlass_diagnosis.problem import Problem
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from windlass_diagnosis.hooks import Check
+    from windlass_diagnosis.problem import Problem
 
 __all__ = ["Check", "Problem"]
+_MODULES = {"Check": "hooks", "Problem": "problem"}
+
+
+def _import(name: str) -> Any:
+    """Import a name on first use, because every command imports this package for `command_table`."""
+    if name not in _MODULES:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return getattr(import_module(f"{__name__}.{_MODULES[name]}"), name)
+
+
+if not TYPE_CHECKING:  # mypy would accept any name
+    __getattr__ = _import

@@ -1,23 +1,19 @@
 """The authenticators and authorizers that need none of Kubernetes' kinds."""
 
-from collections.abc import Mapping
-from pathlib import Path
-from typing import Any
-
 from windlass.auth.authenticators import CertificateAuthenticator, TokenFileAuthenticator
 from windlass.auth.authorizers import AdminAuthorizer, HealthAuthorizer
+from windlass.plugin.contexts import AuthenticatorContext
 from windlass.plugin.registration import DriverRegistration
 
 
-def _build_certificates(config: Mapping[str, Any]) -> CertificateAuthenticator:
-    reader = config.get("reader")
+def _build_certificates(context: AuthenticatorContext) -> CertificateAuthenticator:
+    reader = context.reader
     serves_nodes = reader is None or reader.resource_of("v1", "Node") is not None
-    return CertificateAuthenticator(config.get("lookup"), accepts_nodes=serves_nodes)
+    return CertificateAuthenticator(context.lookup, accepts_nodes=serves_nodes)
 
 
-def _build_token_file(config: Mapping[str, Any]) -> TokenFileAuthenticator | None:
-    path = config.get("token_file")
-    return TokenFileAuthenticator(Path(path)) if path else None
+def _build_token_file(context: AuthenticatorContext) -> TokenFileAuthenticator | None:
+    return TokenFileAuthenticator(context.token_file) if context.token_file else None
 
 
 CERTIFICATE = DriverRegistration(

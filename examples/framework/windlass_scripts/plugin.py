@@ -52,7 +52,7 @@ def register_controllers():
 def register_schedulers():
     from windlass_scripts.scheduler import Scheduler
 
-    return [DriverRegistration("run-scheduler", lambda _config: partial(Scheduler, Hooks.relay.choose_worker))]
+    return [DriverRegistration("run-scheduler", lambda _context: partial(Scheduler, Hooks.relay.choose_worker))]
 
 
 @hookimpl

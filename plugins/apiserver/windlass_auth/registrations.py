@@ -1,9 +1,6 @@
 """The built-in authenticators and authorizers, in call order."""
 
-from collections.abc import Mapping
-from pathlib import Path
-from typing import Any
-
+from windlass import AuthenticatorContext
 from windlass.auth.registrations import ADMIN, CERTIFICATE, HEALTH, TOKEN_FILE
 from windlass.plugin.registration import DriverRegistration
 from windlass_auth.authenticators.bootstrap_tokens import BootstrapAuthorizer, BootstrapTokenAuthenticator
@@ -13,17 +10,17 @@ from windlass_auth.service_accounts.authenticator import ServiceAccountAuthentic
 from windlass_auth.service_accounts.tokens import ServiceAccountTokens
 
 
-def _build_service_accounts(config: Mapping[str, Any]) -> ServiceAccountAuthenticator | None:
-    pki, reader = config.get("pki_dir"), config.get("reader")
+def _build_service_accounts(context: AuthenticatorContext) -> ServiceAccountAuthenticator | None:
+    pki, reader = context.pki_dir, context.reader
     if not pki or reader is None:
         return None
-    tokens = ServiceAccountTokens(Path(pki), config["clock"])
+    tokens = ServiceAccountTokens(pki, context.clock)
     return ServiceAccountAuthenticator(tokens, reader)
 
 
-def _build_bootstrap_tokens(config: Mapping[str, Any]) -> BootstrapTokenAuthenticator | None:
-    reader = config.get("reader")
-    return BootstrapTokenAuthenticator(reader, config["clock"]) if reader is not None else None
+def _build_bootstrap_tokens(context: AuthenticatorContext) -> BootstrapTokenAuthenticator | None:
+    reader = context.reader
+    return BootstrapTokenAuthenticator(reader, context.clock) if reader is not None else None
 
 
 AUTHENTICATORS = (

@@ -66,6 +66,10 @@ class FakeServiceView:
         """Return `is_ready`."""
         return self.is_ready
 
+    def all_keys(self) -> Sequence[tuple[str, str]]:
+        """Return the keys of all Services and of their namespaces."""
+        return [*self._services, *{(namespace, "") for namespace, _ in self._services}]
+
     def has_namespace(self, namespace: str) -> bool:
         """Return whether a namespace has a Service."""
         return any(key[0] == namespace for key in self._services)

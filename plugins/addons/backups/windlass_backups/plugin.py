@@ -1,10 +1,10 @@
 """The built-in plugin `windlass-backups`. Every process loads this module, so it imports the others when they are used."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from windlass import CommandRegistration, DriverRegistration, ObjView, hookimpl
+from windlass import CommandRegistration, DriverContext, DriverRegistration, NodeContext, ObjView, hookimpl
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.interfaces.controller import ControllerRegistration
 from windlass_backups.command_table import COMMANDS
@@ -59,7 +59,7 @@ def register_commands() -> Sequence[CommandRegistration]:
     return COMMANDS
 
 
-def _build_authorizer(_config: Mapping[str, Any]) -> Any:
+def _build_authorizer(_context: DriverContext) -> Any:
     from windlass_backups.node.access import TaskAuthorizer  # noqa: PLC0415
 
     return TaskAuthorizer()
@@ -71,19 +71,19 @@ def register_authorizers() -> Sequence[DriverRegistration]:
     return [DriverRegistration("volume-tasks", _build_authorizer, "lets a node run its own backups and restores")]
 
 
-def _build_task_restriction(_config: Mapping[str, Any]) -> Any:
+def _build_task_restriction(_context: DriverContext) -> Any:
     from windlass_backups.node.access import TaskRestriction  # noqa: PLC0415
 
     return TaskRestriction()
 
 
-def _build_backup_admission(_config: Mapping[str, Any]) -> Any:
+def _build_backup_admission(_context: DriverContext) -> Any:
     from windlass_backups.admission import BackupAdmission  # noqa: PLC0415
 
     return BackupAdmission()
 
 
-def _build_move_admission(_config: Mapping[str, Any]) -> Any:
+def _build_move_admission(_context: DriverContext) -> Any:
     from windlass_backups.moves.admission import MoveAdmission  # noqa: PLC0415
 
     return MoveAdmission()
@@ -102,8 +102,8 @@ def register_admission_plugins() -> Sequence[DriverRegistration]:
 class _NodeWorker:
     """Imports the worker once the node has a task."""
 
-    def __init__(self, config: Mapping[str, Any]) -> None:
-        self._state_dir = Path(config["state_dir"])
+    def __init__(self, context: NodeContext) -> None:
+        self._state_dir = context.state_dir
 
     def is_needed(self, pod: ObjView) -> bool:
         return TASK in (pod["metadata"].get("annotations") or ())

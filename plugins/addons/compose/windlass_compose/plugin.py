@@ -48,7 +48,7 @@ class ComposeFormat:
 @hookimpl
 def register_manifest_formats() -> Sequence[DriverRegistration]:
     """Register the format `compose`."""
-    return [DriverRegistration("compose", lambda _config: ComposeFormat(), "Docker Compose files")]
+    return [DriverRegistration("compose", lambda _context: ComposeFormat(), "Docker Compose files")]
 
 
 @hookimpl

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
-from windlass import CommandRegistration, DriverRegistration, hookimpl
+from windlass import CommandRegistration, DriverRegistration, HttpContext, hookimpl
 from windlass_dashboard import hooks
 from windlass_dashboard.command_table import COMMANDS
 from windlass_dashboard.site import SITE_PATH, SiteArchive, SiteAuthorizer, read_pages
@@ -27,8 +27,8 @@ def register_routes() -> Sequence[DriverRegistration]:
     """Register the archive of the dashboard's files."""
     pages_hook = _Hooks.relay.register_dashboard_pages
 
-    def build(config: Mapping[str, Any]) -> Mapping[str, SiteArchive]:
-        if report := config.get("report"):
+    def build(context: HttpContext) -> Mapping[str, SiteArchive]:
+        if report := context.report:
             for error in read_pages(pages_hook)[1]:
                 report(f"dashboard: {error}")
         return {SITE_PATH: SiteArchive(pages_hook)}
@@ -39,7 +39,7 @@ def register_routes() -> Sequence[DriverRegistration]:
 @hookimpl(trylast=True)
 def register_authorizers() -> Sequence[DriverRegistration]:
     """Register the permission to read that archive. It runs last, so only for requests that would be denied."""
-    return [DriverRegistration("dashboard", lambda _config: SiteAuthorizer(), "lets users load the web dashboard")]
+    return [DriverRegistration("dashboard", lambda _context: SiteAuthorizer(), "lets users load the web dashboard")]
 
 
 @hookimpl

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pkgutil import resolve_name
 from typing import Any
 
-from windlass import CommandRegistration, DriverRegistration, KindDefinition, hookimpl
+from windlass import CommandRegistration, DriverRegistration, KindDefinition, NodeContext, hookimpl
 from windlass.plugin.apiserver import ServerRegistration
 from windlass_images.command_table import COMMANDS
 
@@ -39,10 +39,14 @@ def register_server_controllers() -> Sequence[ServerRegistration[Any]]:
     return [ServerRegistration("pushed-images", build, "replicates and collects pushed images", requires=RECORDS)]
 
 
+def _build_provider(context: NodeContext) -> Any:
+    return _imported("node.provider:PushedImages")(context)
+
+
 @hookimpl
 def register_image_providers() -> Sequence[DriverRegistration]:
     """Register the provider for `windlass.internal`."""
-    return [DriverRegistration("pushed", _imported("node.provider:PushedImages"), "images in the cluster's registry")]
+    return [DriverRegistration("pushed", _build_provider, "images in the cluster's registry")]
 
 
 @hookimpl

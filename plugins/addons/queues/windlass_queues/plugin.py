@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from windlass import DriverRegistration, SchedulerPluginRegistration, hookimpl
+from windlass import DriverContext, DriverRegistration, SchedulerPluginRegistration, hookimpl
 
 windlass_hookspec_versions = (1,)
 windlass_requires = ("windlass-kinds-batch",)
@@ -18,7 +18,7 @@ def register_kinds() -> Sequence[Any]:
     return [KIND]
 
 
-def _build_admission(_config: Mapping[str, Any]) -> Any:
+def _build_admission(_context: DriverContext) -> Any:
     from windlass_queues.admission import QueueAdmission  # noqa: PLC0415
 
     return QueueAdmission()

@@ -2,12 +2,11 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 from marshmallow import Schema, fields, validate
 
-from windlass import DriverRegistration, hookimpl
+from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
 from windlass.plugin.interfaces.prerequisites import Finding, Prerequisites
 
 windlass_hookspec_versions = (1,)
@@ -30,17 +29,21 @@ class CdiSchema(Schema):
     )
 
 
-def _build(config: Mapping[str, Any]) -> Any:
+def _build(context: NodeContext) -> Any:
     from windlass_devices.cdi.driver import CdiDevices  # noqa: PLC0415 - only in the agent
 
-    directories = config.get("directories", DIRECTORIES)
-    return CdiDevices(directories, Path(config["state_dir"]), offers_gpus=config.get("offer_gpus", True))
+    directories = context.config.get("directories", DIRECTORIES)
+    return CdiDevices(directories, context.state_dir, offers_gpus=context.config.get("offer_gpus", True))
 
 
-def _check(config: Mapping[str, Any]) -> Iterable[Finding]:
+def _check(context: PrerequisitesContext) -> Iterable[Finding]:
     from windlass_devices.cdi.checks import check  # noqa: PLC0415 - only in `doctor`
 
-    return check(config.get("directories", DIRECTORIES), offers_gpus=config.get("offer_gpus", True))
+    return check(context.config.get("directories", DIRECTORIES), offers_gpus=context.config.get("offer_gpus", True))
+
+
+def _prerequisites(context: PrerequisitesContext) -> Prerequisites:
+    return Prerequisites(partial(_check, context))
 
 
 @hookimpl
@@ -52,7 +55,7 @@ def register_device_drivers() -> Sequence[DriverRegistration]:
 @hookimpl
 def register_prerequisites() -> Sequence[DriverRegistration]:
     """Register the checks of `doctor`."""
-    return [DriverRegistration("device_drivers/cdi", lambda config: Prerequisites(partial(_check, config)))]
+    return [DriverRegistration("device_drivers/cdi", _prerequisites)]
 
 
 @hookimpl

@@ -6,7 +6,7 @@ from typing import Any
 
 from marshmallow import Schema, fields, validate
 
-from windlass import DriverRegistration, RuntimeDriverError, hookimpl
+from windlass import DriverRegistration, NodeContext, RuntimeDriverError, hookimpl
 
 windlass_hookspec_versions = (1,)
 SECTION = "windlass-devices-kubelet"
@@ -25,30 +25,30 @@ class KubeletSchema(Schema):
     )
 
 
-def _build_device_plugins(config: Mapping[str, Any]) -> Any:
+def _build_device_plugins(context: NodeContext) -> Any:
     from windlass_devices.kubelet.device_plugins.driver import DevicePlugins  # noqa: PLC0415 - only the agent needs it
 
-    return DevicePlugins(_directory(config, "Device plugins"), Path(config["state_dir"]))
+    return DevicePlugins(_directory(context, "Device plugins"), context.state_dir)
 
 
-def _build_dra(config: Mapping[str, Any]) -> Any:
+def _build_dra(context: NodeContext) -> Any:
     from windlass_devices.kubelet.dra.driver import DraDrivers  # noqa: PLC0415 - only the agent needs it
 
-    return DraDrivers(_directory(config, "DRA drivers"), Path(config["state_dir"]))
+    return DraDrivers(_directory(context, "DRA drivers"), context.state_dir)
 
 
-def _build_pod_resources(config: Mapping[str, Any]) -> Any:
+def _build_pod_resources(context: NodeContext) -> Any:
     from windlass_devices.kubelet.pod_resources.driver import PodResources  # noqa: PLC0415 - only the agent needs it
 
-    return PodResources(_directory(config, "The pod resources API"))
+    return PodResources(_directory(context, "The pod resources API"))
 
 
-def _directory(config: Mapping[str, Any], title: str) -> Any:
+def _directory(context: NodeContext, title: str) -> Any:
     from windlass_hostlib.kubelet import KubeletDirectory, User  # noqa: PLC0415 - only the agent needs it
 
-    root = Path(config.get("kubelet_dir", KUBELET_DIR))
+    root = Path(context.config.get("kubelet_dir", KUBELET_DIR))
     user = User(title, SECTION, RuntimeDriverError)
-    return KubeletDirectory.of_device_driver(root, Path(config["state_dir"]), config["node_name"], user)
+    return KubeletDirectory.of_device_driver(root, context.state_dir, context.node_name, user)
 
 
 @hookimpl

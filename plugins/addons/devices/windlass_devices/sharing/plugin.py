@@ -21,4 +21,4 @@ def register_admission_plugins() -> Sequence[DriverRegistration]:
     """Register the check of the annotations."""
     from windlass_devices.sharing.admission import DeviceShares  # noqa: PLC0415 - only in the API server
 
-    return [DriverRegistration(DeviceShares.name, lambda _config: DeviceShares(), "checks pods' shares of devices")]
+    return [DriverRegistration(DeviceShares.name, lambda _context: DeviceShares(), "checks pods' shares of devices")]

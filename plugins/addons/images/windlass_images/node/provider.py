@@ -3,13 +3,11 @@
 import asyncio
 import shutil
 import tempfile
-from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 from weakref import WeakValueDictionary
 
-from windlass import ApiError, RuntimeDriverError
+from windlass import ApiError, NodeContext, RuntimeDriverError
 from windlass.aio import shielded
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.threads import in_own_thread
@@ -73,10 +71,10 @@ class PushedImages:
 
     registry = REGISTRY
 
-    def __init__(self, config: Mapping[str, Any]) -> None:
-        self._scratch = Path(config["state_dir"], "downloads")
+    def __init__(self, context: NodeContext) -> None:
+        self._scratch = context.state_dir / "downloads"
         shutil.rmtree(self._scratch, ignore_errors=True)  # what a crash has left
-        self._inventory = Inventory(Path(config["state_dir"], "layers.json"))
+        self._inventory = Inventory(context.state_dir / "layers.json")
         self._repository_locks: WeakValueDictionary[tuple[str, str], asyncio.Lock] = WeakValueDictionary()
         self._lookups = asyncio.Semaphore(PARALLEL_LOOKUPS)
         self._pulls = asyncio.Semaphore(PARALLEL_PULLS)

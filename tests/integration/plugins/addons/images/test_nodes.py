@@ -9,7 +9,7 @@ import pytest_asyncio
 
 from tests.support.containerd import running_containerd, started_driver
 from tests.support.pushed import image_of
-from windlass import RuntimeDriverError
+from windlass import NodeContext, RuntimeDriverError
 from windlass.plugin.interfaces.pulls import ImageRequest
 from windlass.testing.conformance.images import ImageProviderConformance
 from windlass.testing.conformance.runtime_subject import RuntimeSubject
@@ -51,7 +51,7 @@ async def runtime(request, tmp_path_factory):
 
 @pytest.fixture
 def provider(tmp_path):
-    return PushedImages({"state_dir": tmp_path / "provider"})
+    return PushedImages(NodeContext(state_dir=tmp_path / "provider"))
 
 
 @pytest_asyncio.fixture(loop_scope="module")
@@ -98,7 +98,7 @@ async def test_a_node_downloads_only_new_layers(provider, image_request, downloa
     first, second = (image_of(tmp_path, busybox_layer(), "library", code) for code in ("first", "second"))
     await provide(provider, image_request, first)
     downloads.clear()
-    restarted = PushedImages({"state_dir": tmp_path / "provider"})
+    restarted = PushedImages(NodeContext(state_dir=tmp_path / "provider"))
     name = await provide(restarted, image_request, second)
     assert downloads == [second.blobs[0].digest, second.blobs[3].digest]
     assert await exit_code_of(image_request.runtime, name, "cat", "/library", "/second") == 0
@@ -111,7 +111,7 @@ async def test_layers_that_the_runtime_lacks_after_all_are_downloaded(provider, 
     owner = json.loads(record.read_text())[base][0]
     diff_ids = json.loads(wanted.blobs[0].path.read_bytes())["rootfs"]["diff_ids"]
     record.write_text(json.dumps({base: [owner, *diff_ids[:2]]}))
-    name = await provide(PushedImages({"state_dir": tmp_path / "provider"}), image_request, wanted)
+    name = await provide(PushedImages(NodeContext(state_dir=tmp_path / "provider")), image_request, wanted)
     assert await exit_code_of(image_request.runtime, name, "cat", "/lost", "/code") == 0
 
 

@@ -151,7 +151,7 @@ def _data_dir(arguments: Sequence[str]) -> DataDir:
 
 
 def _read_tables(tables: Mapping[str, str]) -> dict[str, Found]:
-    found = {}
+    found: dict[str, Found] = {}
     for plugin, table in tables.items():
         try:
             found |= {command.name: Found(plugin, command) for command in resolve_name(table)}

@@ -1,5 +1,6 @@
 """The architecture page matches the import linter and the source tree."""
 
+import ast
 import re
 import tomllib
 from graphlib import TopologicalSorter
@@ -12,12 +13,14 @@ from windlass.plugin.loading.dependencies import ESSENTIAL
 from windlass.registry.plugin import register_kinds
 
 ROOT = Path(__file__).parents[2]
+PACKAGE_FILES = [f"{part}/windlass*/__init__.py" for part in ("core", "hostagent", "plugins/*", "plugins/addons/*")]
+FORMER_NAMES = {"windlass_apps", "windlass_extensions"}
 ROW = re.compile(r"^\| (\d+) \| ((?:`\w+`(?:, )?)+) \|", re.MULTILINE)
 
 
 def test_the_page_and_the_linter_have_the_same_layers():
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
-    held = next(contract["layers"] for contract in contracts if contract["type"] == "layers")
+    held = next(contract["layers"] for contract in contracts if contract["name"].startswith("core's layers"))
     rows = ROW.findall((ROOT / "docs/architecture.md").read_text())
     assert [number for number, _ in rows] == [str(number) for number in range(len(held), 0, -1)]
     assert [set(re.findall(r"\w+", rooms)) for _, rooms in rows] == [
@@ -47,3 +50,22 @@ def test_modules_form_no_import_cycle():
     graph = grimp.build_graph(*packages, cache_dir=None)
     imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
     assert len(list(TopologicalSorter(imports).static_order())) == len(imports)  # a CycleError names the modules
+
+
+def test_the_page_and_the_linter_have_every_package():
+    found = {path.parent.name for pattern in PACKAGE_FILES for path in ROOT.glob(pattern)}
+    add_ons = {f"windlass_{path.parent.name}" for path in ROOT.glob("plugins/addons/*/pyproject.toml")}
+    assert set(re.findall(r"`(windlass(?:_[a-z]+)?)`", (ROOT / "docs/architecture.md").read_text())) == found - add_ons
+    tools = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]
+    assert set(tools["mypy"]["packages"]) == found
+    assert set(tools["importlinter"]["root_packages"]) == found - FORMER_NAMES
+
+
+def test_a_package_docstring_names_only_files_that_exist():
+    missing = []
+    for package in (path.parent for pattern in PACKAGE_FILES for path in ROOT.glob(pattern)):
+        for path in package.rglob("__init__.py"):
+            for name in re.findall(r"`([\w/]+\.py)`", ast.get_docstring(ast.parse(path.read_text())) or ""):
+                if not any((folder / name).exists() for folder in (*path.parents, ROOT / "core/windlass")):
+                    missing.append(f"{path.relative_to(ROOT)}: {name}")
+    assert missing == []

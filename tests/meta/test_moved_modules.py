@@ -1,9 +1,11 @@
-"""The modules that have left core since 0.2.0 can be imported by their released names."""
+"""The modules that have moved can be imported by their released names."""
 
 import subprocess
 import sys
 from importlib import import_module
 from pathlib import Path
+
+import pytest
 
 from windlass.moved import current_name
 
@@ -22,3 +24,26 @@ def test_a_former_name_works_as_the_first_import():
     )
     printed = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout
     assert printed == "windlass_kinds.apps.v1.deployment ValidatingAdmissionPolicies\n"
+
+
+def test_a_successful_import_never_calls_the_finder():
+    program = (
+        "import windlass.moved; windlass.moved.MovedModules.find_spec = lambda _self, name, *_: print(name);"
+        "import windlass.objects, windlass_kinds.objects.pods, wave; import windlass.objects.pods"
+    )
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert [name for name in done.stdout.split() if name.startswith(("windlass", "wave"))] == ["windlass.objects.pods"]
+
+
+@pytest.mark.parametrize(
+    ("former", "current", "name"),
+    [
+        ("windlass.objects.pods", "windlass_kinds.objects.pods", "pod_requests"),
+        ("windlass.plugin.hostnet.ipam", "windlass_hostlib.hostnet.ipam", "FileIpam"),
+        ("windlass_apps.diagnosis", "windlass_diagnosis", "Check"),
+        ("windlass_extensions.cel.devices", "windlass_kinds.cel.devices", "DeviceSelector"),
+    ],
+)
+def test_a_released_public_path_gives_the_same_object(former, current, name):
+    program = f"from {former} import {name} as old; from {current} import {name} as new; print(old is new)"
+    assert subprocess.check_output([sys.executable, "-c", program], text=True) == "True\n"

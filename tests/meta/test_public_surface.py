@@ -20,7 +20,7 @@ MOVED = {
     ),
     "registration windlass-apps register_commands why": "registration windlass-diagnosis register_commands why",
     "registration windlass-scheduler-framework register_commands replay": (
-        "registration windlass-scheduler-traces register_commands replay"
+        "registration windlass-replay register_commands replay"
     ),
     **{
         f"registration windlass-controllers register_controllers {name}": (

@@ -203,7 +203,7 @@ def register_trace_formats() -> Sequence[DriverRegistration]:
 
     `build` receives a `DriverContext`.
 
-    Built-in: `windlass_replay.plugin`. Example: `examples/plugins/sacct_traces.py`.
+    Built-in: `windlass_replay.traces.plugin`. Example: `examples/plugins/sacct_traces.py`.
     """
 
 

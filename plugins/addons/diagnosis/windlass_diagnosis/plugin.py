@@ -15,6 +15,7 @@ from windlass import (
     CommandRegistration,
     Decision,
     DriverRegistration,
+    HttpContext,
     ObjectReader,
     UserInfo,
     hookimpl,
@@ -86,8 +87,8 @@ def register_routes() -> Sequence[DriverRegistration]:
     """Register the route."""
     checks_hook = _Hooks.relay.register_diagnosis_checks
 
-    def build(config: Mapping[str, Any]) -> Mapping[str, DiagnosisRoute]:
-        return {PATH: DiagnosisRoute(checks_hook, config["clock"])}
+    def build(context: HttpContext) -> Mapping[str, DiagnosisRoute]:
+        return {PATH: DiagnosisRoute(checks_hook, context.clock)}
 
     return [DriverRegistration("diagnosis", build, "explains why objects do not work")]
 
@@ -95,7 +96,7 @@ def register_routes() -> Sequence[DriverRegistration]:
 @hookimpl(trylast=True)
 def register_authorizers() -> Sequence[DriverRegistration]:
     """Register the permission to call the route. It runs last, so only for requests that would be denied."""
-    return [DriverRegistration("diagnosis", lambda _config: DiagnosisAuthorizer(), "lets users request a diagnosis")]
+    return [DriverRegistration("diagnosis", lambda _context: DiagnosisAuthorizer(), "lets users request a diagnosis")]
 
 
 @hookimpl

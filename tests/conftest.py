@@ -282,8 +282,8 @@ def supervised_processes() -> Iterator[None]:
     """With a Python that cannot run a cluster, skip each test at the point where Windlass would reject it."""
     with pytest.MonkeyPatch.context() as patch:
         if reason := _lacks_pidfd():
-            for module in ("processes.table", "commands.up"):
-                patch.setattr(f"windlass_cluster.{module}.check_python", lambda: pytest.skip(f"pidfd: {reason}"))
+            for module in ("windlass.cli.local.processes.table", "windlass_cluster.commands.up"):
+                patch.setattr(f"{module}.check_python", lambda: pytest.skip(f"pidfd: {reason}"))
         yield
 
 

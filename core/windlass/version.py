@@ -3,8 +3,10 @@
 `setup.py` runs this file, so it imports nothing of Windlass.
 """
 
+import sys
 from contextlib import suppress
 from functools import cache
+from importlib.util import find_spec
 from pathlib import Path
 
 __version__ = "0.4.0"
@@ -35,6 +37,19 @@ def commit() -> str:
             return _head(git)[:COMMIT_LENGTH]
         return (package / COMMIT_FILE).read_text().strip()
     return ""
+
+
+def is_core_alone() -> bool:
+    """Return whether only `core/` is installed. Reading the distribution's metadata would be much slower."""
+    return find_spec("windlass_hostagent") is None
+
+
+def needs_whole(subject: str) -> str:
+    """Return the error for something that core alone cannot do."""
+    return (
+        f"{subject} needs the whole of Windlass, but only its core is installed. Run `{sys.executable} -m pip install "
+        "SOURCE` (or `uv pip install`) with the root of the repository, or its git URL without `#subdirectory=core`"
+    )
 
 
 def describe(version: str, built_from: str) -> str:

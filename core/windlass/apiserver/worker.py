@@ -12,6 +12,7 @@ from gunicorn.arbiter import Arbiter
 from uvicorn_worker import UvicornWorker
 
 from windlass.aio import liveness
+from windlass.aio.loops import LOOP
 from windlass.apiserver.arbiter_log import START_FAILED, report_failure
 from windlass.apiserver.certificate_renewal import CertificateRenewal
 from windlass.apiserver.composition import compose
@@ -31,7 +32,7 @@ class Worker(UvicornWorker):  # type: ignore[misc]  # untyped library
     """uvicorn's worker with our protocols."""
 
     CONFIG_KWARGS: Mapping[str, Any] = {
-        "loop": "uvloop",
+        "loop": LOOP,
         "http": PeerCertificateProtocol,
         "ws": websocket_protocol,
         **SETTINGS,

@@ -18,6 +18,7 @@ from windlass.errors import ConfigError, WindlassError
 from windlass.gc_tuning import seldom_collecting
 from windlass.plugin.loading.reserved import is_reserved
 from windlass.plugin.registration import CommandRegistration
+from windlass.version import is_core_alone
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
@@ -66,6 +67,15 @@ class WindlassGroup(click.Group):
         if not name or not pointer.is_missing_feature(error, arguments) or self._from_plugins(ctx).third_party(name):
             return error
         return click.UsageError(f"{error.format_message()}\n{pointer.advice(arguments)}", error.ctx)
+
+    def format_help_text(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Describe what is installed."""
+        if is_core_alone():
+            formatter.write_paragraph()
+            with formatter.indentation():
+                formatter.write_text(overview.CORE_ALONE)
+        else:
+            super().format_help_text(ctx, formatter)
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return the names of all commands, including hidden ones."""

@@ -9,6 +9,7 @@ import click
 
 from windlass.cli.own_commands import Command
 from windlass.plugin.registration import CommandGroup, CommandRegistration
+from windlass.version import is_core_alone, needs_whole
 
 GROUPS = get_args(CommandGroup)
 FIRST = ("apply", "create", "delete", "diff", "why")
@@ -18,6 +19,13 @@ KUBECTL_COMMANDS = """
     create debug delete describe diff drain edit events exec explain expose get kustomize label logs options patch plugin
     port-forward proxy replace rollout run scale set taint top uncordon version wait
 """
+CORE_ALONE = "Run an orchestrator on the core of Windlass. Pods, Nodes and their commands need the whole of Windlass."
+WHOLE_COMMANDS = """
+    backup config convert cordon create dashboard demote describe diff doctor drain exec explain hello host hostagent images
+    ingress join logs port-forward recover remove replay reset-identity restore rollout rotate-ca scale service token top
+    uncordon upgrade volumes why
+"""
+"""The commands that core alone lacks."""
 SYNONYMS = {
     "deploy": "apply",
     "ls": "get",
@@ -51,6 +59,8 @@ def write_groups(formatter: click.HelpFormatter, commands: Mapping[str, Command]
 
 def unknown_command(name: str, known: Collection[str]) -> str:
     """Return the error for a command that does not exist."""
+    if name in WHOLE_COMMANDS.split() and is_core_alone():
+        return needs_whole(f"`windlass {name}`")
     error = f"No such command {name!r}."
     if name in KUBECTL_COMMANDS.split() and name not in SYNONYMS:
         return f"{error} It is a command of kubectl."

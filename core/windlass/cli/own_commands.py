@@ -10,7 +10,8 @@ Command = click.Command | CommandRegistration
 
 
 def _own(group: CommandGroup, name: str, module: str, summary: str) -> dict[str, CommandRegistration]:
-    return {name: CommandRegistration(name, f"windlass.cli.commands.{module}:{name}", summary, group)}
+    target = f"windlass.cli.commands.{module}:{name}"
+    return {name: CommandRegistration(name, target, summary, group, needs_linux=module == "control_plane")}
 
 
 OWN_COMMANDS = {
@@ -24,6 +25,10 @@ OWN_COMMANDS = {
 FALLBACK_COMMANDS = {
     **_own("applications", "delete", "delete", "Delete objects, by name or as manifest files list them."),
     **_own("applications", "get", "get", "List objects of any kind."),
+    **_own("cluster", "up", "control_plane", "Start the API server and the manager on this machine."),
+    **_own("cluster", "down", "control_plane", "Stop the API server and the manager."),
+    **_own("cluster", "restart", "control_plane", "Restart them with a changed configuration or new plugins."),
+    **_own("cluster", "status", "control_plane", "Show the state of the cluster."),
 }
 """Basic commands for core alone. Each gives way to a built-in plugin's command of its name, even to a blocked one."""
 

@@ -11,9 +11,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
-import uvloop
-
 from windlass.aio import first, heartbeat, stop_signal
+from windlass.aio.loops import new_event_loop
 from windlass.certificates import RELOAD_SECONDS, Reloader
 from windlass.client.client import Client
 from windlass.client.delegation import DelegatedAccess
@@ -189,6 +188,5 @@ async def run_until_signal(options: ManagerOptions) -> None:
 def run_manager(options: ManagerOptions) -> None:
     """Run the manager in this process until a signal. Raises ConfigError when it cannot start."""
     raise_open_files_limit()
-    # Most of what the manager does is HTTPS, which uvloop does in half the time.
-    with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+    with asyncio.Runner(loop_factory=new_event_loop) as runner:
         runner.run(run_until_signal(options))

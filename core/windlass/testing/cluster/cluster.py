@@ -20,8 +20,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
-import uvloop
-
+from windlass.aio.loops import new_event_loop
 from windlass.apimachinery.types import Obj
 from windlass.client.client import Client
 from windlass.client.kubeconfig import load_kubeconfig
@@ -95,7 +94,7 @@ class InProcessCluster:
     def _run(self) -> None:
         try:
             tuning = nullcontext() if self.options.out_of_process else seldom_collecting()
-            with tuning, asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+            with tuning, asyncio.Runner(loop_factory=new_event_loop) as runner:
                 runner.run(self._serve())
         except BaseException as error:  # noqa: BLE001 - raised again by `start`
             if not self._ready.done():

@@ -48,6 +48,7 @@ from windlass_cluster.lifecycle.sequence import (
     release_node_address,
     start_cluster,
     start_node_alone,
+    stop_keeping_pods,
     sync_ingress,
     was_started,
 )
@@ -175,6 +176,7 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
         check_ingress(cluster, known, data_dir, drivers)
         api_address = _choose_api_address(context.params, cluster)
         data_dir.prepare()
+        _stop_for_first_agent(known, cluster, data_dir, processes)
         _reject_other_options(known, cluster, data_dir, processes)
         start(known, cluster, data_dir, processes, drivers)
         if cluster.joined:
@@ -323,6 +325,16 @@ def _configured_pod_ranges(config_path: Path | None) -> tuple[str, ...]:
     """Return the pods' ranges as the manager's configuration has them; empty for the default."""
     section = load_config(config_path).plugins.config.get("windlass-controllers", {})
     return tuple(section.get("cluster_cidrs", ()))
+
+
+def _stop_for_first_agent(known: Cluster | None, cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Stop a control plane that was started before a host agent was installed, if that is all that changes."""
+    if known is None or known.has_agents or known.store == "memory" or not processes.running():
+        return
+    if changed_options(known, cluster) == {"runtime"}:
+        click.echo("Restarting the control plane to add a host agent")
+        stop_keeping_pods(known, data_dir, processes)
+        data_dir.pods_kept.unlink()
 
 
 def _reject_other_options(known: Cluster | None, cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:

@@ -65,6 +65,11 @@ def test_an_unrelated_project_named_windlass_is_rejected(tmp_path):
     assert Release.of_wheel(Wheel.read(write_wheel(tmp_path, "windlass", "9", files))) == ("9", "abc")
 
 
+def test_a_wheel_of_the_core_alone_is_rejected(tmp_path):
+    with pytest.raises(RolloutError, match=r"has only the core of Windlass.*give the root of the repository"):
+        Release.of_wheel(Wheel.read(write_wheel(tmp_path, "windlass", "9+core", {"windlass/__init__.py": ""})))
+
+
 def test_a_machine_replaces_a_library_only_if_it_must():
     own, library = {"filename": "windlass-9-py3-none-any.whl"}, {"filename": "click-9-cp311-abi3-linux_x86_64.whl"}
     builds = [{"files": [own, library]}, {"files": [own], "provided": ["click>=9"]}]

@@ -27,6 +27,11 @@ class Release(NamedTuple):
     @classmethod
     def of_wheel(cls, wheel: Wheel) -> Self:
         """Return what a wheel contains. Raises RolloutError if that is not this project."""
+        if wheel.name == OWN_DISTRIBUTION and Version(wheel.version).local == Version(version.CORE_VERSION).local:
+            raise RolloutError(
+                f"{wheel.path.name} has only the core of Windlass, which cannot run nodes; give the root of the "
+                "repository, or its git URL without `#subdirectory=core`"
+            )
         with zipfile.ZipFile(wheel.path) as archive:
             if wheel.name != OWN_DISTRIBUTION or "windlass_cluster/__init__.py" not in archive.namelist():
                 raise RolloutError(

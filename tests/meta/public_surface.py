@@ -51,7 +51,6 @@ INTERNAL = {
     ("windlass.plugin.hostfs.log_rotation", "BACKUPS"),
     ("windlass.plugin.hostfs.log_rotation", "MAX_BYTES"),
     ("windlass_hostlib.hostnet.firewall", "nftables_port_advice"),
-    ("windlass.plugin.interfaces.proxy", "BALANCER_RECORDS"),
     ("windlass.plugin.interfaces.proxy", "COPIED_TO_ANNOTATION"),
     ("windlass.plugin.interfaces.proxy", "STANDBY_NODES"),
     ("windlass.plugin.interfaces.proxy", "balancer_records"),

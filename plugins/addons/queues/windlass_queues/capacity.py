@@ -58,32 +58,39 @@ def try_place(simulation: Simulation, pods: Sequence[PodInfo], without: Iterable
         return simulation.place(pods)
 
 
+def count_to_free(slots: Sequence[Slot], shortage: Amounts) -> int:
+    """Return how many leading slots together have the amounts that are short, on whichever nodes."""
+    for count, slot in enumerate(slots):
+        if not shortage:
+            return count
+        shortage = shortage - slot.amounts
+    return len(slots)
+
+
 def earliest_fit(
-    simulation: Simulation, pods: Sequence[PodInfo], slots: Sequence[Slot]
+    simulation: Simulation, pods: Sequence[PodInfo], slots: Sequence[Slot], guess: int = 0
 ) -> tuple[Sequence[Slot], list[Placement] | str]:
     """Return the fewest leading slots that must be free and where the pods then fit, or all slots and the reason.
 
-    The count doubles until the pods fit, and is then bisected. Slots that are known to be too few stay removed, because
-    removing pods takes most of the time.
+    The count starts just below `guess`, grows in doubling steps until the pods fit, and is then bisected. Slots that are
+    known to be too few stay removed, because removing pods takes much of the time.
     """
-    result = simulation.place(pods)
-    too_few, enough = 0, len(slots) if isinstance(result, str) else 0
+    fit: list[Placement] | None = None
+    reason, too_few, enough = "", -1, len(slots) + 1
+    count, step = max(guess - 1, 0), 1
     with ExitStack() as removed:
-        while too_few < enough:
-            has_fit = not isinstance(result, str)
-            count = (too_few + enough) // 2 if has_fit else min(2 * too_few + 1, enough)
-            if count == too_few:
-                break
+        while too_few + 1 < enough:
             with ExitStack() as attempt:
-                attempt.enter_context(_freeing(simulation, slots[too_few:count]))
+                attempt.enter_context(_freeing(simulation, slots[max(too_few, 0) : count]))
                 outcome = simulation.place(pods)
                 if isinstance(outcome, str):
-                    too_few = count
-                    result = result if has_fit else outcome
+                    too_few, reason = count, outcome
                     removed.push(attempt.pop_all())
                 else:
-                    enough, result = count, outcome
-    return slots[:enough], result
+                    enough, fit = count, outcome
+            count = min(too_few + step, len(slots)) if fit is None else (too_few + enough) // 2
+            step *= 2
+    return slots[:enough], reason if fit is None else fit
 
 
 def fewest_victims(

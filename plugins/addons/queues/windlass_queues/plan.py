@@ -15,7 +15,15 @@ from functools import cache
 from windlass.clock import rfc3339
 from windlass.plugin.interfaces.cluster_view import Placement, Simulation
 from windlass_queues.amounts import Amounts, describe, exceeded, thousandths
-from windlass_queues.capacity import Slot, by_expected_end, earliest_fit, fewest_victims, holding, try_place
+from windlass_queues.capacity import (
+    Slot,
+    by_expected_end,
+    count_to_free,
+    earliest_fit,
+    fewest_victims,
+    holding,
+    try_place,
+)
 from windlass_queues.model import Gang, Plan, Queue, Wait
 from windlass_queues.names import Reason
 from windlass_queues.order import Turn, borrowers, in_order
@@ -42,6 +50,7 @@ class _Planner:
     def __init__(self, gangs: Sequence[Gang], queues: Mapping[str, Queue], simulation: Simulation, now: float) -> None:
         self._gangs, self._queues, self._simulation, self._now = gangs, queues, simulation, now
         self._plan = Plan()
+        self._capacity = cache(lambda resource: thousandths(resource, simulation.allocatable(resource)))
         self._slots = {gang: self._running_slot(gang, gang.placed) for gang in gangs if gang.placed}
         self._leaving = [Slot(gang, gang.leaving, now, now) for gang in gangs if gang.leaving]
         self._reservations: list[Slot] = []
@@ -66,8 +75,7 @@ class _Planner:
                 self._plan.wait[gang] = obstacle
             else:
                 waiting.append(gang)
-        capacity = cache(lambda resource: thousandths(resource, self._simulation.allocatable(resource)))
-        for turn in in_order(waiting, self._queues, self._used, capacity):
+        for turn in in_order(waiting, self._queues, self._used, self._capacity):
             if wait := self._check_limit(turn.gang) or self._take_turn(turn):
                 self._plan.wait[turn.gang] = wait
         return self._plan
@@ -212,8 +220,9 @@ class _Planner:
 
     def _reserve_earliest(self, gang: Gang, wait: Wait) -> Wait:
         slots = by_expected_end([*self._leaving, *self._slots.values(), *self._reservations], gang, self._now)
+        guess = count_to_free(slots, self._shortage(gang))
         with holding(self._simulation, self._reservations):
-            freed, placements = earliest_fit(self._simulation, gang.pending, slots)
+            freed, placements = earliest_fit(self._simulation, gang.pending, slots, guess)
         if isinstance(placements, str):
             message = f"cannot start even if all queued Jobs finish: {placements}"
             return self._block(gang, 0.0, Wait(Reason.UNSCHEDULABLE, message))
@@ -226,6 +235,11 @@ class _Planner:
         if self._now < start < LATEST_SHOWN_SECONDS:
             message += f", expected by {rfc3339(datetime.fromtimestamp(start, UTC))}"
         return Wait(Reason.CAPACITY, message)
+
+    def _shortage(self, gang: Gang) -> Amounts:
+        """Return what the cluster as a whole lacks for a gang, beside the running gangs and the reservations."""
+        wanted = sum((*self._used.values(), *(slot.amounts for slot in self._reservations)), gang.demand)
+        return +Amounts({name: wanted[name] - self._capacity(name) for name in gang.demand})
 
 
 def _describe_some(amounts: Mapping[str, int], names: Sequence[str]) -> str:

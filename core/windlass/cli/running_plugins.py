@@ -19,6 +19,7 @@ from windlass.plugin.reports.comparing import compare_reports, is_stale, mark_st
 from windlass.version import describe
 
 if TYPE_CHECKING:
+    from windlass.cli.local.status_report import StatusReport
     from windlass.client.client import Client
 
 T = TypeVar("T")
@@ -105,3 +106,11 @@ def warn_about_findings(reports: Sequence[Obj]) -> None:
     """Print the failed plugins and the differences between processes."""
     for finding in compare_reports(reports):
         click.echo(f"warning: {_one_line(finding.describe())}", err=True)
+
+
+def add_to_status(report: "StatusReport", reports: Sequence[Obj]) -> None:
+    """Add the plugins of each process, from their PluginReports."""
+    found = list(rows(reports, wide=False))
+    value = [{"process": process, "instances": instances, "summary": text} for process, instances, text in found]
+    report.add("plugins", value, [f"plugins of {process} {instances}: {text}" for process, instances, text in found])
+    report.warn(*(" ".join(finding.describe().split()) for finding in compare_reports(reports)))

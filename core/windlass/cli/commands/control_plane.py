@@ -16,6 +16,7 @@ from typing import Any
 
 import click
 
+from windlass.cli import running_plugins
 from windlass.cli.local import api_access
 from windlass.cli.local.api import REPORTS, ApiConnection, admin_context
 from windlass.cli.local.cluster import LOOPBACK, LocalCluster, changed_options
@@ -43,7 +44,7 @@ from windlass.cli.local.purge import purge_data_dir
 from windlass.cli.local.ready import LeaseRenewal, wait_for_apiserver, wait_until
 from windlass.cli.local.recall import plugins_dirs_now, recall_plugins
 from windlass.cli.local.rollout_default import note_new_machine
-from windlass.cli.local.status_report import StatusReport, add_advice, add_api, add_plugins, add_processes
+from windlass.cli.local.status_report import StatusReport, add_advice, add_api, add_processes
 from windlass.cli.options import config_option, data_dir_option
 from windlass.errors import ConfigError, WindlassError
 from windlass.store.marker import MARKER_FILE, StoreMarker
@@ -136,7 +137,7 @@ def status(data_dir: DataDir, output: str) -> None:
     elif add_processes(report, PROCESSES, processes):
         with closing(ApiConnection(cluster.server, admin_context(data_dir))) as api:
             add_api(report, api)
-            add_plugins(report, api.get(REPORTS).get("items", ()))
+            running_plugins.add_to_status(report, api.get(REPORTS).get("items", ()))
     else:
         add_advice(report, "Run `windlass up` to start the stopped processes")
     if output == "json":

@@ -4,11 +4,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from windlass.apimachinery.types import Obj
-from windlass.cli import running_plugins
 from windlass.cli.local import output
 from windlass.cli.local.api import ApiConnection
 from windlass.cli.local.processes.table import SUPERVISOR, ProcessTable
-from windlass.plugin.reports.comparing import compare_reports
 
 
 class StatusReport:
@@ -78,11 +76,3 @@ def add_api(report: StatusReport, api: ApiConnection) -> bool:
     report.add("api", {"server": api.server, "ready": is_ready, "failures": failed}, [text], is_ready=is_ready)
     report.warn(*(line.removeprefix("[!]") for line in lines if line.startswith("[!]")))
     return is_ready
-
-
-def add_plugins(report: StatusReport, reports: Sequence[Obj]) -> None:
-    """Add the plugins of each process, from their PluginReports."""
-    rows = list(running_plugins.rows(reports, wide=False))
-    value = [{"process": process, "instances": instances, "summary": text} for process, instances, text in rows]
-    report.add("plugins", value, [f"plugins of {process} {instances}: {text}" for process, instances, text in rows])
-    report.warn(*(" ".join(finding.describe().split()) for finding in compare_reports(reports)))

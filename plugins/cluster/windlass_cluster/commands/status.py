@@ -7,10 +7,11 @@ from contextlib import suppress
 import click
 
 from windlass.apimachinery.types import Obj
+from windlass.cli import running_plugins
 from windlass.cli.local.api import REPORTS
 from windlass.cli.local.control_plane import recover_records
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.status_report import StatusReport, add_advice, add_api, add_plugins, add_processes
+from windlass.cli.local.status_report import StatusReport, add_advice, add_api, add_processes
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError
 from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, balancer_records
@@ -91,7 +92,7 @@ def _add_from_api(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> 
     nodes = api.visible("/api/v1/nodes", cluster)
     if nodes and not cluster.nodes:
         report.warn(*members_without_node(report, {node["metadata"]["name"] for node in nodes}))
-    add_plugins(report, mark_stale(api.visible(REPORTS, cluster), nodes))
+    running_plugins.add_to_status(report, mark_stale(api.visible(REPORTS, cluster), nodes))
     if overview := read_overview(api, cluster, nodes):
         report.add("clusterPlugins", overview.as_json(), overview.lines())
         report.warn(*overview.warnings())

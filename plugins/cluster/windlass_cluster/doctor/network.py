@@ -3,7 +3,7 @@
 import os
 from collections.abc import Collection
 
-from windlass.cli.local.cluster import LOOPBACK
+from windlass.cli.local.cluster import LOOPBACK, SERVICE_CIDR
 from windlass.cli.local.preflight import is_port_free
 from windlass.errors import ConfigError
 from windlass.plugin.interfaces.prerequisites import Finding, Level
@@ -47,7 +47,7 @@ def check_ranges(cluster: Cluster | None, own_addresses: Collection[str] = ()) -
         return Finding(Level.FAILED, "ranges", detail, fix)
     if cluster is None:
         try:
-            services = addresses.choose_range(addresses.SERVICE_CIDR, used, "--service-cidr")
+            services = addresses.choose_range(SERVICE_CIDR, used, "--service-cidr")
         except ConfigError as error:
             detail, _, fix = str(error).partition("; ")
             return Finding(Level.FAILED, "ranges", detail, fix)

@@ -7,6 +7,7 @@ from typing import Any
 import click
 
 from windlass import ConfigError
+from windlass.cli.options import plugins_dir_option
 from windlass.config.option_files import use_as_defaults
 from windlass.gc_tuning import importing_for_life
 from windlass.logs import configure_logging
@@ -76,6 +77,7 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
     help="Directory of the logs that `windlass logs node/NAME` reads. Set by `up` and `join`.",
 )
 @click.option("--config", "config_file", type=_FILE, is_eager=True, callback=_read_options, help="Configuration file.")
+@plugins_dir_option
 @click.option("--node-labels", default="", help="Labels to set on the Node, as key=value,key=value.")
 @click.option("--cleanup", is_flag=True, help="Remove this node's pods, network interfaces and routes, then exit.")
 @click.option(

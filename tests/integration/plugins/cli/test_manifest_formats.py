@@ -158,3 +158,8 @@ async def test_the_server_converts_prunes_and_deletes(tmp_path):
         with pytest.raises(InternalServerError, match="the manifest format procfile failed: TypeError"):
             await apply_manifests(client, {"Procfile": b"no colon"})
         assert [result.action for result in await delete_manifests(client, {"Procfile": b"web: run"})] == ["deleted"]
+
+
+@pytest.mark.parametrize("command", ["apiserver", "manager", "hostagent"])
+def test_the_daemons_take_a_directory_of_plugins_too(command):
+    assert "Directory 'absent' does not exist" in invoke(command, "--plugins-dir", "absent").stderr

@@ -21,8 +21,8 @@ import pluggy
 RECORD = Path(__file__).with_suffix(".json")
 PACKAGES = [f"windlass.{name}" for name in ("plugin.interfaces", "plugin.hostfs", "testing.conformance", "objects")]
 PACKAGES += ["windlass_kinds.objects", "windlass_hostlib.hostnet"]
-MODULES = ["kinds", "client", "apis.resources", "commands", "operators", "plugin.reports"]
-MODULES += [f"plugin.{name}" for name in ("apiserver", "formats", "node_workers", "traces")]
+MODULES = ["kinds", "client", "apis.resources", "commands", "documents", "operators", "plugin.reports"]
+MODULES += [f"plugin.{name}" for name in ("apiserver", "contexts", "formats", "node_workers", "traces")]
 MODULES += [
     "errors",
     "aio",
@@ -38,6 +38,9 @@ MODULES += [
 MODULES += [
     f"testing.{name}" for name in ("cluster", "simulation", "clock", "proxy", "policy", "dockerd", "zookeeper", "netns")
 ]
+PLUGIN_MODULES = ["windlass_dashboard", "windlass_diagnosis", "windlass_scheduler.offline", "windlass_hostlib.kubelet"]
+PLUGIN_MODULES += ["windlass_cluster.backup_contents", "windlass_images.public"]
+PLUGIN_MODULES += ["windlass_oci.content", "windlass_oci.platforms", "windlass_oci.pulls"]
 REEXPORTING = ("windlass.objects", "windlass_kinds.objects")
 INTERNAL = {
     ("windlass.aio", "heartbeat"),
@@ -58,7 +61,8 @@ INTERNAL = {
 }
 """Names in public modules that only built-in code uses. They are neither documented nor frozen."""
 SHOWN_IMPORT = re.compile(
-    r"^\s*from (windlass(?:(?:_kinds|_hostlib)?\.[\w.]+|_dashboard|_diagnosis)?) import (\([^)]*\)|.*)", re.MULTILINE
+    r"^\s*from (windlass(?:(?:_kinds|_hostlib|_oci|_scheduler|_cluster|_images)?\.[\w.]+|_dashboard|_diagnosis)?) import (\([^)]*\)|.*)",
+    re.MULTILINE,
 )
 
 
@@ -113,7 +117,7 @@ def exported(module):
 
 
 def importable_names():
-    modules = ["windlass", "windlass_dashboard", "windlass_diagnosis"]
+    modules = ["windlass", *PLUGIN_MODULES]
     modules += [*(f"windlass.{name}" for name in MODULES), *PACKAGES]
     for package in PACKAGES:
         modules += [found.name for found in pkgutil.iter_modules(import_module(package).__path__, f"{package}.")]
@@ -124,6 +128,10 @@ def shown_imports(root):
     """Return every (module, name) that the docs, templates and examples import."""
     files = [root / "README.md", *root.glob("docs/**/*.md"), *root.glob("core/windlass/cli/templates/**/*.tmpl")]
     files += [*root.glob("examples/**/*.py"), *root.glob("examples/**/*.md")]
+    return imports_in(files)
+
+
+def imports_in(files):
     found = (match for path in files for match in SHOWN_IMPORT.findall(path.read_text()))
     return {(module, name) for module, names in found for name in re.findall(r"\w+", re.sub(r"#.*| as \w+", "", names))}
 

@@ -65,7 +65,7 @@ def test_a_package_docstring_names_only_files_that_exist():
     missing = []
     for package in (path.parent for pattern in PACKAGE_FILES for path in ROOT.glob(pattern)):
         for path in package.rglob("__init__.py"):
-            for name in re.findall(r"`([\w/]+\.py)`", ast.get_docstring(ast.parse(path.read_text())) or ""):
-                if not any((folder / name).exists() for folder in (*path.parents, ROOT / "core/windlass")):
-                    missing.append(f"{path.relative_to(ROOT)}: {name}")
+            names = re.findall(r"`([\w/]+\.py)`", ast.get_docstring(ast.parse(path.read_text())) or "")
+            folders = (*path.parents, ROOT / "core/windlass")
+            missing += [(path, name) for name in names if not any((folder / name).exists() for folder in folders)]
     assert missing == []

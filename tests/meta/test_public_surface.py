@@ -97,7 +97,7 @@ def public_modules():
         "windlass.testing",
         "windlass_dashboard",
         "windlass_diagnosis",
-        "windlass_kinds.cel.devices",
+        "windlass_images.public",
     }
 
 

@@ -1,6 +1,5 @@
 """The reference pages match the code."""
 
-import json
 import re
 from importlib import import_module
 from inspect import isclass
@@ -10,6 +9,7 @@ import pytest
 from tests.meta import public_surface
 from tests.meta.reference import pages
 from tests.meta.reference.public_types import ROOT, api, origin
+from windlass.moved import current_name
 
 
 @pytest.mark.parametrize("name", pages.PAGES)
@@ -63,10 +63,12 @@ def test_the_types_that_a_protocol_names_are_described_with_their_fields():
 
 
 def test_a_new_public_name_has_a_guide_or_an_example():
-    released = json.loads(public_surface.RECORD.read_text())
-    new = [one for one in public_surface.importable_names() if "import {}:{}".format(*one) not in released]
+    recorded = re.findall(r'"import ([\w.]+):(\w+)"', public_surface.RECORD.read_text())
+    released = {*recorded, *((current_name(module), name) for module, name in recorded)}
+    in_add_ons = public_surface.imports_in(ROOT.glob("plugins/addons/*/windlass_*/**/*.py"))
+    new = public_surface.importable_names() - released - in_add_ons
     unused = sorted(one for one in new if origin(*one) not in api())
-    assert unused == [], "use these in a guide, example or template, or make them private"
+    assert unused == [], "use these in a guide, example, template or add-on, or make them private"
 
 
 @pytest.mark.parametrize(

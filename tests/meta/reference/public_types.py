@@ -8,18 +8,18 @@ from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 
-from tests.meta.public_surface import INTERNAL, REEXPORTING
+from tests.meta.public_surface import INTERNAL, PLUGIN_MODULES, REEXPORTING
 from tests.meta.reference import usage
 from tests.meta.reference.markdown import anchor, code, prose, table
 from windlass.moved import current_name
 from windlass.plugin.introspection import SPECS
 
 ROOT = usage.ROOT
-DASHBOARD = "windlass_dashboard"
+PACKAGES = {"windlass", "windlass_kinds", *(module.partition(".")[0] for module in PLUGIN_MODULES)}
 MODULES = (
     "plugin.interfaces.* client client.manifests client.rollout apis.resources kinds objects windlass_kinds.objects.* errors clock "
-    "logs aio tls commands operators plugin.apiserver plugin.formats plugin.reports plugin.traces "
-    "plugin.node_workers admission.policy "
+    "logs aio tls commands documents operators plugin.apiserver plugin.formats plugin.reports plugin.traces "
+    "plugin.node_workers plugin.contexts admission.policy "
     "plugin.hostfs.* windlass_hostlib.hostnet.* testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
     "testing.proxy testing.policy testing.netns testing.dockerd testing.zookeeper testing.replay"
 )
@@ -43,7 +43,7 @@ def modules():
             yield from sorted(pattern[:-1] + path.stem for path in files)
         else:
             yield pattern
-    yield DASHBOARD
+    yield from PLUGIN_MODULES
 
 
 @cache
@@ -63,8 +63,8 @@ def definitions(parent):
         elif isinstance(node, ast.Assign | ast.AnnAssign):
             target = node.targets[0] if isinstance(node, ast.Assign) else node.target
             documented = isinstance(following, ast.Expr) and isinstance(following.value, ast.Constant)
-            name = getattr(getattr(target, "elts", [target])[0], "id", "_")
-            found[name] = node, following.value.value if documented else None
+            for one in getattr(target, "elts", [target]):
+                found[getattr(one, "id", "_")] = node, following.value.value if documented else None
     return found
 
 
@@ -152,7 +152,7 @@ def api():
     hooks = {classes().get(name) for spec in SPECS.values() for name in re.findall(r"`(\w+)`", spec.__doc__)}
     uses = defaultdict(list)
     for (module, name), found in usage.examples().items():
-        if module.partition(".")[0] in ("windlass", "windlass_kinds", "windlass_hostlib", DASHBOARD):
+        if module.partition(".")[0] in PACKAGES:
             uses[origin(module, name)] += found
     for key, home in homes().items():
         if guide := usage.linked_anchors().get(anchor(title(*home))):
@@ -167,7 +167,11 @@ def is_protocol(key):
 
 
 def signature_parts(node):
-    """Yield the expressions that name types in a class's public members, or in an alias."""
+    """Yield the expressions that name types in a function, a class's public members, or an alias."""
+    if isinstance(node, FUNCTIONS):
+        yield from (argument.annotation for argument in ast.walk(node.args) if isinstance(argument, ast.arg))
+        yield node.returns
+        return
     if not isinstance(node, ast.ClassDef):
         yield from [node.value] if isinstance(node, ast.Assign | ast.AnnAssign) else []
         return
@@ -176,34 +180,33 @@ def signature_parts(node):
         if name.startswith("_") and name not in SHOWN_SPECIAL_METHODS:
             continue
         if isinstance(member, FUNCTIONS):
-            yield from (argument.annotation for argument in ast.walk(member.args) if isinstance(argument, ast.arg))
-            yield member.returns
+            yield from signature_parts(member)
         elif isinstance(member, ast.AnnAssign):
             yield member.annotation
 
 
 def mentioned(key):
-    """Return the public definitions that the signatures of a definition name, also inside quotes."""
+    """Return the definitions that the signatures of a definition name, also inside quotes."""
     parts = (ast.unparse(part) for part in signature_parts(definition(*key)[0]) if part)
     names = sorted({name for part in parts for name in re.findall(r"\w+", part)})
-    return [found for name in names if (found := origin(key[0], name)) in homes()]
+    origins = (origin(key[0], name) for name in names)
+    return [(source, name) for source, name in origins if name in definitions(parse(source)[0])]
 
 
 @cache
 def described():
     """Return (where, excerpt) for each definition that gets a full entry.
 
-    Those are the used ones, every Protocol, and every type that a Protocol's implementer or caller gets to see: in its
-    signatures, or in the fields of such a type.
+    Those are the used ones, every Protocol, and every public type in their signatures or in the fields of such a type.
     """
     pending = [key for key, (module, _) in homes().items() if is_protocol(key) or module in DESCRIBED_WHOLE]
-    found = dict.fromkeys(pending, ("", ""))
+    found = dict.fromkeys(pending, ("", "")) | api()
+    pending = list(found)
     for key in pending:  # it grows
         for other in mentioned(key):
-            if other not in found:
+            if other in homes() and other not in found:
                 found[other] = (f"`{homes()[key][1]}`", "")
                 pending.append(other)
-    found |= api()
     return {key: found[key] for key in homes() if key in found}
 
 
@@ -246,6 +249,22 @@ def render():
             yield from describe_class(source, definition(source, name)[0])
         for key in keys:
             yield from describe_name(key)
+    yield from render_unexported()
+
+
+def render_unexported():
+    """Describe the types that public signatures name, but that no public module exports."""
+    yield "## Other types in these signatures"
+    yield "You may receive or pass values of these types, but their import paths are not public."
+    shown = {origin(*base) for base in SHOWN_BASES.values()}
+    keys = {other for key in described() for other in mentioned(key)} - homes().keys() - shown
+    for source, name in sorted(key for key in keys if re.fullmatch(r"[A-Z]\w*[a-z]\w*", key[1])):
+        node, text = definition(source, name)
+        yield f"### {title(source, name)}"
+        if isinstance(node, ast.ClassDef):
+            yield from describe_class(source, node)
+        else:
+            yield from (code(declaration(source, node), "python"), prose(text))
 
 
 def render_supporting():

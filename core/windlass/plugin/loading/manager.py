@@ -261,8 +261,8 @@ class PluginManager:
             let_yaml_dump_contexts()
         return owned.value.build(context_for(hook.__name__, self.section(owned.owner), services))
 
-    def driver(self, hook: DriverHook, name: str, services: Mapping[str, Any]) -> Any:
-        """Build the named driver. Raises PluginError for an unknown name."""
+    def driver(self, hook: DriverHook, name: str, config: Mapping[str, Any]) -> Any:
+        """Build the named driver, with the services in `config`. Raises PluginError for an unknown name."""
         known = self.drivers(hook)
         if name not in known:
             installed = ", ".join(sorted(known)) or "none"
@@ -272,15 +272,15 @@ class PluginManager:
             blocked = f"; blocked plugins: {', '.join(self.config.blocked)}" if self.config.blocked else ""
             raise PluginError(f"{hook.__name__}: no driver named {name!r}; installed: {installed}{blocked}")
         owned = known[name]
-        driver = self.build(hook, owned, services)
+        driver = self.build(hook, owned, config)
         if driver is not None:
             self.built[full_name(hook.__name__, name)] = owned.owner
         return driver
 
-    def build_all(self, hook: DriverHook, services: Mapping[str, Any]) -> dict[str, Any]:
+    def build_all(self, hook: DriverHook, config: Mapping[str, Any]) -> dict[str, Any]:
         """Build every driver of a hook, in call order. Drivers whose `build` returns None are left out."""
         found = self.drivers(hook).items()
-        built = {name: self.build(hook, owned, services) for name, owned in found}
+        built = {name: self.build(hook, owned, config) for name, owned in found}
         self.note_in_use(hook, (owned for name, owned in found if built[name] is not None))
         return {name: driver for name, driver in built.items() if driver is not None}
 

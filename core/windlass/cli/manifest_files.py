@@ -61,7 +61,7 @@ def path_options(*, required: bool, what: str = "A manifest or Compose file") ->
 
 def read_files(paths: Sequence[str], *, recursive: bool = False) -> dict[str, bytes]:
     """Return the contents of files, directories and `-`, by name and in order. Raises ConfigError."""
-    files = {}
+    files: dict[str, bytes] = {}
     for path in dict.fromkeys(paths):
         found = read_path(path, recursive=recursive)
         if not found:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.fresh import Fresh
 from tests.support.manual import FILE, Shell, script_of, sections
 from tests.support.repository import ROOT
 from tests.support.waiting import wait_until
@@ -34,6 +35,8 @@ async def main():
 
 asyncio.run(main())
 """
+IMPORT_ALL = "import importlib, sys; [importlib.import_module(name) for name in sys.argv[1:]]"
+MAX_LINES, MAX_DEPENDENCIES, MAX_MEGABYTES = 52_000, 20, 70
 
 
 @pytest.fixture
@@ -82,9 +85,24 @@ class Reader:
 
 
 @pytest.fixture
-def reader(variables, tmp_path):
+def core(tmp_path_factory, build_wheels):
+    """The core, built from a copy of its folder alone. pip fails if the wheel requires more than that folder declares."""
+    source = tmp_path_factory.mktemp("source") / "core"
+    shutil.copytree(ROOT / "core", source, ignore=shutil.ignore_patterns("__pycache__", "*.egg-info", "build"))
+    declared = tomllib.loads((source / "pyproject.toml").read_text())["project"]["dependencies"]
+    assert len(declared) <= MAX_DEPENDENCIES
+    fresh = Fresh(tmp_path_factory.mktemp("core"), declared)
+    fresh.pip("install", "--no-index", *build_wheels(source))
+    return fresh
+
+
+@pytest.fixture
+def reader(core, variables, tmp_path):
+    """A shell whose `windlass` is that of the core alone."""
     shell = Shell({**variables, "WINDLASS_DATA_DIR": str(tmp_path / "data")}, tmp_path)
     Path(shell.path, "kubectl").symlink_to(shutil.which("kubectl"))
+    Path(shell.path, "windlass").unlink()
+    Path(shell.path, "windlass").symlink_to(core.root / "bin/windlass")
     environment = {**variables, "PATH": shell.path, "KUBECACHEDIR": str(tmp_path / "cache")}
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
     command = ["bash", "-euo", "pipefail"]
@@ -92,12 +110,25 @@ def reader(variables, tmp_path):
         yield Reader(bash, tmp_path)
         with suppress(ProcessLookupError):
             os.killpg(bash.pid, signal.SIGTERM)
-    shell.run("windlass down --purge --force")
+    shell.run("windlass down --purge")
+
+
+def check_installation(core):
+    """It is within its limits, and every module outside the test kit imports."""
+    files = [path.relative_to(core.packages) for path in (core.packages / "windlass").rglob("*.py")]
+    files = [path for path in files if path.parts[1] != "testing"]
+    assert 0 < sum(len((core.packages / path).read_text().splitlines()) for path in files) <= MAX_LINES
+    size = subprocess.check_output(["du", "-smL", "--exclude=pip", "--exclude=pip-*", core.packages], text=True)
+    assert int(size.split()[0]) <= MAX_MEGABYTES
+    modules = (".".join(path.with_suffix("").parts) for path in files if path.stem != "__main__")
+    core.python("-c", IMPORT_ALL, *(name.removesuffix(".__init__") for name in modules))
 
 
 @pytest.mark.long
 @pytest.mark.kubectl
-def test_the_guide_runs_scripts_on_two_workers(reader):
+def test_the_guide_runs_scripts_on_two_workers_with_the_core_alone(core, reader):
+    check_installation(core)
+    assert "needs the whole of Windlass" in reader.run("windlass hello || true")
     started = reader.follow("Start the control plane")
     assert "no host agent" in started
     assert "warning" not in started
@@ -105,7 +136,7 @@ def test_the_guide_runs_scripts_on_two_workers(reader):
 
     output = reader.follow("Run scripts")
     assert "@every 2s" in output
-    assert "How many finished Runs to keep" in output
+    assert "How many finished Runs to keep" in reader.run("kubectl explain script.spec")
     report = reader.wait_for_run("report", "Running")
     assert "Filesystem" in reader.wait_for_run("disk", "Succeeded")["status"]["output"]
     wait_until(lambda: {run["spec"].get("worker") for run in reader.get("runs")} >= {"one", "two"})
@@ -116,7 +147,13 @@ def test_the_guide_runs_scripts_on_two_workers(reader):
     assert "pack" in status
     assert "warning" not in status
     assert reader.wait_for_run("report", "Running")["metadata"]["uid"] == report["metadata"]["uid"]
-    assert "script.scripts.example.org/disk" in reader.follow("Add built-in features")
+    assert "warning" not in reader.run("windlass plugins list")
+
+    # The whole takes over the running control plane, at first with `built_in = []`.
+    reader.run(f"hash -p {Path(sys.executable).with_name('windlass')} windlass")
+    assert "warning" not in reader.run("windlass up && windlass status")
+    assert "script.scripts.example.org/disk" in reader.run("windlass restart && windlass apply -f scripts.yaml")
+    assert "script.scripts.example.org/disk" in reader.follow("Grow into the whole")
     assert "objects" in reader.run("windlass backup backup.file")
     assert "warning" not in reader.run("windlass plugins list")
     assert "[manager]" in reader.run("windlass config show")
@@ -125,7 +162,9 @@ def test_the_guide_runs_scripts_on_two_workers(reader):
 
     reader.run("windlass down && windlass up")
     assert len(reader.get("scripts")) == 2
+    reader.run("hash -r")  # the core stops what the whole has started
     assert "its data removed" in reader.follow("Clean up")
+    assert not (reader.folder / "data").exists()
 
 
 def test_the_example_has_at_most_400_lines():

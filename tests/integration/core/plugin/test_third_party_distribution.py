@@ -1,74 +1,20 @@
 """Windlass and a third party's distribution are built, installed into a fresh environment, used there, and uninstalled."""
 
 import json
-import os
 import shutil
 import ssl
-import subprocess
-import sys
 import urllib.error
 import urllib.request
-from importlib import metadata
 
 import pytest
-from packaging.requirements import Requirement
 
+from tests.support.fresh import Fresh
 from tests.support.repository import ROOT, declared_dependencies
 from windlass.testing.ports import free_port
 
 EXAMPLE = ROOT / "examples/plugins/require-labels"
 SOURCES = ("core", "hostagent", "plugins")
 CONFIG = '[plugins.config.require-labels]\nlabels = ["team", "cost-centre"]\n'
-
-
-def run(*command, check=True, **kwargs):
-    result = subprocess.run(
-        [str(part) for part in command], capture_output=True, text=True, check=False, timeout=580, **kwargs
-    )
-    assert not check or result.returncode == 0, result.stdout + result.stderr
-    return result
-
-
-def dependencies(requirements, found, extras=("",)):
-    """Add the installed distributions that `requirements` need, directly or indirectly, to `found`, and return it."""
-    for requirement in map(Requirement, requirements or ()):
-        if not requirement.marker or any(requirement.marker.evaluate({"extra": extra}) for extra in extras):
-            distribution = metadata.distribution(requirement.name)
-            if distribution.name not in found or requirement.extras:
-                found[distribution.name] = distribution
-                dependencies(distribution.requires, found, ("", *requirement.extras))
-    return found
-
-
-class Fresh:
-    """A virtual environment with links to the dependencies that Windlass declares, and nothing else of this one."""
-
-    def __init__(self, root):
-        self.root = root
-        self.environment = {key: value for key, value in os.environ.items() if not key.startswith("PYTHON")}
-        run(sys.executable, "-m", "venv", "--without-pip", root)
-        (packages,) = root.glob("lib/python*/site-packages")
-        links = {
-            file.parts[0]: distribution.locate_file(file.parts[0])
-            for distribution in dependencies([*declared_dependencies(), "pip"], {}).values()
-            for file in distribution.files
-            if file.parts[0] not in ("..", "__pycache__")
-        }
-        for name, target in links.items():
-            (packages / name).symlink_to(target)
-
-    def python(self, *arguments):
-        return run(self.root / "bin/python", "-I", *arguments, env=self.environment, cwd=self.root)
-
-    def pip(self, *arguments):
-        return self.python("-m", "pip", "--disable-pip-version-check", "--quiet", *arguments)
-
-    def windlass(self, *arguments, check=True):
-        return run(self.root / "bin/windlass", *arguments, check=check, env=self.environment, cwd=self.root)
-
-    def plugins(self):
-        listed = json.loads(self.windlass("plugins", "list", "-o", "json").stdout)
-        return {plugin["metadata"]["name"]: plugin for plugin in listed}
 
 
 @pytest.fixture(scope="module")
@@ -90,7 +36,7 @@ def wheels(tmp_path_factory, build_wheels):
 @pytest.fixture(scope="module")
 def fresh(tmp_path_factory, wheels):
     """Windlass installed from its wheel. pip fails if the wheel requires anything that is not there."""
-    fresh = Fresh(tmp_path_factory.mktemp("fresh"))
+    fresh = Fresh(tmp_path_factory.mktemp("fresh"), declared_dependencies())
     fresh.pip("install", "--no-index", wheels["windlass"])
     return fresh
 

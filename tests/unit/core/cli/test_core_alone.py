@@ -1,0 +1,136 @@
+"""The commands of core alone. The guide's test runs them in an installation of their own, with real servers."""
+
+import os
+import sys
+from unittest import mock
+
+import click
+import pytest
+from click.testing import CliRunner
+
+from windlass import version
+from windlass.cli import overview, plugin_commands
+from windlass.cli.commands import control_plane
+from windlass.cli.local.cluster import LocalCluster
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.processes.table import ProcessTable
+from windlass.cli.main import cli
+from windlass.cli.own_commands import FALLBACK_COMMANDS
+from windlass.errors import ConfigError, WindlassError
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands import up as whole_up
+from windlass_cluster.rollouts.directory import RolloutDir
+
+
+@pytest.fixture
+def data_dir(tmp_path, monkeypatch):
+    """A data directory whose servers are processes that only sleep."""
+
+    def start(_cluster, _data_dir, processes, *names):
+        for name in names:
+            processes.start(name, ["sleep", "infinity"])
+
+    monkeypatch.setattr(control_plane, "_start", start)
+    monkeypatch.setattr(control_plane, "_wait", lambda *_: None)
+    data_dir = DataDir(tmp_path / "data")
+    with mock.patch.dict(os.environ, WINDLASS_DATA_DIR=str(data_dir.root)):
+        yield data_dir
+    processes = ProcessTable(data_dir.run, data_dir.logs)
+    for record in processes.all():
+        processes.stop(record.name, 0)
+    processes.disconnect()
+
+
+@pytest.fixture
+def alone(monkeypatch):
+    monkeypatch.setattr(version, "find_spec", lambda _name: None)
+    monkeypatch.setattr(plugin_commands, "own_entry_points", lambda _group: {})
+    monkeypatch.setattr(plugin_commands, "has_third_parties", lambda _directories: False)
+
+
+def run(command, *arguments):
+    result = CliRunner().invoke(command, list(map(str, arguments)), catch_exceptions=False)
+    assert result.exit_code == 0, result.output
+    return result.output
+
+
+def pids(data_dir):
+    return {record.name: record.pid for record in ProcessTable(data_dir.run, data_dir.logs).all() if record.running}
+
+
+def test_the_whole_replaces_the_fallbacks():
+    assert cli.get_command(click.Context(cli), "up") is whole_up.up
+
+
+def test_core_knows_every_command_of_the_whole():
+    commands = {name for name in plugin_commands.PluginCommands([]).enabled() if " " not in name}
+    assert commands - FALLBACK_COMMANDS.keys() == set(overview.WHOLE_COMMANDS.split())
+
+
+@pytest.mark.usefixtures("alone", "data_dir")
+def test_core_says_what_needs_the_whole(tmp_path):
+    assert cli.get_command(click.Context(cli), "up") is control_plane.up
+    assert "+core" in run(cli, "version")
+    assert "hello" not in run(cli, "--help")
+    assert f"{sys.executable} -m pip install" in CliRunner().invoke(cli, ["join"]).output
+    assert "needs the whole" in run(cli, "plugins", "new", "--type", "runtime", "--directory", tmp_path, "mine")
+    for arguments in (["up", "--store", "zookeeper"], ["plugins", "install", "--cluster", "mine"]):
+        with pytest.raises(WindlassError, match="needs the whole"):
+            run(cli, *arguments)
+
+
+def test_up_remembers_its_options_and_rejects_others_while_it_runs(data_dir, tmp_path):
+    run(control_plane.up, "--port", 7443)
+    before = pids(data_dir)
+    assert "https://127.0.0.1:7443" in run(control_plane.up)
+    with pytest.raises(ConfigError, match="another port; run `windlass down`"):
+        run(control_plane.up, "--port", 7444)
+    (config := tmp_path / "windlass.toml").write_text('[apiserver]\nstore = "memory"\n')
+    with pytest.raises(ConfigError, match="changes store, which a restart cannot do"):
+        run(control_plane.restart, "--config", config)
+    assert pids(data_dir) == before
+    run(control_plane.restart, "manager")
+    assert {name for name, pid in pids(data_dir).items() if pid != before[name]} == {"manager"}
+    run(control_plane.down)
+    assert "store memory" in run(control_plane.up, "--config", config)
+
+
+def test_a_failed_start_leaves_no_process(data_dir, monkeypatch):
+    monkeypatch.setattr(control_plane, "_wait", mock.Mock(side_effect=WindlassError("not ready")))
+    with pytest.raises(WindlassError, match="not ready"):
+        run(control_plane.up)
+    assert not pids(data_dir)
+
+
+def test_purge_keeps_what_windlass_did_not_create(data_dir):
+    (data_dir.root / "rollouts").mkdir(parents=True)
+    run(control_plane.up)
+    (data_dir.root / "scripts.yaml").touch()
+    assert "did not create: rollouts, scripts.yaml" in run(control_plane.down, "--purge")
+    assert sorted(path.name for path in data_dir.root.iterdir()) == ["rollouts", "scripts.yaml"]
+
+
+@pytest.mark.parametrize("command", [["up"], ["down"], ["down", "--purge"], ["status"], ["restart"]])
+@pytest.mark.parametrize(("store", "runtime"), [("sqlite", "docker"), ("zookeeper", ""), ("options lost", "docker")])
+def test_a_cluster_that_core_cannot_stop_is_left_alone(data_dir, command, store, runtime):
+    data_dir.prepare()
+    if store == "options lost":
+        data_dir.agent("one").mkdir()
+    else:
+        LocalCluster(store, runtime, 6443, "one", "127.0.0.1", "").save(data_dir)
+    before = sorted(data_dir.root.rglob("*"))
+    with pytest.raises(ConfigError, match="needs the whole of Windlass"):
+        run(getattr(control_plane, command[0]), *command[1:])
+    assert sorted(data_dir.root.rglob("*")) == before
+
+
+def test_the_whole_adds_a_host_agent_to_a_running_control_plane(data_dir, monkeypatch):
+    run(control_plane.up, "--port", 7443)
+    running_at_start = []
+    monkeypatch.setattr(whole_up, "start_cluster", lambda *_: running_at_start.append(pids(data_dir)))
+    monkeypatch.setattr(whole_up, "report_degradations", lambda *_: None)
+    monkeypatch.setattr(whole_up, "wait_for_address", lambda *_: None)
+    assert "to add a host agent" in run(whole_up.up, "--runtime", "hollow")
+    assert running_at_start == [{}]
+    assert (Cluster.load(data_dir).runtime, Cluster.load(data_dir).port) == ("hollow", 7443)
+    assert RolloutDir(data_dir).accepts({})

@@ -181,5 +181,5 @@ def test_the_server_neither_serves_nor_imports_a_workload_kind(variables, tmp_pa
     essential = {"namespaces", "leases", "events", "pluginreports"}
     assert {name.partition("/")[0] for name in found["served"]} == {*essential, "scripts", "runs", "workers"}
     assert "scripts/trigger" in found["served"]
-    workloads = ("windlass_kinds.apps", "windlass_kinds.batch", "windlass_kinds.core", "windlass.apis.core.v1.pod")
+    workloads = tuple(f"windlass_kinds.{name}" for name in ("apps", "batch", "core.plugin", "core.v1.pods"))
     assert [module for module in found["imported"] if module.startswith(workloads)] == []

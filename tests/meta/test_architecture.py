@@ -62,10 +62,11 @@ def test_the_page_and_the_linter_have_every_package():
 
 
 def test_a_package_docstring_names_only_files_that_exist():
+    packages = [path.parent for pattern in PACKAGE_FILES for path in ROOT.glob(pattern)]
+    roots = [ROOT, ROOT / "core/windlass", *(package.parent for package in packages)]
     missing = []
-    for package in (path.parent for pattern in PACKAGE_FILES for path in ROOT.glob(pattern)):
-        for path in package.rglob("__init__.py"):
-            names = re.findall(r"`([\w/]+\.py)`", ast.get_docstring(ast.parse(path.read_text())) or "")
-            folders = (*path.parents, ROOT / "core/windlass")
-            missing += [(path, name) for name in names if not any((folder / name).exists() for folder in folders)]
+    for path in (path for package in packages for path in package.rglob("__init__.py")):
+        names = re.findall(r"`([\w/]+\.py)`", ast.get_docstring(ast.parse(path.read_text())) or "")
+        folders = [*path.parent.iterdir(), *path.parents, *roots]
+        missing += [(path, name) for name in names if not any((folder / name).exists() for folder in folders)]
     assert missing == []

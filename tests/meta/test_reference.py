@@ -8,7 +8,7 @@ import pytest
 
 from tests.meta import public_surface
 from tests.meta.reference import pages
-from tests.meta.reference.public_types import ROOT, api, origin
+from tests.meta.reference.public_types import ROOT, described, origin
 from windlass.moved import current_name
 
 
@@ -67,7 +67,7 @@ def test_a_new_public_name_has_a_guide_or_an_example():
     released = {*recorded, *((current_name(module), name) for module, name in recorded)}
     in_add_ons = public_surface.imports_in(ROOT.glob("plugins/addons/*/windlass_*/**/*.py"))
     new = public_surface.importable_names() - released - in_add_ons
-    unused = sorted(one for one in new if origin(*one) not in api())
+    unused = sorted(one for one in new if origin(*one) not in described())
     assert unused == [], "use these in a guide, example, template or add-on, or make them private"
 
 

@@ -166,8 +166,8 @@ class GuardedAdmission:
         self.name = str(getattr(plugin, "name", calls.name))
         self._plugin = plugin
         self._calls = calls
-        for name in ("admits", "validates"):
-            # A string would match parts of names, and a method of that name means something else.
+        # Windlass 0.3 ignored these lists. Obeying them unasked could let writes bypass a released plugin.
+        for name in ("admits", "validates") if getattr(plugin, "only_listed", False) else ():
             if isinstance(resources := getattr(plugin, name, None), tuple | list | set | frozenset):
                 setattr(self, name, resources)
 

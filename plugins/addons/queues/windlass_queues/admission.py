@@ -17,6 +17,7 @@ class QueueAdmission:
 
     name = "QueueAdmission"
     keeps_schema = True
+    only_listed = True
     admits = ("jobs.batch",)
     validates = ("jobs.batch", "cronjobs.batch")
 

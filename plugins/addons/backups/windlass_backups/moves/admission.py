@@ -12,6 +12,7 @@ class MoveAdmission:
 
     name = "VolumeMove"
     keeps_schema = True
+    only_listed = True
     admits = ("pods", MOVES.qualified)
     validates = ("persistentvolumeclaims",)
 

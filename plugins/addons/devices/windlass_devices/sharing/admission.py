@@ -12,6 +12,7 @@ class DeviceShares:
 
     name = "DeviceShares"
     keeps_schema = True
+    only_listed = True
     admits = ()
     validates = ("pods",)
 

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
 from itertools import accumulate
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -25,6 +26,7 @@ from windlass.cli.local.processes.supervisor import next_delay
 from windlass.errors import ConfigError, WindlassError
 from windlass.plugin.hostfs.log_rotation import rotate
 from windlass_cluster.processes import ProcessTable
+from windlass_cluster.rollouts.upgrade import installation
 
 SLEEPER = [sys.executable, "-c", "import sys, signal; print('up', flush=True); signal.pause()"]
 
@@ -237,3 +239,15 @@ def test_a_log_is_rotated_under_its_writer(tmp_path):
     contents = {path.name: path.read_text() for path in tmp_path.iterdir()}
     assert contents == {"a.log": "x", "a.log.1": "ten\n", "a.log.2": "six\n", "a.log.3": "two\n"}
     assert stat.S_IMODE((tmp_path / "a.log.1").stat().st_mode) == 0o600
+
+
+def test_the_supervisor_runs_as_a_module_that_earlier_releases_have(table):
+    table.start("a", SLEEPER)
+    assert "\0windlass_cluster.processes.supervisor\0" in Path(f"/proc/{table.supervisor_pid()}/cmdline").read_text()
+
+
+@pytest.mark.parametrize("kind", [ProcessTable, ProcessTable.__base__])
+def test_an_upgrade_finds_the_supervisors_of_the_whole_and_of_core(table, kind):
+    starter = kind(table.run_dir, table.log_dir)
+    starter.start("a", SLEEPER)
+    assert table.run_dir.resolve() in installation._supervised(installation.Installation.current())

@@ -11,9 +11,9 @@ from windlass.errors import WindlassError
 from windlass.plugin.traces import TraceNode, TraceTask
 from windlass_kinds.objects.devices import device_share
 from windlass_kinds.objects.pods import matches_node, pod_requests
-from windlass_replay.traces.plugin import register_trace_formats
 from windlass_replay.traces import loading
 from windlass_replay.traces.objects import GPU, node_object, pod_object
+from windlass_replay.traces.plugin import register_trace_formats
 
 GIB = 2**30
 NODES = "node,cpu,memory,gpus,model\na,8,32Gi,2,T4\n"

@@ -56,9 +56,10 @@ def test_cores_dependencies_are_the_imported_libraries():
 
 
 def test_the_root_adds_what_its_plugins_import_besides_cores_libraries():
-    """`zoneinfo` reads tzdata. pip is imported only by a process that has found one."""
+    """`zoneinfo` reads tzdata, and core uses uvloop if it is installed. pip is imported only by a process that has found one."""
     project, of_core = project_of(ROOT), names(project_of(ROOT / "core")["project"]["dependencies"])
-    assert names(settings_of(project)["dependencies"]) == (libraries_of(*KUBERNETES) | {"tzdata"}) - {"pip", *of_core}
+    used = libraries_of(*KUBERNETES) | {"tzdata", "uvloop"}
+    assert names(settings_of(project)["dependencies"]) == used - {"pip", *of_core}
 
 
 @pytest.mark.parametrize("name", NAMES)

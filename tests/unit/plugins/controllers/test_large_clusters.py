@@ -25,12 +25,12 @@ from windlass.apis.resources import (
     STATEFULSETS,
 )
 from windlass.client import EventRecorder, InformerFactory, list_pages
+from windlass.controllers import batches
 from windlass.controllers.garbagecollector.controller import GarbageCollector
 from windlass.controllers.garbagecollector.graph import FOREGROUND, node_of
 from windlass.objects import find_condition, new_controller_ref
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.testing.clock import FakeClock
-from windlass_controllers import batches
 from windlass_controllers.daemonset import controller as daemonset
 from windlass_controllers.deployment.annotations import REVISION
 from windlass_controllers.deployment.controller import DeploymentController

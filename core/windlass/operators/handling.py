@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from windlass.apimachinery.meta import new_controller_ref
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj, ObjView
-from windlass.errors import WindlassError
+from windlass.errors import NotFoundError, WindlassError
 from windlass.plugin.interfaces.controller import ControllerContext
 
 
@@ -47,7 +47,13 @@ class Handling:
         if namespace and (not resource.namespaced or metadata.setdefault("namespace", namespace) != namespace):
             raise PermanentError(f"an object in {namespace} can own only objects in that namespace")
         wanted = {"apiVersion": resource.api_version, **manifest, "metadata": metadata}
-        return await self.context.client.apply(resource, wanted, field_manager=self.operator_name)
+        try:
+            return await self.context.client.apply(resource, wanted, field_manager=self.operator_name)
+        except NotFoundError as error:
+            if error.details.name:
+                raise
+            message = f"the API server does not serve {resource.qualified}; add the plugin or CRD that has them"
+            raise NotFoundError(message, details=error.details) from error
 
 
 Handler = Callable[[Handling], Awaitable[None]]

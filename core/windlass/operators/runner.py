@@ -73,7 +73,8 @@ class OperatorRunner:
         self._loop = KeyedLoop(name, context.clock)
         self._loop.feed(self._objects, own_key)
         for owned in owns:
-            self._loop.feed(context.informers.informer(owned), self._owner_keys)
+            # Without that resource, `Handling.own` reports the reason on each object.
+            self._loop.feed(context.informers.informer(owned), self._owner_keys, optional=True)
 
     async def run(self) -> None:
         """Run until cancelled."""
@@ -184,11 +185,16 @@ class OperatorRunner:
         if any(current.get(key) != value for key, value in status.items()):
             changes = {"metadata": {"uid": progress.uid}, "status": status}
             try:
-                await self._patch(obj, progress, changes, subresource="status")
+                written = await self._patch(obj, progress, changes, subresource="status")
             except NotFoundError:  # a custom resource without that subresource
-                await self._patch(obj, progress, changes)
+                written = await self._patch(obj, progress, changes)
+            # The API server may omit an empty value.
+            if dropped := [key for key, value in status.items() if value and key not in (written.get("status") or {})]:
+                message = f"{self._name}: status.{dropped[0]} was not stored; declare it in the kind's schema"
+                self._context.recorder.event(obj, "Warning", "StatusDropped", message)
 
-    async def _patch(self, obj: Obj, progress: _Progress, changes: object, **options: str) -> None:
+    async def _patch(self, obj: Obj, progress: _Progress, changes: object, **options: str) -> Obj:
         name, namespace = obj["metadata"]["name"], obj["metadata"].get("namespace", "")
         written = await self._context.client.patch(self._resource, name, changes, namespace, **options)
         progress.written_version = written["metadata"]["resourceVersion"]
+        return written

@@ -222,3 +222,37 @@ def test_a_removed_annotation_is_restored_without_calling_a_handler(start):
     cluster.advance(5)
     assert cluster.get("backups", "one")["metadata"]["annotations"] == annotations
     assert calls == [("on_create", "one", 1)]
+
+
+def test_an_owned_resource_that_is_not_served_is_reported_on_the_owner(start):
+    missing = Resource("example.org", "v1", "archives")
+    operator = Operator("backups", BACKUPS, owns=[missing])
+
+    @operator.reconcile
+    async def archive(it):
+        await it.own(missing, {"kind": "Archive"})
+
+    cluster = start(operator)
+    cluster.apply(backup())
+    cluster.advance(1)
+    assert "does not serve archives.example.org" in failures(cluster)[0]
+
+
+def test_a_status_key_that_the_schema_lacks_is_reported(start):
+    operator = Operator("backups", BACKUPS)
+
+    @operator.on_create
+    async def report(it):
+        it.status |= {"phase": "Done", "unset": None, "ready": True}
+
+    cluster = start(operator)
+    strict = definition({"status": {}})
+    properties = {"status": {"type": "object", "properties": {"phase": {"type": "string"}}}}
+    strict["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"] = properties
+    cluster.apply(strict)
+    cluster.advance(60)
+    cluster.apply(backup())
+    cluster.advance(1)
+    assert cluster.get("backups", "one")["status"] == {"phase": "Done"}
+    (message,) = (event["message"] for event in cluster.list("events") if event["reason"] == "StatusDropped")
+    assert "status.ready was not stored" in message

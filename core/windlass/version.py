@@ -52,6 +52,11 @@ def needs_whole(subject: str) -> str:
     )
 
 
+def missing_kind_hint() -> str:
+    """Return the advice for a kind that the server does not have, if only the core is installed."""
+    return needs_whole("a server with Kubernetes' kinds, such as Pod,") if is_core_alone() else ""
+
+
 def describe(version: str, built_from: str) -> str:
     """Return a version with its commit, such as `0.2.0 (commit 0123456789ab)`."""
     return f"{version} (commit {built_from})" if built_from else version

@@ -259,7 +259,11 @@ def install(requirements: Sequence[str]) -> None:
     cluster_plugins.check_local("install", requirements)
     click.echo(f"Installing into {sys.prefix}")
     installing.install(requirements)
-    installing.run(sys.executable, "-P", "-m", "windlass.cli", "plugins", "check")
+    try:
+        installing.run(sys.executable, "-P", "-m", "windlass.cli", "plugins", "check")
+    except SystemExit:
+        click.echo("The packages stay installed. To remove one, run `windlass plugins uninstall NAME` now", err=True)
+        raise
     if Path(sys.prefix, "uv-receipt.toml").exists():
         click.echo(
             "`uv tool upgrade` and `uv tool install` remove them, unless the tool is installed with `--with PLUGIN`"

@@ -18,6 +18,7 @@ from windlass.apimachinery.types import Obj
 from windlass.client.client import APPLY_PATCH, Client, path_of
 from windlass.client.manifests import ObjectResult
 from windlass.errors import ApiError, BadRequestError, ConflictError, NotFoundError
+from windlass.version import missing_kind_hint
 
 FIELD_MANAGER = "windlass-apply"
 Step = Callable[[Manifest, ObjectResult], Awaitable[ObjectResult]]
@@ -110,6 +111,7 @@ class EachObject:
             location = manifest.locate(next((cause.field for cause in error.details.causes), ""))
             is_owned = isinstance(error, ConflictError) and bool(error.details.causes)
             hint = "remove these fields from the file, or pass --force-conflicts" if is_owned else ""
+            hint = hint if result.resource.plural else missing_kind_hint()
             return replace(result, error=error, location=location, hint=hint)
 
     async def _apply(self, manifest: Manifest, result: ObjectResult) -> ObjectResult:

@@ -68,4 +68,4 @@ def is_reserved(group: str, name: str) -> bool:
 
 def override_warning(what: str) -> str:
     """Return the warning for a plugin that has taken a built-in's name."""
-    return f"{what} overrides the built-in of that name, which is not used; rename it to have both"
+    return f"{what} overrides the built-in of that name, which is not used; if you want both, rename it"

@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
 from windlass import CommandRegistration, DriverContext, DriverRegistration, NodeContext, ObjView, hookimpl
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.interfaces.controller import ControllerRegistration

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path, PurePath
 from types import MappingProxyType
 
+import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
 from windlass import DriverRegistration, hookimpl
 from windlass.plugin.formats import Conversion, FormatRequest
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration

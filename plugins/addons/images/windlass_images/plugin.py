@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pkgutil import resolve_name
 from typing import Any
 
+import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
 from windlass import CommandRegistration, DriverRegistration, KindDefinition, NodeContext, hookimpl
 from windlass.plugin.apiserver import ServerRegistration
 from windlass_images.command_table import COMMANDS

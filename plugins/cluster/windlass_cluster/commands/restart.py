@@ -95,6 +95,8 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, config_path: Pat
         raise ConfigError(f"no process named {unknown[0]}; choose from {', '.join(own)}")
     cluster, drivers = plan_again(known, data_dir, processes, {"config": config_path})
     if fixed := sorted(changed_options(known, cluster) - CHANGEABLE):
+        if fixed == ["runtime"] and not known.has_agents:
+            raise ConfigError("the plugins now include the host agent, which a restart cannot add; run `windlass up`")
         raise ConfigError(
             f"the configuration changes {', '.join(fixed)}, which a restart cannot do; run `windlass down` and `windlass up`"
         )

@@ -18,6 +18,7 @@ from windlass.cli.main import cli
 from windlass.cli.own_commands import FALLBACK_COMMANDS
 from windlass.errors import ConfigError, WindlassError
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands import restart as whole_restart
 from windlass_cluster.commands import up as whole_up
 from windlass_cluster.rollouts.directory import RolloutDir
 
@@ -126,6 +127,8 @@ def test_a_cluster_that_core_cannot_stop_is_left_alone(data_dir, command, store,
 
 def test_the_whole_adds_a_host_agent_to_a_running_control_plane(data_dir, monkeypatch):
     run(control_plane.up, "--port", 7443)
+    with pytest.raises(ConfigError, match="a restart cannot add; run `windlass up`"):
+        run(whole_restart.restart)
     running_at_start = []
     monkeypatch.setattr(whole_up, "start_cluster", lambda *_: running_at_start.append(pids(data_dir)))
     monkeypatch.setattr(whole_up, "report_degradations", lambda *_: None)

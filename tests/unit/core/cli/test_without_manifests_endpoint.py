@@ -99,6 +99,14 @@ def test_options_that_need_the_endpoint_are_rejected(windlass, line):
     assert windlass("get configmap a").code == 1
 
 
+@pytest.mark.parametrize("line", ["apply -f app.yaml", "get unknowables"])
+def test_on_the_core_alone_a_missing_kind_points_to_the_whole(windlass, monkeypatch, line):
+    write(config_map("a").replace("ConfigMap", "Unknowable"))
+    assert "needs the whole" not in windlass(line).err
+    monkeypatch.setattr("windlass.version.find_spec", lambda _name: None)
+    assert "needs the whole of Windlass" in windlass(line).err
+
+
 def test_a_compose_file_names_the_missing_plugin(windlass, monkeypatch):
     write("name: shop\nservices: {web: {image: app}}")
     assert "the format of these files needs the plugin windlass-api-manifests" in windlass("apply -f app.yaml").err

@@ -66,5 +66,5 @@ def _write_metadata(site, packages):
             groups[entry.group] += f"{entry.name} = {entry.value}\n"
     info = site / f"windlass-{whole.version}.dist-info"
     info.mkdir()
-    (info / "METADATA").write_text(whole.read_text("METADATA"))
+    (info / "METADATA").write_text(f"Metadata-Version: 2.1\nName: windlass\nVersion: {whole.version}\n")
     (info / "entry_points.txt").write_text("\n".join(f"[{group}]\n{lines}" for group, lines in groups.items()))

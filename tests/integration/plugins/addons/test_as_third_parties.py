@@ -46,12 +46,28 @@ MAIN_JOBS = [
 ]
 
 
+def checkout_without_metadata(folder):
+    """Link the checkout's entries into a folder. Its egg-info would be on the path, and list the built-in add-ons."""
+    folder.mkdir()
+    for entry in ROOT.iterdir():
+        if entry.suffix != ".egg-info":
+            (folder / entry.name).symlink_to(entry)
+    return folder
+
+
 @pytest.mark.parametrize(("addons", "tests"), MAIN_JOBS)
 def test_main_job(addons, tests, tmp_path):
     python = environment_without_addons(tmp_path / "venv", [build_wheel(name, tmp_path) for name in addons])
     command = [python, "-m", "pytest", *PLUGINS, f"--basetemp={tmp_path}/t", *tests]
     environment = {**os.environ, "PATH": f"{python.parent}{os.pathsep}{os.environ['PATH']}"}
     environment["PYTEST_ADDOPTS"] = environment["PYTEST_ADDOPTS"].replace("-p no:xdist", "")  # conftest uses its marker
-    done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        command,
+        cwd=checkout_without_metadata(tmp_path / "checkout"),
+        env=environment,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.search(r"^\d+ passed(, \d+ warnings?)? in ", done.stdout, re.MULTILINE), done.stdout

@@ -96,6 +96,21 @@ def test_up_remembers_its_options_and_rejects_others_while_it_runs(data_dir, tmp
     assert "store memory" in run(control_plane.up, "--config", config)
 
 
+def test_restart_does_not_start_a_stopped_cluster(data_dir):
+    data_dir.prepare()
+    LocalCluster("sqlite", "", 6443, "one", "127.0.0.1", "").save(data_dir)
+    with pytest.raises(ConfigError, match="no cluster is running"):
+        run(control_plane.restart)
+    assert not pids(data_dir)
+
+
+def test_up_starts_only_what_does_not_run(data_dir, monkeypatch):
+    run(control_plane.up)
+    monkeypatch.setattr(control_plane, "_start", start := mock.Mock())
+    run(control_plane.up)
+    assert start.call_args.args[3:] == ()
+
+
 def test_a_failed_start_leaves_no_process(data_dir, monkeypatch):
     monkeypatch.setattr(control_plane, "_wait", mock.Mock(side_effect=WindlassError("not ready")))
     with pytest.raises(WindlassError, match="not ready"):

@@ -107,6 +107,11 @@ def test_on_the_core_alone_a_missing_kind_points_to_the_whole(windlass, monkeypa
     assert "needs the whole of Windlass" in windlass(line).err
 
 
+def test_files_without_objects_are_an_error(windlass):
+    write("# nothing yet\n")
+    assert "contain no objects" in windlass("apply -f app.yaml").err
+
+
 def test_a_compose_file_names_the_missing_plugin(windlass, monkeypatch):
     write("name: shop\nservices: {web: {image: app}}")
     assert "the format of these files needs the plugin windlass-api-manifests" in windlass("apply -f app.yaml").err

@@ -9,6 +9,7 @@ from windlass.cli import plugin_commands
 from windlass.cli.main import cli
 from windlass.cli.uninstalling import distribution_of
 from windlass.errors import PluginError
+from windlass.plugin.loading.installation import check_packages
 from windlass.plugin.loading.manager import PluginManager
 from windlass.testing.replay import compare_policies
 from windlass.version import CORE_VERSION
@@ -45,6 +46,12 @@ def test_a_copy_over_the_built_in_files_is_reported_and_not_uninstalled(install)
     assert "same package as the built-in plugin" in manager.records["windlass-queues"].warnings[0]
     with pytest.raises(PluginError, match=f"shares its files with Windlass.*{REPAIR}"):
         distribution_of(manager, "windlass-queues")
+
+
+def test_only_windlass_s_own_packages_are_rejected():
+    check_packages(["windlass_mine", "mine.py"])
+    with pytest.raises(PluginError, match="the package windlass_queues is already a part of Windlass"):
+        check_packages(["windlass_mine", "windlass_queues"])
 
 
 def test_a_copy_with_another_package_replaces_the_built_in_and_can_be_uninstalled(install):

@@ -3,7 +3,7 @@
 from windlass import Obj
 from windlass_compose.markers import LISTENING, MUST_LISTEN, READINESS_GATE
 from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.ports import ingress_port
+from windlass_compose.translation.network.ports import ingress_port
 from windlass_compose.translation.process import literal, whole_seconds
 
 DEFAULTS = {"interval": "30s", "timeout": "30s", "start_period": "0s", "start_interval": "1s"}

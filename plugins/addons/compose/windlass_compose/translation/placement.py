@@ -4,10 +4,10 @@ import re
 
 from windlass import Obj
 from windlass_compose.markers import SERVICE_LABEL
-from windlass_compose.translation.binds import is_system_path
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.ports import has_private_port
-from windlass_compose.translation.volumes import claim
+from windlass_compose.translation.network.ports import has_private_port
+from windlass_compose.translation.storage.binds import is_system_path
+from windlass_compose.translation.storage.volumes import claim
 
 HOSTNAME, OS, ARCHITECTURE = "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"
 ATTRIBUTES = {"node.hostname": HOSTNAME, "node.platform.os": OS, "node.platform.arch": ARCHITECTURE}

@@ -8,8 +8,8 @@ from windlass import Obj
 from windlass.objects import parse_duration
 from windlass_compose.markers import STOP_SIGNAL
 from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.files import add_secret
 from windlass_compose.translation.security import set_user
+from windlass_compose.translation.storage.files import add_secret
 
 STOP_SECONDS = "10s"
 DRAIN_SECONDS = 6

@@ -5,17 +5,17 @@ from graphlib import CycleError, TopologicalSorter
 
 from windlass import Obj
 from windlass_compose.translation.checking import check_keys
-from windlass_compose.translation.discovery import add_names
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.health import add_readiness
 from windlass_compose.translation.inputs import LocalReader, Translation, TranslationError
-from windlass_compose.translation.mounts import add_mounts
 from windlass_compose.translation.names import namespace_of
-from windlass_compose.translation.networks import add_networks
+from windlass_compose.translation.network.discovery import add_names
+from windlass_compose.translation.network.networks import add_networks
 from windlass_compose.translation.placement import add_placement, colocate
 from windlass_compose.translation.process import add_lifecycle, add_process
 from windlass_compose.translation.resources import add_resources
 from windlass_compose.translation.security import add_security
+from windlass_compose.translation.storage.mounts import add_mounts
 from windlass_compose.translation.workloads import add_metadata, build_workload, choose_kind
 
 MAX_SERVICES = 250

@@ -4,7 +4,7 @@ from windlass import Obj
 from windlass_compose.markers import NETWORK_PREFIX
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.names import object_name
-from windlass_compose.translation.ports import Port, add_ingress, publish
+from windlass_compose.translation.network.ports import Port, add_ingress, publish
 
 CLUSTER_DNS = {
     "to": [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}}}],

@@ -13,7 +13,7 @@ from windlass import Obj
 from windlass_compose.markers import ADDRESS_FROM, ALIAS_PREFIX, ALL_PORTS, OWN_NAMES, UNREADY_FALLBACK
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.names import LABEL, SUBDOMAIN
-from windlass_compose.translation.ports import Port, declared_ports, service_port
+from windlass_compose.translation.network.ports import Port, declared_ports, service_port
 from windlass_kinds.objects.access import service_name_for
 
 PLACEHOLDER_PORT = {"name": "all", "port": 9, "protocol": "TCP", "targetPort": 9}

@@ -9,9 +9,9 @@ from pathlib import PurePosixPath
 
 from windlass import Obj
 from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.files import MAX_BYTES, NEEDS_CLI, TOO_LARGE, mount_copy
 from windlass_compose.translation.inputs import LocalReader
-from windlass_compose.translation.volumes import claim
+from windlass_compose.translation.storage.files import MAX_BYTES, NEEDS_CLI, TOO_LARGE, mount_copy
+from windlass_compose.translation.storage.volumes import claim
 
 PROJECT_CLAIM = "project--files"
 PLACEHOLDERS = (".gitkeep", ".gitignore", ".keep")

@@ -3,11 +3,11 @@
 from collections.abc import Iterator
 
 from windlass import Obj
-from windlass_compose.translation.binds import mount_bind
 from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.files import add_secrets_and_configs
 from windlass_compose.translation.inputs import TranslationError
-from windlass_compose.translation.volumes import add_tmpfs, memory, mount_volume
+from windlass_compose.translation.storage.binds import mount_bind
+from windlass_compose.translation.storage.files import add_secrets_and_configs
+from windlass_compose.translation.storage.volumes import add_tmpfs, memory, mount_volume
 
 MAX_MOUNTS = 200
 

@@ -1,0 +1,1 @@
+"""How a service is reached: its networks, names and ports."""

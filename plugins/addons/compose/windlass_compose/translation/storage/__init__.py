@@ -1,0 +1,1 @@
+"""What a service mounts: volumes, bind mounts, secrets and configs."""

@@ -13,6 +13,7 @@ from windlass_compose.loading import ComposeError, Project, Source, find_files, 
 from windlass_compose.local_files import LocalFiles
 from windlass_compose.markers import VOLUME_LABEL
 from windlass_compose.origin import origin_of
+from windlass_compose.survey.deployed import read_deployed
 from windlass_compose.translation import (
     SERVICE_LABEL,
     Translation,
@@ -21,6 +22,7 @@ from windlass_compose.translation import (
     service_label_value,
     translate,
 )
+from windlass_compose.translation.inputs import Survey
 
 UNBUILT_IMAGE = "unbuilt"
 NEEDS_IMAGES = "building needs the add-on windlass-images, which is not installed; install it, or use `image` instead"
@@ -40,9 +42,10 @@ async def convert(request: FormatRequest) -> Conversion:
     apply_set = f"compose-{namespace_of(project.model)}"
     if request.is_deletion:
         return Conversion((), namespace=namespace, apply_set=apply_set, origin=origin_of(project, request))
+    survey = await _survey(project, request, namespace)
     # A key that is rejected should not cost a build, or leave an image in the cluster.
     built = [name for name, service in project.model["services"].items() if service.get("build")]
-    translation = _translate(project, request, dict.fromkeys(built, UNBUILT_IMAGE))
+    translation = _translate(project, request, survey, dict.fromkeys(built, UNBUILT_IMAGE))
     # Projects with equal files may still build different code.
     origin = origin_of(project, request, () if built else translation.manifests)
     if built:
@@ -53,7 +56,7 @@ async def convert(request: FormatRequest) -> Conversion:
         selector = _enabled_services(project)
         await _prepare_push(request, Conversion(translation.manifests, (), namespace, apply_set, selector, origin))
         images = await build_images(project, request.client, namespace, push=request.may_write, report=request.report)
-        translation = _translate(project, request, images)
+        translation = _translate(project, request, survey, images)
     warnings = [*project.warnings, *(_located(project, warning) for warning in translation.warnings)]
     return Conversion(translation.manifests, warnings, namespace, apply_set, _enabled_services(project), origin)
 
@@ -70,10 +73,16 @@ def _load(request: FormatRequest) -> Project:
     )
 
 
-def _translate(project: Project, request: FormatRequest, images: dict[str, str]) -> Translation:
+async def _survey(project: Project, request: FormatRequest, namespace: str) -> Survey:
+    if request.client is None:
+        return Survey()
+    return Survey(await read_deployed(request.client, namespace, project.model["name"]))
+
+
+def _translate(project: Project, request: FormatRequest, survey: Survey, images: dict[str, str]) -> Translation:
     local = LocalFiles(Path(project.directory), project.variables) if request.is_local else None
     try:
-        return translate(project.model, namespace=request.namespace, images=images, local=local)
+        return translate(project.model, namespace=request.namespace, images=images, local=local, survey=survey)
     except TranslationError as error:
         raise ComposeError("\n".join(_located(project, line) for line in str(error).splitlines())) from None
 

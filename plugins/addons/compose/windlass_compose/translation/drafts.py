@@ -6,7 +6,7 @@ from functools import cached_property
 
 from windlass import Obj
 from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
-from windlass_compose.translation.inputs import LocalReader, TranslationError
+from windlass_compose.translation.inputs import LocalReader, Survey, TranslationError
 from windlass_compose.translation.names import object_name
 
 MAX_VALUES = 200_000
@@ -51,6 +51,7 @@ class Project:
     model: Obj
     namespace: str
     local: LocalReader | None
+    survey: Survey = field(default_factory=Survey)
     drafts: dict[str, "Draft"] = field(default_factory=dict)
     claims: dict[str, Obj] = field(default_factory=dict)
     claimed_by: dict[str, str] = field(default_factory=dict)

@@ -1,7 +1,7 @@
 """What the translation needs besides the model, and what it returns."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from windlass import Obj, WindlassError
@@ -41,6 +41,21 @@ class LocalReader(Protocol):
     def read(self, path: str, max_bytes: int) -> LocalTree | None:
         """Return a file, or the files below a directory. Return None if the path does not exist. Raises OSError."""
         ...
+
+
+@dataclass(frozen=True, slots=True)
+class Deployed:
+    """The project's workloads in the cluster, and the claims of its namespace by name."""
+
+    workloads: Sequence[Obj] = ()
+    claims: Mapping[str, Obj] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class Survey:
+    """What is known about the cluster. Without a client, as in the API server, nothing is."""
+
+    deployed: Deployed = field(default_factory=Deployed)
 
 
 @dataclass(frozen=True, slots=True)

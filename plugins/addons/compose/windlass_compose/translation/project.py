@@ -7,7 +7,7 @@ from windlass import Obj
 from windlass_compose.translation.checking import check_keys
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.health import add_readiness
-from windlass_compose.translation.inputs import LocalReader, Translation, TranslationError
+from windlass_compose.translation.inputs import LocalReader, Survey, Translation, TranslationError
 from windlass_compose.translation.names import namespace_of
 from windlass_compose.translation.network.discovery import add_names
 from windlass_compose.translation.network.networks import add_networks
@@ -23,14 +23,19 @@ MAX_MESSAGES = 1000
 
 
 def translate(
-    model: Obj, *, namespace: str = "", images: Mapping[str, str] | None = None, local: LocalReader | None = None
+    model: Obj,
+    *,
+    namespace: str = "",
+    images: Mapping[str, str] | None = None,
+    local: LocalReader | None = None,
+    survey: Survey | None = None,
 ) -> Translation:
     """Return the manifests of the loader's model.
 
     `namespace` replaces the one that is named after the project. `images` has the images of the services that were
     built. Without `local`, a key that needs the user's files or variables is rejected. Raises TranslationError.
     """
-    project = Project(model, namespace or namespace_of(model), local)
+    project = Project(model, namespace or namespace_of(model), local, survey or Survey())
     services = model.get("services") or {}
     if len(services) > MAX_SERVICES:
         project.reject("services", f"a project can have at most {MAX_SERVICES}; split it")

@@ -1,0 +1,1 @@
+"""Finds out what a translation must know about the cluster and this machine, so that the translation stays pure."""

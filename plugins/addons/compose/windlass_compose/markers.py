@@ -1,8 +1,13 @@
 """The labels and annotations in the manifests. Kubernetes ignores the annotations, and docs/api.md describes them."""
 
+from windlass import ObjView
+from windlass.objects import labels_of
+
 PROJECT_LABEL = "compose.windlass.dev/project"
 SERVICE_LABEL = "compose.windlass.dev/service"
 VOLUME_LABEL = "compose.windlass.dev/volume"
+GUEST_PREFIX = "guest.compose.windlass.dev/"
+"""Names a service that runs in the pod of another one, as with `network_mode: service:NAME`."""
 NETWORK_PREFIX = "network.compose.windlass.dev/"
 EXPOSED_PREFIX = "exposed.compose.windlass.dev/"
 ALIAS_PREFIX = "alias.compose.windlass.dev/"
@@ -30,3 +35,10 @@ HOST_ADDRESS = "windlass.dev/host-address"
 ALL_PORTS = "windlass.dev/all-ports"
 ADDRESS_FROM = "windlass.dev/address-from"
 UNREADY_FALLBACK = "windlass.dev/unready-fallback"
+
+
+def services_of(obj: ObjView) -> list[str]:
+    """Return the services that run in a workload or pod, its own first. These are also the names of their containers."""
+    labels = labels_of(obj)
+    guests = sorted(key.removeprefix(GUEST_PREFIX) for key in labels if key.startswith(GUEST_PREFIX))
+    return [labels[SERVICE_LABEL], *guests] if SERVICE_LABEL in labels else []

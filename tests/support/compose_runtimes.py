@@ -30,3 +30,10 @@ class ComposeFeatures:
                 break
             await driver.stop_container(container_id, WAIT_SECONDS)
             assert (await self.wait_state(driver, container_id, ContainerState.EXITED)).exit_code == 21
+
+    async def test_ulimits_apply_where_the_runtime_reports_them(self, driver):
+        if (await driver.runtime_features())[""].ulimits:
+            printed = await self.printed(driver, "echo $(ulimit -Sn) $(ulimit -Hn)", ulimits={"nofile": (100, 200)})
+            assert "100 200" in printed
+        else:
+            assert (await driver.status()).name == "containerd"

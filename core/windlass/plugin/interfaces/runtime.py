@@ -138,6 +138,7 @@ class ContainerConfig:
     - `runs_to_completion`: an init container that must exit before the next container starts.
     - `strict_groups`: do not add the groups that the image's /etc/group lists for the user.
     - `stop_signal`: a name or number that replaces the image's stop signal.
+    - `ulimits`: soft and hard limits by names such as `nofile`. -1 is unlimited.
     - `annotations`: the pod's. `device_annotations` are those of device drivers, for the OCI runtime.
     """
 
@@ -173,6 +174,7 @@ class ContainerConfig:
     device_annotations: Mapping[str, str] = field(default_factory=dict)
     cdi: CdiEdits | None = None
     stop_signal: str = ""
+    ulimits: Mapping[str, tuple[int, int]] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)

@@ -27,6 +27,7 @@ class RuntimeFeatures:
     - `cdi`: `ContainerConfig.cdi`. The runtime applies all of it, or raises RuntimeDriverError with the reason.
     - `freezing`: `ContainerStatus.pid` is in a cgroup that has the container's ID in its name and all of its processes.
       The agent may freeze that cgroup for seconds, during which the container is still reported as running.
+    - `ulimits`: `ContainerConfig.ulimits`. Without it, a pod starts with a warning.
     """
 
     user_namespaces: bool = False
@@ -36,6 +37,7 @@ class RuntimeFeatures:
     resizing: bool = False
     cdi: bool = False
     freezing: bool = False
+    ulimits: bool = False
 
 
 @runtime_checkable

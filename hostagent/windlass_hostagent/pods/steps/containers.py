@@ -23,6 +23,7 @@ from windlass_hostagent.pods.steps.node_files import node_files
 from windlass_hostagent.pods.steps.sandbox import pod_labels, runtime_handler_of
 from windlass_hostagent.pods.steps.termination import pod_grace
 from windlass_hostagent.pods.steps.termination_message import prepare_message_log
+from windlass_hostagent.pods.steps.ulimits import with_ulimits
 from windlass_hostagent.pods.steps.volumes import container_devices, container_mounts
 
 CONFIG_ERROR = "CreateContainerConfigError"
@@ -153,6 +154,7 @@ async def create_container(
         if devices := [*container_devices(context, pod, start.spec), *given.devices]:
             config = replace(config, devices=devices)
         config = await with_cdi_devices(context, pod, config, given, image_user)
+        config = await with_ulimits(context, pod, config)
         if log_path := context.log_files.prepare(pod, name, start.attempt):
             config = replace(config, log_path=log_path)
         container_id = await shielded(context.runtime.create_container(sandbox_id, config))

@@ -222,8 +222,9 @@ def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
         host["Annotations"] = dict(config.device_annotations)
     if place.runtime:
         host["Runtime"] = place.runtime
-    if place.ulimits:
-        host["Ulimits"] = [ulimit(name, value) for name, value in place.ulimits.items()]
+    requested = {name: f"{soft}:{hard}" for name, (soft, hard) in config.ulimits.items()}
+    if ulimits := {**requested, **place.ulimits}:  # a pod cannot override the administrator
+        host["Ulimits"] = [ulimit(name, value) for name, value in ulimits.items()]
     return host
 
 
@@ -242,6 +243,7 @@ def features_of(info: Mapping[str, Any], *, is_root: bool) -> RuntimeFeatures:
         resizing=True,
         cdi=True,
         freezing=is_root,
+        ulimits=True,
     )
 
 

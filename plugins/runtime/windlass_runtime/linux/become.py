@@ -52,6 +52,8 @@ def reset_signals() -> None:
 def become(config: Config, argv: Sequence[str], before_exec: Callable[[], None] | None = None) -> None:
     """Execute the program, with the steps and messages of runc. Never returns. Raises OSError if it cannot be found."""
     isolated = bool(config["namespaces"])
+    for name, (soft, hard) in config.get("ulimits", {}).items():
+        defaults.set_ulimit(name, soft, hard)
     if isolated:
         capabilities.confine(config["capabilities"])  # before opening any path that the pod controls
         with contextlib.suppress(OSError):  # a kernel or an outer container without keyrings

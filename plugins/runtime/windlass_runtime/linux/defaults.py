@@ -50,6 +50,14 @@ def apply() -> None:
                 resource.setrlimit(kind, (allowed if soft == UNLIMITED else min(soft, allowed), allowed))
 
 
+def set_ulimit(name: str, soft: int, hard: int) -> None:
+    """Set a resource limit, such as `nofile`. Raises OSError."""
+    try:
+        resource.setrlimit(getattr(resource, f"RLIMIT_{name.upper()}"), (soft, hard))
+    except ValueError as error:
+        raise OSError(f"cannot set the limit {name} to {soft}:{hard}: {error}") from error
+
+
 def enable_loopback() -> None:
     """Bring up the loopback interface of this thread's network namespace. Raises OSError."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as control:

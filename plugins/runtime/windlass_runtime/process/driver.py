@@ -151,6 +151,7 @@ class ProcessDriver:
             resizing=True,
             cdi=True,
             freezing=True,
+            ulimits=True,
         )
         return {"": features}
 

@@ -42,7 +42,10 @@ def _rejected(advice: str, *harmless: object) -> Rule:
     return Rule(Treatment.REJECTED, f"it is not supported; {advice}", harmless)
 
 
-NAMED = ("services", "networks", "volumes", "secrets", "configs", "services.depends_on", "services.networks")
+NAMED = (
+    *("services", "networks", "volumes", "secrets", "configs"),
+    *("services.depends_on", "services.networks", "services.ulimits"),
+)
 """The mappings whose keys the user chooses."""
 OBEYED, LOADED, BUILT = _obeyed(), Rule(Treatment.LOADED), Rule(Treatment.BUILT)
 REMOVE = _ignored("remove it", False)
@@ -66,6 +69,8 @@ KEYS: dict[str, Rule] = {
     ),
     "services.build": BUILT,
     "services.devices": _obeyed("needs `privileged`"),
+    "services.ulimits": _obeyed("not with the runtime `containerd`"),
+    **_each("services.ulimits", "soft hard", OBEYED),
     "services.group_add": _obeyed("by number"),
     "services.network_mode": _obeyed("`host`, `none` or `bridge`"),
     "services.runtime": _obeyed("names a RuntimeClass"),
@@ -75,7 +80,7 @@ KEYS: dict[str, Rule] = {
     **_each(
         "services",
         "blkio_config cgroup cgroup_parent device_cgroup_rules isolation mem_swappiness memswap_limit oom_kill_disable"
-        " oom_score_adj pids_limit storage_opt ulimits userns_mode uts",
+        " oom_score_adj pids_limit storage_opt userns_mode uts",
         NODE_DECIDES,
     ),
     **_each(

@@ -4,9 +4,11 @@ import math
 
 from windlass import Obj
 from windlass.objects import from_bytes
+from windlass_compose.markers import ULIMITS
 from windlass_compose.translation.drafts import Draft
 
 CPU_PERIOD_MICROS = 100_000
+ULIMIT_NAMES = ("as", "core", "cpu", "data", "fsize", "memlock", "nofile", "nproc", "stack")
 GPU_RESOURCES = {"": "nvidia.com/gpu", "nvidia": "nvidia.com/gpu", "amd": "amd.com/gpu"}
 
 
@@ -26,6 +28,19 @@ def add_resources(draft: Draft) -> None:
         limits |= _gpus(draft, "deploy.resources.reservations.devices", request)
     if resources := {key: amounts for key, amounts in (("limits", limits), ("requests", requests)) if amounts}:
         draft.container["resources"] = resources
+    _add_ulimits(draft)
+
+
+def _add_ulimits(draft: Draft) -> None:
+    entries = []
+    for name, limit in sorted(draft.section("ulimits").items()):
+        soft, hard = (limit.get("soft", 0), limit.get("hard", 0)) if isinstance(limit, dict) else (limit, limit)
+        if name in ULIMIT_NAMES:
+            entries.append(f"{draft.object_name}={name}:{soft}:{hard}")
+        else:
+            draft.warn("ulimits", f"{name} has no effect; only {', '.join(ULIMIT_NAMES)} can be set")
+    if entries:
+        draft.annotations[ULIMITS] = " ".join(entries)
 
 
 def _quantities(cpus: float | str | None, memory_bytes: int | str | None) -> dict[str, str]:

@@ -40,6 +40,7 @@ services:
     networks: {inner: {aliases: [site]}, outer: {}}
     tmpfs: [/run]
     shm_size: 1g
+    ulimits: {nofile: {soft: 1, hard: 2}}
     secrets: [{source: file, target: key, mode: 0400}, variable, outside]
     configs: [{source: file, target: /conf, mode: 0400}, variable, outside, inline]
     depends_on: {db: {condition: service_healthy, required: false, restart: true}}

@@ -9,7 +9,8 @@ from windlass_hostagent.pods.status.pod import build_status
 from windlass_hostagent.pods.worker import PodWorker
 
 
-def _placeholder(container: Obj, started_at: float) -> ContainerStatus:
+def placeholder(container: Obj, started_at: float) -> ContainerStatus:
+    """Return the status of a running container that the runtime does not have."""
     return ContainerStatus(
         id="", sandbox_id="", name=container["name"], attempt=0, state=ContainerState.RUNNING,
         image=container["image"], image_id="", created_at=started_at, started_at=started_at, finished_at=0.0,
@@ -40,7 +41,7 @@ class HolderWorker(PodWorker):
         if self._ending or not self._is_holding:
             return super()._build_status(pod)
         began = (pod.get("status") or {}).get("startTime") or self._began
-        containers = [_placeholder(spec, parse_rfc3339(began).timestamp()) for spec in pod["spec"]["containers"]]
+        containers = [placeholder(spec, parse_rfc3339(began).timestamp()) for spec in pod["spec"]["containers"]]
         observed = PodObservation(containers=containers, generation=pod["metadata"].get("generation", 0))
         status = build_status(pod, observed, self._context.facts, rfc3339(self._context.clock.now()), began=began)
         for entry in status["containerStatuses"]:

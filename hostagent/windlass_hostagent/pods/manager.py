@@ -18,6 +18,7 @@ from windlass.plugin.node_workers import is_holder_pod
 from windlass_hostagent.pods.admission import DEPENDS_ON_NODE, rejection_of, unsupported
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.holder import HolderWorker
+from windlass_hostagent.pods.images.inspector import Inspector, is_inspection
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.probes.table import ProbeTable
 from windlass_hostagent.pods.status.announcer import Announcer
@@ -162,7 +163,7 @@ class PodManager:
         self._awaiting_node.pop(uid, None)
         for sandbox in sandboxes:
             self._by_sandbox[sandbox.id] = uid
-        worker_class = HolderWorker if is_holder_pod(pod) else PodWorker
+        worker_class = HolderWorker if is_holder_pod(pod) else Inspector if is_inspection(pod) else PodWorker
         worker = worker_class(self._context, pod, self.probes, self._announcer, sandboxes)
         if rejection is not None:
             worker.fail(replace(rejection, is_rejection=True))

@@ -1,12 +1,16 @@
-"""The progress of image pulls, and providers that take the place of the runtime's own pull."""
+"""The progress of image pulls, the inspection of images, and providers that take the place of the runtime's own pull."""
 
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
+from windlass.apimachinery.types import Obj
 from windlass.plugin.interfaces.runtime import RuntimeDriver
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
+
+INSPECT_COMMAND = "inspect-image.windlass.dev"
+"""A pod with this command runs nothing. Its node pulls the images, and describes them in the pod's status."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,6 +29,15 @@ class PullReporting(Protocol):
 
     async def pull_progress(self, image: str) -> PullProgress | None:
         """Return the progress of a running `pull_image`, or None if it is not known."""
+        ...
+
+
+@runtime_checkable
+class ImageInspecting(Protocol):
+    """Optional for a runtime: what an image declares, such as its volumes and its health check."""
+
+    async def inspect_image(self, image: str) -> Obj | None:
+        """Return `Config` and `RepoDigests` of a local image as `docker inspect` does, or None if they are not known."""
         ...
 
 

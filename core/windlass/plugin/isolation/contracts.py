@@ -28,7 +28,7 @@ from windlass.plugin.interfaces.network import (
 )
 from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import AddressAnnouncing, AddressQuerying, ProxyDriver
-from windlass.plugin.interfaces.pulls import PullReporting
+from windlass.plugin.interfaces.pulls import ImageInspecting, PullReporting
 from windlass.plugin.interfaces.runtime import (
     ConnectionSimulating,
     ContainerStream,
@@ -75,6 +75,7 @@ KINDS: Mapping[str, DriverKind] = {
             CpuWeighting,
             ConnectionSimulating,
             PullReporting,
+            ImageInspecting,
             FeatureReporting,
             Resizing,
             DegradationReporting,

@@ -12,6 +12,7 @@ from windlass.plugin.interfaces.pulls import ImageRequest, PullReporting
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver
 from windlass_hostagent.pods.config.pull_secrets import credentials
 from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.images.pins import earlier_image
 
 Wanted = tuple[str, tuple[RegistryAuth, ...]]
 PARALLEL_PULLS = 4
@@ -145,6 +146,8 @@ async def ensure_image(
     try:
         if context.image_providers.handles(name):
             return await _ensure_provided(context, pod, container)
+        if pull_policy(container) != "Always" and (earlier := await earlier_image(context, pod, container)):
+            return earlier.id, earlier
         found = await _ensure_image(context, pod, container, is_restart=is_restart)
         if found is not None:
             context.image_providers.check_not_provided(name, found)

@@ -24,6 +24,9 @@ DEFAULTS = {
     "Volumes": MapOf({}),
     "WorkingDir": str,
     "StopSignal": str,
+    "ExposedPorts": MapOf({}),
+    "Healthcheck": {"Test": [str], **dict.fromkeys(("Interval", "Timeout", "StartPeriod", "StartInterval", "Retries"), int)},
+    "Shell": [str],
 }
 """The `config` table of a configuration."""
 

@@ -54,6 +54,8 @@ _METHODS: dict[str, dict[str, tuple[Any, Any]]] = {
         "Get": (messages.Id, messages.StoredContainerRequest),
         "Update": (messages.StoredContainerRequest, messages.Empty),
     },
+    # The response is a stream, whose first message has up to 1 MiB.
+    "containerd.services.content.v1.Content": {"Read": (messages.ReadContentRequest, messages.ReadContentResponse)},
 }
 # `pb` is the protobuf class inside a proto-plus one. It takes nested dictionaries, and reads fields without a wrapper.
 _SIGNATURES = {
@@ -91,7 +93,7 @@ class CriClient:
         except ValueError as error:
             raise RuntimeDriverError(f"{method}: a value cannot be sent to the runtime: {error}") from error
         self._channel = self._channel or Channel(path=self.socket_path)  # it needs the running event loop
-        metadata = CONTAINERD_METADATA if method in _METHODS[CONTAINERD_SERVICE] else None
+        metadata = CONTAINERD_METADATA if path.startswith("/containerd.") else None
         try:
             return await call_unary(
                 self._channel,

@@ -419,6 +419,10 @@ class CriDriver:
         """Describe a local image, or return None."""
         return await self._images.status(image)
 
+    async def inspect_image(self, image: str) -> Obj | None:
+        """Return what a local image declares. CRI omits its health check, so this needs containerd."""
+        return await self._images.inspect(image) if self._identity.name == "containerd" else None
+
     async def list_images(self) -> Sequence[Image]:
         """List local images. Those that Windlass did not pull or import are pinned."""
         return await self._images.list_all()

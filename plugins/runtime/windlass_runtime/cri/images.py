@@ -16,6 +16,7 @@ from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth
 from windlass_oci.archive import MAX_UNPACKED_BYTES, ArchiveError, ImageArchive, LayerBlob, normal_name
 from windlass_oci.disk import sync_daemon
+from windlass_oci.formats import documents
 from windlass_oci.formats.streams import as_archive_errors
 from windlass_oci.registries.credentials import node_credentials
 from windlass_oci.registries.reference import Reference
@@ -55,6 +56,14 @@ class Images:
         except CriError as error:
             raise RuntimeDriverError(f'cannot inspect image "{image}": {error}', reason="ErrImageInspect") from error
         return self._image(response.image) if response.HasField("image") else None
+
+    async def inspect(self, image: str) -> dict[str, Any] | None:
+        """Read an image's configuration from containerd's content store, where its digest is the image's id."""
+        found = (await self._client.call("ImageStatus", image={"image": image})).image
+        blob = await self._client.call_if_exists("Read", digest=found.id) if found.id else None
+        with suppress(ValueError):
+            return blob and {"Config": documents.defaults_of(blob.data), "RepoDigests": list(found.repo_digests)}
+        return None
 
     async def list_all(self) -> Sequence[Image]:
         """List local images."""

@@ -437,7 +437,7 @@ class ImageFsInfoResponse(Message):
     image_filesystems = RepeatedField(FilesystemUsage, number=1)
 
 
-# The rest is from containerd's `containers.proto`.
+# The rest is from containerd's `containers.proto` and `content.proto`.
 
 
 class TypedValue(Message):
@@ -461,3 +461,11 @@ class StoredContainerRequest(Message):
 
     container = Field(StoredContainer, number=1)
     update_mask = Field(FieldMask, number=2)
+
+
+class ReadContentRequest(Message):
+    digest = Field(STRING, number=1)
+
+
+class ReadContentResponse(Message):
+    data = Field(BYTES, number=2)

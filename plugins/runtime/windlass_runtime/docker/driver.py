@@ -367,6 +367,10 @@ class DockerDriver:
         """Describe a local image, or return None."""
         return await self._images.status(image)
 
+    async def inspect_image(self, image: str) -> Obj | None:
+        """Return what a local image declares."""
+        return await self._images.inspect(image)
+
     async def list_images(self) -> Sequence[Image]:
         """List local images. Those that Windlass did not pull or import are pinned."""
         return await self._images.list_all()

@@ -107,8 +107,13 @@ class Images:
 
     async def status(self, image: str) -> Image | None:
         """Describe a local image; None if there is none."""
+        found = await self.inspect(image)
+        return None if found is None else self._image(found)
+
+    async def inspect(self, image: str) -> dict[str, Any] | None:
+        """Return Docker's own description of a local image; None if there is none."""
         try:
-            return self._image(await self._engine.request("GET", f"/images/{quote(image)}/json"))
+            return dict(await self._engine.request("GET", f"/images/{quote(image)}/json"))
         except NotFound:
             return None
         except DockerApiError as error:

@@ -25,7 +25,10 @@ DEFAULTS = {
     "WorkingDir": str,
     "StopSignal": str,
     "ExposedPorts": MapOf({}),
-    "Healthcheck": {"Test": [str], **dict.fromkeys(("Interval", "Timeout", "StartPeriod", "StartInterval", "Retries"), int)},
+    "Healthcheck": {
+        "Test": [str],
+        **dict.fromkeys(("Interval", "Timeout", "StartPeriod", "StartInterval", "Retries"), int),
+    },
     "Shell": [str],
 }
 """The `config` table of a configuration."""

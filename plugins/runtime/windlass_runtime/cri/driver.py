@@ -11,7 +11,7 @@ from typing import Any
 
 from grpclib.const import Status
 
-from windlass import Clock, ConfigError, NodeContext, RuntimeDriverError
+from windlass import Clock, ConfigError, NodeContext, Obj, RuntimeDriverError
 from windlass.aio import shielded
 from windlass.clock import SystemClock
 from windlass.plugin.interfaces.runtime import (

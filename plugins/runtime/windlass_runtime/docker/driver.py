@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from windlass import Clock, NodeContext, RuntimeDriverError
+from windlass import Clock, NodeContext, Obj, RuntimeDriverError
 from windlass.aio import every
 from windlass.clock import SystemClock
 from windlass.logs import get_logger

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from windlass import Clock, NodeContext, RuntimeDriverError
+from windlass import Clock, NodeContext, Obj, RuntimeDriverError
 from windlass.aio import wait_event
 from windlass.clock import SystemClock, parse_rfc3339, rfc3339_micro
 from windlass.plugin.interfaces.runtime import (
@@ -422,6 +422,10 @@ class HollowDriver:
         if not {image, normal_name(image)} & self._images:
             return None
         return Image("sha256:" + digest(image), (image,), 1, user=self._config.image_user)
+
+    async def inspect_image(self, image: str) -> Obj | None:
+        """Return an empty description of a local image."""
+        return await self.image_status(image) and {"Config": {}}
 
     async def list_images(self) -> Sequence[Image]:
         """Return the local images."""

@@ -17,7 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from windlass import Clock, NodeContext, RuntimeDriverError
+from windlass import Clock, NodeContext, Obj, RuntimeDriverError
 from windlass.aio import within
 from windlass.clock import SystemClock
 from windlass.plugin.interfaces.pulls import PullProgress
@@ -447,6 +447,11 @@ class ProcessDriver:
             return None
         warning = found.problem or platforms.mismatch_warning(found.platform)
         return Image(found.id, (found.name,), found.size, user=found.config.get("User") or "", warning=warning)
+
+    async def inspect_image(self, image: str) -> Obj | None:
+        """Return what a local image declares."""
+        found = await asyncio.to_thread(self._images.find, image)
+        return found and {"Config": found.config, "RepoDigests": [found.reference] if found.digest else []}
 
     async def list_images(self) -> Sequence[Image]:
         """List local images."""

@@ -31,6 +31,7 @@ from windlass_hostagent.damage import follow_damage
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.pods.context import object_reference
 from windlass_hostagent.services.host_ports import has_host_ports, pod_key, serves_host_ports
+from windlass_hostlib.holds import Holds
 from windlass_kinds.core.v1.services.node_dns import local_slices
 
 if TYPE_CHECKING:
@@ -83,6 +84,7 @@ class ServiceProxier:
         self._clock = clock
         self._zone = ""
         self._dirty: set[ServiceKey] = set()
+        self._holds = Holds[ServiceKey](clock)
         self.set_up = asyncio.Event()
         """Set once the driver has been set up."""
         self._wake = asyncio.Event()
@@ -181,10 +183,11 @@ class ServiceProxier:
     async def _follow(self) -> None:
         """Apply changes as they arrive, and check the driver periodically and when it suspects damage."""
         while True:
-            left = self._check_at - self._clock.monotonic()
+            left = min(self._check_at, self._holds.next_end()) - self._clock.monotonic()
             if not self._dirty and left > 0:
                 self._wake.clear()
                 await wait_event(self._wake, self._clock, left)
+            self._dirty |= self._holds.expire()
             if self._dirty:
                 await self._clock.sleep(COALESCE_SECONDS)
                 await self._apply()
@@ -203,6 +206,7 @@ class ServiceProxier:
         """Return the desired state for a key, or None if nothing is served for it."""
         found = self._find(key)
         if found is None:
+            self._holds.forget(key)
             return None
         if key[1].startswith(POD_PREFIX):
             return PodPorts(found) if serves_host_ports(found) else None
@@ -211,7 +215,8 @@ class ServiceProxier:
             slices = self._reachability.usable(slices)
         if not slices and self._dns_addresses:
             slices = local_slices(found, self._dns_addresses, self._configure().node_name)
-        return ServiceState(_with_records(found), slices, self._zone) if _is_ours(found) else None
+        is_held = self._holds.seconds_left(key, found, slices) > 0
+        return ServiceState(_with_records(found), slices, self._zone, is_held) if _is_ours(found) else None
 
     def _find(self, key: ServiceKey) -> Obj | None:
         namespace, name = key

@@ -67,11 +67,14 @@ class ServiceState:
 
     `zone` is this node's zone, or ''. A proxy should prefer the ready endpoints whose `hints` name its node, or else its
     zone, provided that every ready endpoint has a hint of that sort. A traffic policy `Local` takes precedence.
+
+    While `is_held`, the pods are being replaced, and new TCP connections should wait instead of reaching any endpoint.
     """
 
     service: Mapping[str, Any]
     slices: Sequence[Mapping[str, Any]] = ()
     zone: str = ""
+    is_held: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,8 +2,10 @@
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 
 from windlass import ObjView
+from windlass_hostlib.holds import wait_seconds_of
 from windlass_network.ingress.model import Backend, Cluster, Problem
 from windlass_network.services.martians import martian
 
@@ -22,6 +24,7 @@ class Backends:
         self._cluster = cluster
         self._problems = problems
         self.upstreams: dict[str, Sequence[str]] = {}
+        self.held_until: dict[str, int] = {}
         self.external_names: set[str] = set()
 
     def find(self, ingress: ObjView, backend: ObjView, protocol: str, affinity: str = "") -> Backend | None:
@@ -33,7 +36,10 @@ class Backends:
         key, port = f"{ingress['metadata']['namespace']}/{wanted['name']}", wanted.get("port") or {}
         endpoints = self._of_service(ingress, key, port.get("name") or port.get("number") or 0)
         name = f"{key.replace('/', '.')}.{port.get('name') or port.get('number')}"
-        return self._add(name, self._routable(ingress, f"service {key}", endpoints), protocol, affinity)
+        found = self._add(name, self._routable(ingress, f"service {key}", endpoints), protocol, affinity)
+        if key in self._cluster.held_until:
+            self.held_until[found.upstream] = self._cluster.held_until[key]
+        return replace(found, waits=True) if wait_seconds_of(self._cluster.services.get(key) or {}) else found
 
     def find_host(self, ingress: ObjView, host: str, port: int, protocol: str) -> Backend:
         """Return the backend for the host and port of a URL."""
@@ -80,7 +86,9 @@ class Backends:
         if spec.get("type") == "ExternalName" and isinstance(number, int):
             return self._of_host(ingress, spec.get("externalName") or "", number, (*via, key))
         if port:
-            return [(address, found) for one in slices if (found := _number(one, port)) for address in _ready(one)]
+            # A terminating pod bridges the moment until its Service's hold begins.
+            usable = _serving if wait_seconds_of(service) and not any(any(_ready(one)) for one in slices) else _ready
+            return [(address, found) for one in slices if (found := _number(one, port)) for address in usable(one)]
         if spec.get("clusterIP") == "None" and not spec.get("ports") and isinstance(number, int):
             return [(address, number) for endpoint_slice in slices for address in _ready(endpoint_slice)]
         self._warn(ingress, "ServicePortNotFound", f"service {key} has no TCP port {wanted}")
@@ -130,4 +138,10 @@ def _ready(endpoint_slice: ObjView) -> Iterator[str]:
         conditions = endpoint.get("conditions") or {}
         # With publishNotReadyAddresses, a terminating pod counts as ready.
         if conditions.get("ready") is not False and not conditions.get("terminating"):
+            yield from endpoint.get("addresses") or ()
+
+
+def _serving(endpoint_slice: ObjView) -> Iterator[str]:
+    for endpoint in endpoint_slice.get("endpoints") or ():
+        if (endpoint.get("conditions") or {}).get("serving"):
             yield from endpoint.get("addresses") or ()

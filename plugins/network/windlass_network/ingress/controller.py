@@ -5,7 +5,7 @@ loads the configuration, which takes seconds while connections drain, and so mus
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -15,6 +15,7 @@ from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import ENDPOINTSLICES, INGRESSCLASSES, INGRESSES, NODES, SECRETS, SERVICES
 from windlass.client import Client, EventRecorder, Informer
 from windlass.logs import get_logger
+from windlass_hostlib.holds import Holds
 from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 from windlass_hostlib.reachability.verdicts import write_verdicts
 from windlass_network.ingress.annotations.options import read_options
@@ -74,6 +75,8 @@ class IngressController:
         self._informers = (self._ingresses, self._classes, self._services, self._slices, self._secrets)
         self._data_dir = data_dir
         self._reachability: ReachabilityMonitor | None = None
+        self._holds = Holds[str](clock)
+        self._services.on_event(lambda _type, old, new: self._holds.forget(key_of(old)) if old and not new else None)
         self._text = ""
         self._resolver = Resolver(clock, self._changed.set)
         self._rejections = Rejections()
@@ -154,14 +157,22 @@ class IngressController:
         slices: dict[str, Sequence[ObjView]] = {**group_slices({key_of(obj): obj for obj in self._slices.list()})}
         if self._reachability is not None:
             slices = {key: self._reachability.usable(of_service) for key, of_service in slices.items()}
+        services = {key_of(obj): obj for obj in self._services.list()}
         return Cluster(
             served_by_us(self._ingresses.list(), self._classes.list()),
-            {key_of(obj): obj for obj in self._services.list()},
+            services,
             slices,
             {key_of(obj): obj for obj in self._secrets.list()},
             addresses=dict(self._resolver.addresses),
             ingress_class=self._classes.get("", self._class_name),
+            held_until=self._held_until(services, slices) if self._nginx.lua_modules else {},
         )
+
+    def _held_until(self, services: Mapping[str, ObjView], slices: Mapping[str, Sequence[ObjView]]) -> dict[str, int]:
+        """Return the end of each hold as a time of day, which nginx obeys even if this process stops."""
+        now = self._clock.now().timestamp()
+        left = {key: self._holds.seconds_left(key, service, slices.get(key, ())) for key, service in services.items()}
+        return {key: round(now + seconds) for key, seconds in left.items() if seconds}
 
     async def _keep_planning(self) -> None:
         while True:

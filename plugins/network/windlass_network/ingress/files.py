@@ -70,4 +70,5 @@ def _files(plan: IngressPlan) -> Iterator[tuple[str, bytes]]:
     for name, content in plan.password_files.items():
         yield f"{WORKING_DIRECTORY}/{layout.password_file(name)}", content
     for name, addresses in plan.upstreams.items():
-        yield f"{ENDPOINTS}/{name}", "\n".join(addresses).encode()
+        hold = [f"until={plan.held_until[name]}"] if name in plan.held_until else []
+        yield f"{ENDPOINTS}/{name}", "\n".join([*addresses, *hold]).encode()

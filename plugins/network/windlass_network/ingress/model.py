@@ -26,12 +26,14 @@ class Problem:
 class Backend:
     """A set of endpoints. `upstream` is its name in the configuration; `protocol` is the scheme of its URL.
 
-    `affinity` is the mode in which sessions stay with an endpoint, or '' for round robin.
+    `affinity` is the mode in which sessions stay with an endpoint, or '' for round robin. With `waits`, requests
+    wait while the Service is held.
     """
 
     upstream: str
     protocol: str = "http"
     affinity: str = ""
+    waits: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,7 +215,10 @@ class Options:
 
 @dataclass(frozen=True, slots=True)
 class IngressPlan:
-    """Everything that nginx serves. `external_names` are the DNS names whose addresses the plan depends on."""
+    """Everything that nginx serves. `external_names` are the DNS names whose addresses the plan depends on.
+
+    `held_until` has the Unix time until which the requests for an upstream wait.
+    """
 
     sites: Sequence[Site]
     upstreams: Mapping[str, Sequence[str]]
@@ -222,6 +227,7 @@ class IngressPlan:
     password_files: Mapping[str, bytes] = field(default_factory=dict)
     options: Options = Options()
     external_names: frozenset[str] = frozenset()
+    held_until: Mapping[str, int] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,7 +235,7 @@ class Cluster:
     """The input of a plan. Keys are namespace/name; slices are listed under their Service's key.
 
     `rejected` has nginx's error for each Ingress whose configuration it does not accept. `addresses` has the result
-    for each DNS name that has been looked up.
+    for each DNS name that has been looked up. `held_until` has the Unix time at which the hold of a Service ends.
     """
 
     ingresses: Sequence[ObjView]
@@ -239,6 +245,7 @@ class Cluster:
     rejected: Mapping[str, str] = field(default_factory=dict)
     addresses: Mapping[str, Sequence[str]] = field(default_factory=dict)
     ingress_class: ObjView | None = None
+    held_until: Mapping[str, int] = field(default_factory=dict)
 
 
 def default_class(classes: Sequence[ObjView]) -> str:

@@ -65,7 +65,8 @@ class _Planner:
         sites = Sites(self._hosts, self._defaults, self._options, self._problems).build()
         problems = list({(id(p.obj), p.reason, p.message): p for p in self._problems}.values())
         upstreams, external = self._backends.upstreams, frozenset(self._backends.external_names)
-        return IngressPlan(sites, upstreams, self._certificates, problems, self._passwords, self._options, external)
+        plan = IngressPlan(sites, upstreams, self._certificates, problems, self._passwords, self._options, external)
+        return replace(plan, held_until=self._backends.held_until)
 
     def _warn(self, ingress: ObjView, reason: str, message: str) -> None:
         self._problems.append(Problem(ingress, reason, message))

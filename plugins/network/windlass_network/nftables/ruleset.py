@@ -15,7 +15,7 @@ from windlass.plugin.interfaces.proxy import NodeProxyConfig
 from windlass_hostlib.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass_network.host_routes import HostRoutes, nft_set
 from windlass_network.nftables.syntax import short_name
-from windlass_network.services.frontends import ANY_PROTOCOL, DROP, Endpoint, Frontend
+from windlass_network.services.frontends import ANY_PROTOCOL, REFUSE, Endpoint, Frontend
 
 TABLE = "inet windlass"
 MARK = 0x4000
@@ -100,8 +100,9 @@ def _render_frontend(rendered: Rendered, front: Frontend) -> None:
         for source in _disjoint(front.sources):
             values[f"sources{front.family}{front.protocol}", f"{front.address} . {front.port} . {source}"] = ""
     if not front.endpoints:
+        # A connection waits because its client repeats the dropped SYN.
         values[f"{'unservednode' if anywhere else 'unserved'}{front.family}", place] = (
-            "drop" if front.no_endpoints_action == DROP else "goto refuse"
+            "goto refuse" if front.no_endpoints_action == REFUSE else "drop"
         )
         return
     if anywhere:
@@ -129,9 +130,12 @@ def _render_frontend(rendered: Rendered, front: Frontend) -> None:
 
 
 def _render_all_ports(rendered: Rendered, front: Frontend) -> None:
+    values = rendered.places.setdefault(place_of(front), {})
+    if not front.endpoints:
+        values[f"allports{front.family}", front.address] = "drop"
+        return
     chain, size = f"each{front.family}", _pick_size(len(front.endpoints))
     rendered.picks.add((chain, size))
-    values = rendered.places.setdefault(place_of(front), {})
     values[f"allports{front.family}", front.address] = f"goto {chain}-{size}"
     for index, end in enumerate(front.endpoints):
         values[f"allends{front.family}", f"{front.address} . {index}"] = end.address

@@ -17,9 +17,10 @@ from windlass.plugin.interfaces.proxy import (
     ServiceKey,
     ServiceState,
 )
+from windlass_hostlib.holds import WAIT_SECONDS
 from windlass_network.services.martians import is_address, is_loopback, is_within, martian
 
-REFUSE, DROP = "refuse", "drop"
+REFUSE, DROP, WAIT = "refuse", "drop", "wait"
 SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 HEADLESS = "None"
 ALL_PORTS = "windlass.dev/all-ports"
@@ -52,7 +53,7 @@ class Frontend:
 
     - `masquerade`: replies must return through this node.
     - `affinity_seconds`: the session affinity timeout, or 0 for none.
-    - `no_endpoints_action`: whether to reject or drop connections while there is no endpoint.
+    - `no_endpoints_action`: whether to reject, drop or delay connections while there is no endpoint.
     - `sources`: the allowed source ranges. Empty allows all.
     - `on_node`: the address is served only if it is this node's, so that another machine's cannot be taken over.
     - `hairpin`: endpoints that may be on this node, whose connections to themselves must be masqueraded.
@@ -146,9 +147,15 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
             found += [replace(one, on_node=True) for one in builder.external(_of_family(own, family), sources)]
             found += builder.node_port()
             found += builder.host_port(host_address)
+    if state.is_held:
+        found = [_held(frontend) if frontend.protocol == "tcp" else frontend for frontend in found]
     if annotations_of(state.service).get(ALL_PORTS) == "true":
         found += _all_ports(found, inside)
     return found, list(checker.problems)
+
+
+def _held(frontend: Frontend) -> Frontend:
+    return replace(frontend, endpoints=(), hairpin=(), no_endpoints_action=WAIT)
 
 
 def _affordable_ports(state: ServiceState, addresses: int, source_ranges: int, checker: "_Checker") -> list[ObjView]:
@@ -183,6 +190,8 @@ def _all_ports(frontends: Sequence[Frontend], cluster_ips: Sequence[str]) -> Ite
         if first and first.endpoints:
             endpoints = tuple(sorted({Endpoint(endpoint.address, 0) for endpoint in first.endpoints}))
             yield Frontend(first.family, address, ANY_PROTOCOL, 0, endpoints, hairpin=first.hairpin)
+        elif first and first.no_endpoints_action == WAIT:
+            yield Frontend(first.family, address, ANY_PROTOCOL, 0, (), no_endpoints_action=WAIT)
 
 
 def family_of(text: str) -> int:
@@ -299,23 +308,25 @@ def _port_numbers(endpoint_slice: ObjView) -> _PortNumbers:
 def _candidates(
     service: ObjView, slices: Sequence[tuple[ObjView, _PortNumbers]], port: ObjView, family: int, checker: "_Checker"
 ) -> list[_Candidate]:
-    has_fallback = annotations_of(service).get(UNREADY_FALLBACK) == "true"
+    annotations = annotations_of(service)
     found: list[_Candidate] = []
     for endpoint_slice, by_port in slices:
         if endpoint_slice.get("addressType") != f"IPv{family}":
             continue
         numbers = by_port.get(_port_key(port), ())
         for entry in endpoint_slice.get("endpoints") or ():
-            found += _of_entry(entry, numbers, checker, has_fallback=has_fallback)
+            found += _of_entry(entry, numbers, checker, annotations)
     return found
 
 
-def _of_entry(entry: ObjView, numbers: Sequence[int], checker: "_Checker", *, has_fallback: bool) -> list[_Candidate]:
+def _of_entry(entry: ObjView, numbers: Sequence[int], checker: "_Checker", annotations: ObjView) -> list[_Candidate]:
     conditions = entry.get("conditions") or {}
     ready = conditions.get("ready") is not False
     serving = bool(conditions.get("terminating")) and conditions.get("serving", ready) is not False
     address = canonical_ip((entry.get("addresses") or ("",))[0])
-    is_fallback = has_fallback and not conditions.get("terminating")
+    # A terminating pod bridges the moment until its Service's hold begins.
+    is_leaving = conditions.get("terminating") and WAIT_SECONDS not in annotations
+    is_fallback = annotations.get(UNREADY_FALLBACK) == "true" and not is_leaving
     if not numbers or not (ready or serving or is_fallback) or not checker.may_be_endpoint(address):
         return []
     node, hints = entry.get("nodeName") or "", entry.get("hints") or {}

@@ -6,7 +6,7 @@ import socket
 from collections.abc import Callable, Mapping
 
 from windlass.plugin.interfaces.proxy import ProxyProblem, ServiceKey, described
-from windlass_network.services.frontends import Frontend
+from windlass_network.services.frontends import WAIT, Frontend
 from windlass_network.userspace.claims import Balancer, Claims, Place
 from windlass_network.userspace.tcp import TcpListener
 from windlass_network.userspace.udp import UdpListener
@@ -73,13 +73,12 @@ class Listeners:
         """Open, update or close one place. Return why that failed, or ''."""
         owner = self._claims.owner(place)
         listener = self._open.get(place)
-        if owner is None or not owner[1].endpoints:
+        if owner is None or not (owner[1].endpoints or owner[1].no_endpoints_action == WAIT):
             if listener is not None:
                 self._open.pop(place).close()
             return ""
         if listener is not None:
-            listener.balancer.frontend = owner[1]
-            listener.expire_flows()
+            listener.follow(owner[1])
             return ""
         if place.protocol not in SOCKET_TYPES:
             return f"{place.protocol.upper()} needs nftables"

@@ -4,6 +4,7 @@ import asyncio
 import socket
 
 from windlass.logs import get_logger
+from windlass_network.services.frontends import WAIT, Frontend
 from windlass_network.userspace.claims import Balancer
 
 CHUNK = 1 << 16
@@ -19,15 +20,26 @@ class TcpListener:
         self.balancer = balancer
         self._listener = listener
         self._server: asyncio.Server | None = None
+        self._released = asyncio.Event()
+        self.follow(balancer.frontend)
 
     async def start(self) -> None:
         """Start listening. Raises OSError."""
         self._server = await asyncio.start_server(self._serve, sock=self._listener, backlog=BACKLOG, limit=CHUNK)
 
     def close(self) -> None:
-        """Stop listening."""
+        """Stop listening, and close the connections that wait."""
+        self._released.set()
         if self._server is not None:
             self._server.close()
+
+    def follow(self, frontend: Frontend) -> None:
+        """Use the endpoints of a changed frontend."""
+        self.balancer.frontend = frontend
+        if frontend.no_endpoints_action == WAIT:
+            self._released.clear()
+        else:
+            self._released.set()
 
     def expire_flows(self) -> None:
         """Do nothing: TCP has no flows to expire."""
@@ -52,6 +64,7 @@ class TcpListener:
 
     async def _connect(self, client: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter] | None:
         """Connect to the first endpoint that accepts the connection."""
+        await self._released.wait()
         loop = asyncio.get_running_loop()
         for endpoint in self.balancer.choose(client, loop.time()):
             try:

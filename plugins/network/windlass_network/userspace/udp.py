@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from windlass_network.services.frontends import Endpoint
+from windlass_network.services.frontends import Endpoint, Frontend
 from windlass_network.userspace.claims import Balancer
 
 MAX_DATAGRAM_BYTES = 65_535
@@ -41,6 +41,11 @@ class UdpListener:
         self._listener.close()
         for client in list(self._flows):
             self._close_flow(client)
+
+    def follow(self, frontend: Frontend) -> None:
+        """Use the endpoints of a changed frontend."""
+        self.balancer.frontend = frontend
+        self.expire_flows()
 
     def expire_flows(self) -> None:
         """Close the flows that are idle or whose endpoint was removed."""

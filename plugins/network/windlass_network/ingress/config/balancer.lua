@@ -7,6 +7,7 @@ local peers = require("ngx.balancer")
 
 local MAX_AGE_SECONDS = 0.02
 local MAX_ATTEMPTS = 3
+local POLL_SECONDS = 0.05
 local upstreams = {}
 
 local function read_file(path)
@@ -38,6 +39,7 @@ local function load(path)
     local text = read_file(path)
     if text ~= upstream.text then
       upstream.text, upstream.endpoints = text, parse(text)
+      upstream.held_until = tonumber(text:match("until=(%d+)")) or 0
     end
     upstream.read_at = now
   end
@@ -86,6 +88,11 @@ end
 
 package.loaded.is_unavailable = function(path)
   return #load(path).endpoints == 0 and "1" or ""
+end
+
+package.loaded.wait_while_held = function(path)
+  while ngx.now() < load(path).held_until do ngx.sleep(POLL_SECONDS) end
+  if #load(path).endpoints == 0 then return ngx.exit(ngx.HTTP_SERVICE_UNAVAILABLE) end
 end
 
 package.loaded.balance = function(path, method)

@@ -77,8 +77,10 @@ def choose_upstream(location: Location, backend: Backend, *, lua: bool) -> Itera
         yield f"if (!-f {ENDPOINTS}/$upstream) {{ set $upstream {backend.upstream}; }}"
     else:
         yield f"set $upstream {backend.upstream};"
-    if lua and not location.is_split:  # saves the system call of `-f`
-        path = f"{ENDPOINTS}/{backend.upstream}"
+    path = f"{ENDPOINTS}/{backend.upstream}"
+    if lua and backend.waits and not location.is_split:  # runs after the other checks of access
+        yield f'access_by_lua_block {{ package.loaded.wait_while_held("{path}") }}'
+    elif lua and not location.is_split:  # saves the system call of `-f`
         yield f'set_by_lua_block $is_unavailable {{ return package.loaded.is_unavailable("{path}") }}'
         yield "if ($is_unavailable) { return 503; }"
     else:

@@ -36,6 +36,10 @@ HOST_ADDRESS = "windlass.dev/host-address"
 ALL_PORTS = "windlass.dev/all-ports"
 ADDRESS_FROM = "windlass.dev/address-from"
 UNREADY_FALLBACK = "windlass.dev/unready-fallback"
+WAIT_SECONDS = "windlass.dev/wait-seconds"
+WAITING = "windlass.dev/waiting"
+HOLD_SECONDS = 60
+"""The value of WAIT_SECONDS: for how long connections wait while a service that stops first is replaced."""
 
 
 def services_of(obj: ObjView) -> list[str]:

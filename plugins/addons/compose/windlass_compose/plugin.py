@@ -66,7 +66,13 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 
         return ReadinessController(context)
 
+    def build_holds(context: ControllerContext) -> Controller:
+        from windlass_compose.rollouts.holds import HoldController  # noqa: PLC0415
+
+        return HoldController(context)
+
     return [
         ControllerRegistration("windlass-compose-gates", build_gates),
         ControllerRegistration("windlass-compose-readiness", build_readiness),
+        ControllerRegistration("windlass-compose-holds", build_holds),
     ]

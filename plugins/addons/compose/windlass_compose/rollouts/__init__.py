@@ -6,6 +6,7 @@
    must stop first (`pulls`). Until then it records the reason, which the diagnosis shows. As in Compose, a pod that is
    only restarted or replaced does not wait again.
 3. `readiness` makes a new pod without a health check ready when it listens on the ports of its predecessor.
+4. `holds` makes new connections wait while a service that stops first has no pod that listens.
 
 They use the manager's shared informers, and act only on objects with Compose's labels.
 """

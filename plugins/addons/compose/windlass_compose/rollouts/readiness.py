@@ -13,7 +13,7 @@ import orjson
 
 from windlass import ApiError, ConflictError, NotFoundError, Obj
 from windlass.apis.resources import PODS
-from windlass.client import KeyedLoop, own_key, split_key
+from windlass.client import Client, KeyedLoop, own_key, split_key
 from windlass.clock import Ages, rfc3339
 from windlass.errors import BadRequestError
 from windlass.objects import annotations_of, set_condition
@@ -36,6 +36,15 @@ def awaited_ports(own: AbstractSet[int], previous: AbstractSet[int], seconds: fl
     if missing and not (own and is_settled):
         return f"port {', '.join(map(str, missing))}"
     return "any port" if not own and (previous or (must_listen and not is_settled)) else ""
+
+
+async def open_ports(client: Client, pod: Obj) -> set[int]:
+    """Return the ports on which other pods can reach a pod. Raises ApiError and TimeoutError."""
+    path = "/api/v1/namespaces/{namespace}/pods/{name}/sockets".format_map(pod["metadata"])
+    async with asyncio.timeout(REQUEST_SECONDS):
+        response = await client.raw("GET", path)
+    sockets = orjson.loads(response.body)["listening"]
+    return {socket["port"] for socket in sockets if not ip_address(socket["address"]).is_loopback}
 
 
 def key_if_undecided(pod: Obj) -> list[str]:
@@ -84,21 +93,14 @@ class ReadinessController:
         if _is_simulated(pod) or not (serving or must_listen):
             return ""
         try:
-            previous = await self._open_ports(serving) if serving else set()
-            own = await self._open_ports(pod)
+            previous = await open_ports(self._client, serving) if serving else set()
+            own = await open_ports(self._client, pod)
         except BadRequestError:  # it uses the host's network
             return ""
         except (ApiError, TimeoutError):
             # A node that cannot be queried must not stop rollouts, so time has to do.
             return "" if seconds >= SETTLE_SECONDS else "a known port"
         return awaited_ports(own, previous, seconds, must_listen=must_listen)
-
-    async def _open_ports(self, pod: Obj) -> set[int]:
-        path = "/api/v1/namespaces/{namespace}/pods/{name}/sockets".format_map(pod["metadata"])
-        async with asyncio.timeout(REQUEST_SECONDS):
-            response = await self._client.raw("GET", path)
-        sockets = orjson.loads(response.body)["listening"]
-        return {socket["port"] for socket in sockets if not ip_address(socket["address"]).is_loopback}
 
     async def _set_condition(self, pod: Obj, condition: Obj) -> None:
         before = pod["status"]["conditions"]

@@ -14,6 +14,8 @@ from windlass_compose.translation.storage.files import add_secret
 STOP_SECONDS = "10s"
 DRAIN_SECONDS = 6
 """How long an old pod keeps serving. The proxies follow within a second, and a DNS response is valid for 5."""
+HOLD_DRAIN_SECONDS = 2
+"""The same for a pod that stops first. Its clients wait meanwhile, and keep their address."""
 PULL_POLICIES = {"always": "Always", "never": "Never"}
 DEFAULT_PULL_POLICIES = (None, "missing", "if_not_present", "build")
 _SECRET_KEY = re.compile(r"[\w-][\w.-]{0,252}", re.ASCII)
@@ -96,6 +98,9 @@ def add_lifecycle(draft: Draft) -> None:
             draft.warn("pre_stop", f"requests may arrive while it runs; start the command with `sleep {DRAIN_SECONDS}`")
         else:
             hooks["preStop"] = {"sleep": {"seconds": DRAIN_SECONDS}}
+    elif not (draft.is_one_off or hooks["preStop"]):
+        grace_seconds += HOLD_DRAIN_SECONDS
+        hooks["preStop"] = {"sleep": {"seconds": HOLD_DRAIN_SECONDS}}
     if any(hooks.values()):
         draft.container["lifecycle"] = {name: hook for name, hook in hooks.items() if hook}
     # Without any grace period, the API server would remove a pod while its container still runs.

@@ -11,6 +11,7 @@ from windlass_compose.translation.inputs import LocalReader, Survey, Translation
 from windlass_compose.translation.names import namespace_of
 from windlass_compose.translation.network.discovery import add_names
 from windlass_compose.translation.network.networks import add_networks
+from windlass_compose.translation.network.ports import add_waiting
 from windlass_compose.translation.placement import add_placement, colocate
 from windlass_compose.translation.process import add_lifecycle, add_process
 from windlass_compose.translation.resources import add_resources
@@ -47,6 +48,7 @@ def translate(
     for draft in project.drafts.values():
         _assemble(draft, (images or {}).get(draft.name, ""))
     shared_names = add_names(project)
+    add_waiting(project)
     colocate(project)
     revisions: dict[str, str] = {}
     workloads = [build_workload(draft, revisions) for draft in _in_start_order(project)]

@@ -34,7 +34,7 @@ async def test_a_pod_that_started_in_the_future_settles(monkeypatch):
     pods = Mock(get=lambda *_: {"metadata": metadata, "status": status}, list=lambda _: [])
     clock = FakeClock()
     controller = ReadinessController(Mock(clock=clock, informers=Mock(informer=lambda _: pods)))
-    monkeypatch.setattr(controller, "_open_ports", AsyncMock(return_value=set()))
+    monkeypatch.setattr("windlass_compose.rollouts.readiness.open_ports", AsyncMock(return_value=set()))
     monkeypatch.setattr(controller, "_set_condition", set_condition := AsyncMock())
     assert await controller.reconcile("default/web") is not None
     clock.move(SETTLE_SECONDS)

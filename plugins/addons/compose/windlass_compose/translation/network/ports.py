@@ -4,8 +4,8 @@ from collections import defaultdict
 from ipaddress import ip_address
 
 from windlass import Obj
-from windlass_compose.markers import EXPOSED_PREFIX, HOST_ADDRESS, UNREADY_FALLBACK
-from windlass_compose.translation.drafts import Draft
+from windlass_compose.markers import EXPOSED_PREFIX, HOLD_SECONDS, HOST_ADDRESS, UNREADY_FALLBACK, WAIT_SECONDS
+from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.names import SUBDOMAIN, digest_of
 
 MAX_PORTS = 1000
@@ -160,3 +160,13 @@ def add_ingress(draft: Draft) -> list[Port]:
     ingress["metadata"]["annotations"] = dict(INGRESS_ANNOTATIONS)
     draft.objects.append(ingress)
     return [(port, "TCP")]
+
+
+def add_waiting(project: Project) -> None:
+    """Let connections wait while a service that stops first is replaced. Call it once all Services exist."""
+    for draft in project.drafts.values():
+        for manifest in draft.objects if draft.stops_first and not draft.is_one_off else ():
+            metadata = manifest["metadata"]
+            is_backend = metadata["name"] == f"{draft.object_name}--http"
+            if manifest["kind"] == "Service" and (is_backend or manifest["spec"].get("clusterIP") != "None"):
+                metadata.setdefault("annotations", {})[WAIT_SECONDS] = str(HOLD_SECONDS)

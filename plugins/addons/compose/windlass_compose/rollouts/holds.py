@@ -1,0 +1,151 @@
+"""Makes new connections wait while a service that stops first is being replaced.
+
+Only the cluster's state shows whether a service without pods is about to return, so this controller labels its Services
+for that time. A hold ends when the new pods listen, and not when they are ready: as in Compose, an unhealthy container
+is reachable.
+"""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from windlass import ApiError, NotFoundError, Obj
+from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, PODS, SERVICES
+from windlass.client import Informer, KeyedLoop
+from windlass.objects import annotations_of, is_being_deleted, labels_of
+from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_compose.markers import ALL_PORTS, HOLD_SECONDS, SERVICE_LABEL, UNREADY_FALLBACK, WAIT_SECONDS, WAITING
+from windlass_compose.rollouts.pods import PULL_ERRORS, has_condition, is_live, service_of, state_of, statuses_of
+from windlass_compose.rollouts.readiness import FIRST_RANDOM_PORT, awaited_ports, open_ports
+
+POLL_SECONDS = 0.2
+CANNOT_START = (*PULL_ERRORS, "CrashLoopBackOff", "CreateContainerError", "CreateContainerConfigError")
+
+
+@dataclass(slots=True)
+class Hold:
+    """One replacement: when it began, the UIDs of the old pods, and their ports, or None if those are unknown."""
+
+    began: float
+    old_pods: set[str]
+    ports: set[int] | None = None
+    is_over: bool = False
+
+
+def is_served(service: Obj, pod: Obj, own: set[int], previous: set[int] | None, seconds: float) -> bool:
+    """Return whether a new pod that listens on `own` takes the connections of a Service. Pure."""
+    if UNREADY_FALLBACK not in annotations_of(service) and not has_condition(pod, "Ready"):
+        return False
+    expected = previous or set()
+    if any(port < FIRST_RANDOM_PORT for port in own - expected):  # the new version has other ports
+        return True
+    if ALL_PORTS not in annotations_of(service):
+        expected = expected & {port["targetPort"] for port in service["spec"]["ports"]} or expected
+    return not awaited_ports(own, expected, seconds, must_listen=previous is None)
+
+
+def _is_running(pod: Obj) -> bool:
+    return any(state_of(status, "running") for status in statuses_of(pod))
+
+
+def _has_stopped(pod: Obj) -> bool:
+    """Return whether a pod has exited or cannot start, so that waiting would only delay the error."""
+    statuses = statuses_of(pod)
+    return bool(statuses) and all(
+        state_of(status, "terminated") or state_of(status, "waiting").get("reason") in CANNOT_START
+        for status in statuses
+    )
+
+
+def _key_if_ours(obj: Obj) -> list[str]:
+    return ["/".join((obj["metadata"]["namespace"], *service_of(obj)))] if SERVICE_LABEL in labels_of(obj) else []
+
+
+class HoldController:
+    """A key is a namespace, a project and a service."""
+
+    def __init__(self, context: ControllerContext) -> None:
+        self._client, self._clock = context.client, context.clock
+        informers = [context.informers.informer(resource) for resource in (SERVICES, PODS, DEPLOYMENTS, DAEMONSETS)]
+        self._services, self._pods, *self._workloads = informers
+        self._holds: dict[str, Hold] = {}
+        self._loop = KeyedLoop("windlass-compose-holds", context.clock)
+        for informer in informers:
+            self._loop.feed(informer, _key_if_ours, optional=True)
+
+    async def run(self) -> None:
+        """Reconcile until cancelled."""
+        await self._loop.run(self.reconcile)
+
+    async def reconcile(self, key: str) -> float | None:
+        """Begin, continue or end a service's hold."""
+        services = _members(self._services, key)
+        held = [service for service in services if WAIT_SECONDS in annotations_of(service)]
+        if held and self._should_run(key):
+            await self._begin_if_due(key, held)
+            held = await self._still_held(key, held)
+        else:
+            self._holds.pop(key, None)
+            held = []
+        for service in services:
+            await self._label(service, is_held=service in held)
+        return POLL_SECONDS if held else None
+
+    def _should_run(self, key: str) -> bool:
+        workloads = (workload for informer in self._workloads for workload in _members(informer, key))
+        return any(workload["spec"].get("replicas", 1) and not is_being_deleted(workload) for workload in workloads)
+
+    async def _begin_if_due(self, key: str, services: Sequence[Obj]) -> None:
+        """Begin a hold when the last running pod terminates, or continue that of a previous manager."""
+        running = list(filter(_is_running, _members(self._pods, key)))
+        uids = {pod["metadata"]["uid"] for pod in running}
+        last = self._holds.get(key)
+        if running and all(map(is_being_deleted, running)) and not (last and uids <= last.old_pods):
+            hold = self._holds[key] = Hold(self._clock.monotonic(), uids)
+            if last and not last.is_over:  # these pods may never have listened
+                hold.ports = last.ports
+                return
+            with suppress(ApiError, TimeoutError):
+                for service in services:
+                    await self._label(service, is_held=True)
+                hold.ports = await open_ports(self._client, running[0])
+        elif last is None and any(WAITING in labels_of(service) for service in services):
+            self._holds[key] = Hold(self._clock.monotonic(), set())
+
+    async def _still_held(self, key: str, services: Sequence[Obj]) -> list[Obj]:
+        hold = self._holds.get(key)
+        if hold is None or hold.is_over:
+            return []
+        seconds, pods = self._clock.monotonic() - hold.began, _members(self._pods, key)
+        new = list(filter(is_live, pods))
+        if seconds >= HOLD_SECONDS or hold.ports == set() or (new and all(map(_has_stopped, new))):
+            held = []
+        elif not new or not all(map(_is_running, new)) or any(is_being_deleted(p) and _is_running(p) for p in pods):
+            held = list(services)
+        else:
+            held = await self._unserved(services, new, hold.ports, seconds)
+        hold.is_over = not held
+        return held
+
+    async def _unserved(
+        self, services: Sequence[Obj], pods: Sequence[Obj], previous: set[int] | None, seconds: float
+    ) -> list[Obj]:
+        try:
+            listening = [(pod, await open_ports(self._client, pod)) for pod in pods]
+        except (ApiError, TimeoutError):  # as with the host's network; readiness has to do
+            return [] if all(has_condition(pod, "Ready") for pod in pods) else list(services)
+        return [
+            service
+            for service in services
+            if not all(is_served(service, pod, own, previous, seconds) for pod, own in listening)
+        ]
+
+    async def _label(self, service: Obj, *, is_held: bool) -> None:
+        if is_held != (WAITING in labels_of(service)):
+            patch = {"metadata": {"labels": {WAITING: "true" if is_held else None}}}
+            with suppress(NotFoundError):
+                await self._client.patch(SERVICES, service["metadata"]["name"], patch, service["metadata"]["namespace"])
+
+
+def _members(informer: Informer, key: str) -> list[Obj]:
+    return [obj for obj in informer.list(key.partition("/")[0]) if key in _key_if_ours(obj)]

@@ -14,7 +14,7 @@ from windlass.apis.resources import CONFIGMAPS
 from windlass.client.client import APPLY_PATCH, JSON, path_of
 from windlass.client.messages import HttpRequest
 from windlass.errors import ApiError, ConflictError, ForbiddenError, NotFoundError, RequestTimeoutError
-from windlass.objects import labels_of
+from windlass.objects import annotations_of, labels_of
 from windlass_api.manifests.applyset import (
     KINDS,
     MARK,
@@ -33,6 +33,8 @@ from windlass_api.manifests.ownership import CONFIRMATION, Ownership
 from windlass_api.manifests.releasing import release
 from windlass_api.manifests.results import Result
 from windlass_api.manifests.subrequests import Subrequests
+
+HOLDS_DATA = "windlass.dev/holds-data"
 
 
 class Pruner:
@@ -183,7 +185,7 @@ class Pruner:
             return "these files have objects that would be deleted with it"
         if self._set.delete_data:
             return ""
-        if lost := DATA_KINDS.get(identity.group_kind):
+        if lost := DATA_KINDS.get(identity.group_kind) or annotations_of(member.obj).get(HOLDS_DATA):
             return f"--delete-data deletes it and {lost}"
         if metadata["uid"] in owners_of_data or _deletes_its_claims(member):
             return "--delete-data deletes it and the volumes or other data that it owns"

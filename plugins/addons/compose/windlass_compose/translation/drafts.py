@@ -6,7 +6,7 @@ from functools import cached_property
 
 from windlass import Obj
 from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
-from windlass_compose.translation.inputs import LocalReader, Survey, TranslationError
+from windlass_compose.translation.inputs import LocalReader, Storage, Survey, TranslationError
 from windlass_compose.translation.names import object_name
 
 MAX_VALUES = 200_000
@@ -45,7 +45,8 @@ class Project:
     """A model, and what its services share. Errors are collected, so that one attempt reports all of them.
 
     `claimed_by` has the volume's key for the name of each claim, and `secret_bytes` is the size of all Secrets.
-    Everything else that is generated or used again is charged to `budget`.
+    Everything else that is generated or used again is charged to `budget`. `storage` is the record of where the
+    project's data is, with the entries of earlier applies.
     """
 
     model: Obj
@@ -55,10 +56,14 @@ class Project:
     drafts: dict[str, "Draft"] = field(default_factory=dict)
     claims: dict[str, Obj] = field(default_factory=dict)
     claimed_by: dict[str, str] = field(default_factory=dict)
+    storage: dict[str, Storage] = field(default_factory=dict)
     secret_bytes: int = 0
     budget: Budget = field(default_factory=Budget)
     warnings: list[str] = field(default_factory=list)
     errors: list[str] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        self.storage.update(self.survey.deployed.storage)
 
     def warn(self, key: str, text: str) -> None:
         """Record that a key has less effect than in Compose."""
@@ -96,6 +101,7 @@ class Draft:
     - `is_one_off`: it becomes a Job.
     - `stops_first`: an old pod must have stopped before a new one starts.
     - `writes`: it has a writable volume.
+    - `node`: the node that has its data, if it must run there.
     """
 
     project: Project
@@ -109,6 +115,7 @@ class Draft:
     is_one_off: bool = False
     stops_first: bool = False
     writes: bool = False
+    node: str = ""
 
     @cached_property
     def object_name(self) -> str:
@@ -151,6 +158,22 @@ class Draft:
     def reject(self, key: str, text: str) -> None:
         """Reject a key of the service."""
         self.project.reject(f"services.{self.name}.{key}", text)
+
+    def can_stay_on(self, node: str) -> bool:
+        """Return whether `deploy` lets all of the service's pods run on a node."""
+        placement = self.section("deploy", "placement")
+        constraints = {"".join(text.split()) for text in placement.get("constraints") or ()}
+        chosen = {text.partition("==")[2] for text in constraints if text.startswith("node.hostname==")}
+        is_spread = self.is_global or (str(placement.get("max_replicas_per_node")) == "1" and self.replicas > 1)
+        return not is_spread and chosen <= {node} and f"node.hostname!={node}" not in constraints
+
+    def pin(self, node: str, key: str) -> None:
+        """Keep the service on the node that has the data of one of its keys."""
+        if self.node not in ("", node):
+            self.reject(key, f"it needs data on the nodes {self.node} and {node}; move the data to one of them")
+        elif not self.can_stay_on(node):
+            self.reject(key, f"its data is on the node {node}; remove what `deploy` says about other nodes")
+        self.node = node
 
     def charge(self, value: object) -> None:
         """Charge JSON data to the project's budget. Raises TranslationError."""

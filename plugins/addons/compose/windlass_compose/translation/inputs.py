@@ -2,9 +2,11 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import Protocol
 
 from windlass import Obj, WindlassError
+from windlass.objects import annotations_of
 
 
 class TranslationError(WindlassError):
@@ -43,12 +45,44 @@ class LocalReader(Protocol):
         ...
 
 
+class Kind(StrEnum):
+    """Where the files of a mount are. The values are those of the setting `storage`."""
+
+    NODE = "node"
+    CLAIM = "claim"
+    COPY = "copy"
+    WRITABLE_COPY = "writable-copy"
+
+
+@dataclass(frozen=True, slots=True)
+class Storage:
+    """An entry in the record of a project's storage.
+
+    - `node`, `path`: the place of a real path. Without a node, it is on that of the project's anchor claim.
+    - `digest`: the content of a real path that is configuration, so that a change redeploys its readers.
+    - `is_legacy`: a copy that 0.3.0 made, which everybody can read and nobody can write.
+    """
+
+    kind: Kind
+    node: str = ""
+    path: str = ""
+    digest: str = ""
+    is_legacy: bool = False
+
+
 @dataclass(frozen=True, slots=True)
 class Deployed:
-    """The project's workloads in the cluster, and the claims of its namespace by name."""
+    """The project's workloads in the cluster, the claims of its namespace by name, and the record of its storage."""
 
     workloads: Sequence[Obj] = ()
     claims: Mapping[str, Obj] = field(default_factory=dict)
+    storage: Mapping[str, Storage] = field(default_factory=dict)
+
+    def node_of(self, claim: str) -> str:
+        """Return the only node that can use a claim, or '' if there is no such node yet."""
+        annotations = annotations_of(self.claims[claim]) if claim in self.claims else {}
+        is_local = annotations.get("volume.kubernetes.io/storage-provisioner", "").startswith("windlass.dev/")
+        return annotations.get("volume.kubernetes.io/selected-node", "") if is_local else ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +90,8 @@ class Survey:
     """What is known about the cluster. Without a client, as in the API server, nothing is."""
 
     deployed: Deployed = field(default_factory=Deployed)
+    node: str = ""
+    """The node that has this machine's files, if the project may mount them."""
 
 
 @dataclass(frozen=True, slots=True)

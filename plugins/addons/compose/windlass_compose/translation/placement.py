@@ -31,7 +31,8 @@ def add_placement(draft: Draft) -> None:
         _affinity(draft, "nodeAffinity", {"nodeSelectorTerms": [{"matchExpressions": expressions}]})
     if runtime := draft.source.get("runtime"):
         _set_runtime(draft, runtime)
-    if not (draft.is_global or any(found["key"] == HOSTNAME and found["operator"] == "In" for found in expressions)):
+    is_chosen = any(found["key"] == HOSTNAME and found["operator"] == "In" for found in expressions)
+    if not (draft.node or draft.is_global or is_chosen):
         _stay_on_host(draft)
     _keep_apart(draft)
 
@@ -98,12 +99,26 @@ def colocate(project: Project) -> None:
         groups = [group for group in groups if group not in linked]
         groups.append({service}.union(*linked))
     for group in groups:
+        members = [draft for draft in project.drafts.values() if draft.object_name in group]
+        if node := next((draft.node for draft in members if draft.node), ""):
+            for draft in members:
+                _stay_on(draft, node)
+            continue
         if set.intersection(*(claims[member] for member in group)) or len(group) == 1:
             continue  # one claim that all of them use already has that effect
         selector = {"matchExpressions": [{"key": SERVICE_LABEL, "operator": "In", "values": sorted(group)}]}
-        for draft in project.drafts.values():
-            if draft.object_name in group:
-                _affinity(draft, "podAffinity", [{"labelSelector": selector, "topologyKey": HOSTNAME}])
+        for draft in members:
+            _affinity(draft, "podAffinity", [{"labelSelector": selector, "topologyKey": HOSTNAME}])
+
+
+def _stay_on(draft: Draft, node: str) -> None:
+    """Pin a service. One that only shares a claim with a pinned one could otherwise create it on another node."""
+    draft.pin(node, "volumes")
+    draft.pod.setdefault("nodeSelector", {})[HOSTNAME] = node
+    for name in sorted(_local_claims(draft)):
+        if (other := draft.project.survey.deployed.node_of(name)) not in ("", node):
+            advice = f"apply the project on {other}, or set `x-windlass: {{storage: writable-copy}}` on its bind mounts"
+            draft.reject("volumes", f"it needs files of the node {node}, but its claim {name} is on {other}; {advice}")
 
 
 def _local_claims(draft: Draft) -> set[str]:

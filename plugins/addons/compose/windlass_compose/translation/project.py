@@ -17,6 +17,7 @@ from windlass_compose.translation.process import add_lifecycle, add_process
 from windlass_compose.translation.resources import add_resources
 from windlass_compose.translation.security import add_security
 from windlass_compose.translation.storage.mounts import add_mounts
+from windlass_compose.translation.storage.record import record_manifests
 from windlass_compose.translation.workloads import add_metadata, build_workload, choose_kind
 
 MAX_SERVICES = 250
@@ -55,6 +56,7 @@ def translate(
     _raise_errors(project)
     manifests = [
         {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": project.namespace}},
+        *record_manifests(project),
         *project.claims.values(),
         *shared_names,
         *(manifest for draft in project.drafts.values() for manifest in draft.objects),

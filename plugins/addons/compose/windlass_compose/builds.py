@@ -9,12 +9,13 @@ from pathlib import Path
 from typing import Any
 
 from windlass.client import Client
-from windlass.errors import ApiError, WindlassError
+from windlass.errors import ApiError, NotFoundError, WindlassError
 from windlass_compose.loading import ComposeError, Project
 from windlass_images.public import Builder, Image, PushedReference, PythonBuild, archive_path, image_name, push_image
 
 Table = Mapping[str, Any]
 DOCKERFILE = "Dockerfile"
+TAG = "latest"
 EXTENSION = "x-windlass"
 SERVICE_CONTEXT = "service:"
 REMOTE_CONTEXT = re.compile(r"[a-z][a-z0-9+.-]*://|git@|github\.com/")
@@ -33,32 +34,48 @@ SWITCHES = {"no_cache": "--no-cache", "pull": "--pull", "privileged": "--allow=s
 
 
 async def build_images(
-    project: Project, client: Client | None, namespace: str, *, push: bool, report: Callable[[str], None]
+    project: Project,
+    client: Client | None,
+    namespace: str,
+    *,
+    push: bool,
+    report: Callable[[str], None],
+    skipped: Mapping[str, str] | None = None,
 ) -> dict[str, str]:
     """Build the services that have `build`, and return a reference by digest for each service that runs such an image.
 
     Without `push`, the references are the same, but nothing in the cluster changes and `client` may be None. Nothing is
-    pushed unless all builds succeed. Raises ComposeError and ApiError.
+    pushed unless all builds succeed. `skipped` has references that take the place of builds. Raises ComposeError and
+    ApiError.
     """
     model = project.model
     services = model["services"]
     names = sorted(name for name, service in services.items() if service.get("build"))
     with Builder.opened(client, report) as builder:
         builds = _Builds(project, builder, report)
-        built = {name: await builds.image_of(name) for name in names}
+        built = {name: await builds.image_of(name) for name in names if name not in (skipped or ())}
         # A repository for each service keeps its reference unchanged when a service with the same build is removed.
-        references = {
+        references = dict(skipped or {}) | {
             name: str(PushedReference(namespace, image_name(name), digest=image.digest))
             for name, image in built.items()
         }
         if push:
             assert client is not None
             for name, image in built.items():
-                pushed = await push_image(client, namespace, image_name(name), image, create_namespace=True)
+                pushed = await push_image(client, namespace, image_name(name), image, tag=TAG, create_namespace=True)
                 report(f"service {name}: pushed {pushed.reference}, sent {pushed.sent_bytes / 1e6:.2f} MB")
     by_image = {_tagged(_local_name(model, name)): references[name] for name in names}
     users = {name: by_image.get(_tagged(service.get("image", ""))) for name, service in services.items()}
     return {name: reference for name, reference in users.items() if reference} | references
+
+
+async def last_build(client: Client, namespace: str, service: str) -> str:
+    """Return the reference of a service's latest build, or '' if the cluster has none. Raises ApiError."""
+    try:
+        response = await client.raw("HEAD", f"/v2/{namespace}/{image_name(service)}/manifests/{TAG}")
+    except NotFoundError:
+        return ""
+    return str(PushedReference(namespace, image_name(service), digest=response.headers["docker-content-digest"]))
 
 
 def _local_name(model: Table, name: str) -> str:

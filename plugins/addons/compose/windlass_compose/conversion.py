@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from functools import partial
 from importlib.util import find_spec
@@ -37,7 +38,17 @@ def files_in(directory: Path) -> list[Path]:
 
 async def convert(request: FormatRequest) -> Conversion:
     """Return the manifests of a project. Raises WindlassError."""
-    project = _load(request)
+    return await convert_project(load(request), request)
+
+
+async def convert_project(
+    project: Project, request: FormatRequest, *, only: Collection[str] = (), reused: Mapping[str, str] | None = None
+) -> Conversion:
+    """Return the manifests of a loaded project. Raises WindlassError.
+
+    With `only`, the caller applies just these services, so the others are not built. `reused` has the images of earlier
+    builds by service, which are not built again.
+    """
     namespace = request.namespace or namespace_of(project.model)
     apply_set = f"compose-{namespace_of(project.model)}"
     if request.is_deletion:
@@ -55,13 +66,17 @@ async def convert(request: FormatRequest) -> Conversion:
 
         selector = _enabled_services(project)
         await _prepare_push(request, Conversion(translation.manifests, (), namespace, apply_set, selector, origin))
-        images = await build_images(project, request.client, namespace, push=request.may_write, report=request.report)
+        skipped = {name: UNBUILT_IMAGE for name in built if only and name not in only} | dict(reused or {})
+        images = await build_images(
+            project, request.client, namespace, push=request.may_write, report=request.report, skipped=skipped
+        )
         translation = _translate(project, request, survey, images)
     warnings = [*project.warnings, *(_located(project, warning) for warning in translation.warnings)]
     return Conversion(translation.manifests, warnings, namespace, apply_set, _enabled_services(project), origin)
 
 
-def _load(request: FormatRequest) -> Project:
+def load(request: FormatRequest, services: Collection[str] = ()) -> Project:
+    """Load a request's files. The profiles of `services` are enabled. Raises ComposeError."""
     options = request.options
     return load_project(
         {name or "compose.yaml": content for name, content in request.files.items()},
@@ -70,6 +85,8 @@ def _load(request: FormatRequest) -> Project:
         default_name="" if request.is_local else request.namespace,
         profiles=options.get("profile", ()),
         env_files=options.get("env-file", ()),
+        directory=options.get("project-directory", [""])[-1],
+        services=services,
     )
 
 

@@ -13,6 +13,7 @@ from windlass.plugin.interfaces.controller import Controller, ControllerContext,
 windlass_hookspec_versions = (1,)
 OPTIONS = {
     "project-name": "the project's name, instead of COMPOSE_PROJECT_NAME, the key `name` or the directory's name",
+    "project-directory": "the directory that relative paths start from, instead of that of the first file",
     "profile": "a profile to enable, instead of COMPOSE_PROFILES; repeatable",
     "env-file": "a file of variables, instead of COMPOSE_ENV_FILES or .env; repeatable",
 }

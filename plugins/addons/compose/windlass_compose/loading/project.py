@@ -51,7 +51,7 @@ class Project:
         return self._session.locate(keys)
 
 
-def load_project(
+def load_project(  # noqa: PLR0913 - Compose's options, each by keyword
     files: Mapping[str, bytes],
     source: Source,
     *,
@@ -59,18 +59,21 @@ def load_project(
     default_name: str = "",
     profiles: Sequence[str] = (),
     env_files: Sequence[str] = (),
+    directory: str = "",
+    services: Collection[str] = (),
 ) -> Project:
     """Load Compose files, given by path and content. Later files override earlier ones. Raises ComposeError.
 
-    `name`, `profiles` and `env_files` are Compose's `-p`, `--profile` and `--env-file`. `default_name` takes the place
-    of the directory's name, for a project that has no other.
+    `name`, `profiles`, `env_files` and `directory` are Compose's `-p`, `--profile`, `--env-file` and
+    `--project-directory`. `default_name` takes the place of the directory's name, for a project that has no other.
+    `services` are those that a command names, which enables their profiles.
     """
     session = Session(source)
     parsed = [parse_file(absolute_path(path, source), path, content, session) for path, content in files.items()]
     if not any(document.value for file in parsed for document in file.documents):
         raise ComposeError(f"{', '.join(files)}: the file is empty; add `services`")
     session.paths.update(file.path for file in parsed)
-    directory = posixpath.dirname(parsed[0].path)
+    directory = absolute_path(directory, source) if directory else posixpath.dirname(parsed[0].path)
     variables = project_variables(directory, env_files, session)
     name = _checked_name(name or variables.get(_NAME_VARIABLE, ""))
     if not name:
@@ -85,8 +88,9 @@ def load_project(
     variables[_NAME_VARIABLE] = name
     merged = Assembler(session, directory, variables).assemble(parsed)
     profiles = profiles or [profile.strip() for profile in variables.get("COMPOSE_PROFILES", "").split(",")]
+    named = [profile for one in services for profile in merged.get("services", {}).get(one, {}).get("profiles", ())]
     with session.locating():
-        model = _completed(merged | {"name": name}, variables, profiles, session)
+        model = _completed(merged | {"name": name}, variables, [*profiles, *named], session)
     disabled = [service for service in merged["services"] if service not in model["services"]]
     variables = session.included_variables | variables
     return Project(model, directory, variables, session.warnings, disabled, session, [file.path for file in parsed])

@@ -38,15 +38,22 @@ async def record_exits(runtime: RuntimeDriver, data_dir: Path) -> None:
 
     Call it before any container is stopped: one that exits with 0 on SIGTERM has not completed its work.
     """
-    exited: dict[str, list[ContainerStatus]] = defaultdict(list)
+    by_pod: dict[str, list[ContainerStatus]] = defaultdict(list)
     try:
         await runtime.start()
+        ready = {sandbox.id for sandbox in await runtime.list_pod_sandboxes() if sandbox.ready}
         for container in await runtime.list_containers():
-            if container.state is ContainerState.EXITED and (uid := container.labels.get(LABEL_UID)):
-                exited[uid].append(container)
-        for uid, containers in exited.items():
+            if uid := container.labels.get(LABEL_UID):
+                by_pod[uid].append(container)
+        for uid, containers in by_pod.items():
             history = PodHistory(history_path(data_dir, uid))
-            history.add(replace(c, sandbox_id="") for c in containers if not history.has_exited(c.id))
+            exited = [c for c in containers if c.state is ContainerState.EXITED]
+            history.add(replace(c, sandbox_id="") for c in exited if not history.has_exited(c.id))
+            for container in exited:
+                if container.sandbox_id in ready:
+                    history.add_own_exit(container)
+            # If the cleanup is aborted, their sandboxes outlive them.
+            history.interrupted.update(c.id for c in containers if c.state in MAY_RUN)
             history.save("Never")  # the pod's policy is not known here, and this one stores the most
     except Exception as error:  # noqa: BLE001 - isolation: `clean_up` reports a runtime that fails
         log.warning("exits_not_recorded", error=describe_error(error))

@@ -1,4 +1,4 @@
-"""The gates that hold back the pods of a Deployment or Job, or a Job's deadline, until another controller opens them.
+"""The gates that hold back the pods of a workload, or a Job's deadline, until another controller opens them.
 
 They are annotations, so a manifest with a gate also runs on Kubernetes, which does not wait.
 """
@@ -16,7 +16,7 @@ ADMITTED = "Admitted"
 
 
 def is_gated(workload: ObjView) -> bool:
-    """Return whether a Deployment or Job has a gate that was not opened for its present value."""
+    """Return whether a Deployment, DaemonSet or Job has a gate that was not opened for its present value."""
     annotations = annotations_of(workload)
     return GATE in annotations and annotations[GATE] != annotations.get(OPENED)
 

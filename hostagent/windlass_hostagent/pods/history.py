@@ -50,6 +50,8 @@ class PodHistory:
         """The ids of containers that were stopped for a new image or a resize. They restart under every policy."""
         self.interrupted: set[str] = set()
         """The ids of containers that were stopped for a failed probe or a lost sandbox. Exit code 0 is no success then."""
+        self.own_exits: set[str] = set()
+        """The ids of containers that are known to have exited by themselves. Only restart limits depend on that."""
         self.cause: TerminationReason | None = None
         """Why the node terminates the pod, if it does."""
         self._path = path
@@ -80,6 +82,12 @@ class PodHistory:
         self._attempts = {c.id: c for attempts in by_name.values() for c in attempts[-KEPT_ATTEMPTS:]}
         self.forced.intersection_update(self._attempts)
         self.interrupted.intersection_update(self._attempts)
+        self.own_exits.intersection_update(self._attempts)
+
+    def add_own_exit(self, container: ContainerStatus) -> None:
+        """Record a container whose sandbox has outlived it, unless the node stopped it or the runtime lost it."""
+        if container.reason != LOST and container.id not in self.interrupted:
+            self.own_exits.add(container.id)
 
     def has_exited(self, container_id: str) -> bool:
         """Return whether a container's exit is known."""
@@ -100,7 +108,11 @@ class PodHistory:
         """Store what forbids a start under this policy, if that has changed. Raises OSError."""
         if self._path is None or restart_policy == "Always":
             return
-        attempts = [c for c in self._attempts.values() if restart_policy == "Never" or _has_succeeded(c)]
+        attempts = [
+            c
+            for c in self._attempts.values()
+            if restart_policy == "Never" or _has_succeeded(c) or c.id in self.own_exits
+        ]
         fingerprint = self._fingerprint(attempts)
         if fingerprint != self._saved:
             _append(self._path, self._encode(attempts))
@@ -118,13 +130,15 @@ class PodHistory:
             self._path.unlink(missing_ok=True)
 
     def _fingerprint(self, attempts: Iterable[ContainerStatus]) -> tuple[Any, ...]:
-        return {(c.id, c.sandbox_id, c.state) for c in attempts}, set(self.forced), set(self.interrupted), self.cause
+        ids = set(self.forced), set(self.interrupted), set(self.own_exits)
+        return {(c.id, c.sandbox_id, c.state) for c in attempts}, ids, self.cause
 
     def _encode(self, attempts: Iterable[ContainerStatus]) -> str:
         stored = {
             "attempts": [asdict(replace(c, labels={})) for c in attempts],
             "forced": sorted(self.forced),
             "interrupted": sorted(self.interrupted),
+            "own_exits": sorted(self.own_exits),
             "cause": self.cause and asdict(self.cause),
         }
         return json.dumps(stored)
@@ -135,6 +149,7 @@ class PodHistory:
                 for entry in stored["attempts"]:
                     self._attempts[entry["id"]] = ContainerStatus(**{**entry, "state": ContainerState(entry["state"])})
                 self.forced, self.interrupted = set(stored["forced"]), set(stored["interrupted"])
+                self.own_exits = set(stored.get("own_exits", ()))
                 self.cause = stored["cause"] and TerminationReason(**stored["cause"])
         except FileNotFoundError:
             return

@@ -11,7 +11,9 @@ from windlass_hostagent.pods.history import PodHistory
 from windlass_hostagent.pods.observation import PodObservation, has_started, newest_ready
 from windlass_hostagent.pods.plan import spec_of
 from windlass_hostagent.pods.probes.table import ProbeTable
+from windlass_hostagent.pods.restart import SETTLE_SECONDS
 from windlass_hostagent.pods.steps.termination_message import read_message
+from windlass_kinds.objects.pods import restart_limits
 
 LONGEST_AGO_SECONDS = 24 * 3600.0
 
@@ -53,6 +55,7 @@ class Observer:
 
     async def observe(self, pod: Obj) -> PodObservation:
         """Return the current state. Raises RuntimeDriverError."""
+        began = self._context.clock.monotonic()
         containers: list[ContainerStatus] = []
         unusable: set[str] = set()
         for sandbox_id, last in sorted(self._known.items()):
@@ -71,6 +74,8 @@ class Observer:
         self._forget_others(containers)
         containers = [await self._with_message(pod, c, is_lost=c.id not in present) for c in containers]
         self._history.add(containers)
+        if restart_limits(pod):
+            self._record_own_exits(containers, newest_ready(sandboxes), began)
         ips = self._addresses(pod, sandboxes)
         self._probes.watch(pod, containers, ips[0] if ips else "")
         self._context.listeners.observe(pod, [c for c in containers if c.id in present], ips)
@@ -82,8 +87,15 @@ class Observer:
             ended=dict(self._ended),
             forced=frozenset(self._history.forced),
             interrupted=frozenset(self._history.interrupted),
+            own_exits=frozenset(self._history.own_exits),
             unusable=frozenset(unusable),
         )
+
+    def _record_own_exits(self, containers: Sequence[ContainerStatus], ready: SandboxStatus | None, now: float) -> None:
+        for container in containers:
+            is_settled = now - self._ended.get(container.id, now) >= SETTLE_SECONDS
+            if is_settled and ready and container.sandbox_id == ready.id:
+                self._history.add_own_exit(container)
 
     def _sync_log_files(self, pod: Obj, containers: Sequence[ContainerStatus]) -> None:
         if self._context.options.log_root is None:

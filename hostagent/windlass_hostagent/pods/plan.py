@@ -18,8 +18,9 @@ from windlass import Obj
 from windlass.apimachinery.meta import is_sidecar
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
 from windlass_hostagent.pod_fields import declared_containers, log_name, restart_policy
-from windlass_hostagent.pods.observation import LABEL_HASH, NOTHING, PodObservation, Waiting, has_started
-from windlass_hostagent.pods.restart import BackOff, remaining_seconds, should_restart
+from windlass_hostagent.pods.observation import LABEL_HASH, LOST, NOTHING, PodObservation, Waiting, has_started
+from windlass_hostagent.pods.restart import SETTLE_SECONDS, BackOff, remaining_seconds, should_restart
+from windlass_kinds.objects.pods import restart_limits
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,7 +135,21 @@ class _Planner:
             return False
         if last.id in self.observed.interrupted:
             return policy == "Never"
+        if self.is_final(last):
+            return last.id in self.observed.own_exits
         return not should_restart(policy, last.exit_code)
+
+    def is_final(self, last: ContainerStatus) -> bool:
+        """Return whether an exit is the last one under the container's restart limit, provided that it is its own."""
+        limit = restart_limits(self.pod).get(last.name)
+        if limit is None or last.reason == LOST or last.id in self.observed.forced | self.observed.interrupted:
+            return False
+        return last.exit_code == 0 or last.attempt >= limit
+
+    def has_finished(self, container: Obj, policy: str) -> bool:
+        """Return whether a container lets its pod finish. One that has used up its restart limit does not."""
+        last = self.observed.latest(container["name"])
+        return last is not None and self.is_done(last, policy) and not (policy == "Always" and last.exit_code)
 
     def consider(self, container: Obj, policy: str) -> None:
         """Start a container if it should be running, or stop it if it must be replaced."""
@@ -167,6 +182,9 @@ class _Planner:
             # A start that failed because its sandbox was stopping has been counted, so its number is used again.
             attempt = last.attempt + 1 if has_started(last) else last.attempt
             self.start.append(ContainerStart(container, attempt, restart=True))
+            return
+        if self.is_final(last):  # by then, it is known whether the exit was its own
+            self.wake = min(self.wake or SETTLE_SECONDS, SETTLE_SECONDS)
             return
         is_interrupted = last.id in self.observed.interrupted
         if last.id in self.observed.forced or is_outdated(container, last) or (is_interrupted and not last.attempt):
@@ -214,11 +232,7 @@ def plan_pod(pod: Obj, observed: PodObservation, back_offs: Mapping[str, BackOff
     planner = _Planner(pod, observed, back_offs, now)
     apps = spec.get("containers") or ()
     is_lost = policy == "Never" and observed.sandbox is None and bool(observed.containers)
-    if (
-        is_lost
-        or has_init_failed(pod, observed)
-        or all(planner.is_done(observed.latest(c["name"]), policy) for c in apps)
-    ):
+    if is_lost or has_init_failed(pod, observed) or all(planner.has_finished(c, policy) for c in apps):
         return PodPlan(finished=True, remove=planner.superseded())
     if observed.sandbox is None:
         return _plan_sandbox(observed)

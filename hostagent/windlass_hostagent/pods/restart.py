@@ -9,6 +9,8 @@ from dataclasses import dataclass
 INITIAL_SECONDS = 10.0
 MAX_SECONDS = 300.0
 RESET_SECONDS = 600.0
+SETTLE_SECONDS = 1.0
+"""An exit is the container's own if its sandbox outlives it by this long. A machine that shuts down stops both."""
 
 
 @dataclass(frozen=True, slots=True)

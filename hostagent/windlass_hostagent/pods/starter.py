@@ -15,6 +15,7 @@ from windlass_hostagent.pods.restart import BackOff, next_back_off, recovered_ba
 from windlass_hostagent.pods.steps.containers import create_container, start_container
 from windlass_hostagent.pods.steps.hooks import post_start
 from windlass_hostagent.pods.steps.termination import Terminator, pod_grace
+from windlass_kinds.objects.pods import restart_limits
 
 
 class Starter:
@@ -121,5 +122,7 @@ class Starter:
         """Stop a container whose postStart hook failed."""
         found = await self._context.runtime.container_status(container_id)
         if found is not None and found.state is ContainerState.RUNNING:
+            if restart_limits(pod):
+                self._history.interrupted.add(container_id)
             deadline = Deadline(self._context.clock, pod_grace(pod))
             await self._terminator.stop(pod, found, deadline, ip=ip, message="FailedPostStartHook")

@@ -34,6 +34,7 @@ from windlass_hostagent.pods.steps.termination import MIN_GRACE_SECONDS, Termina
 from windlass_hostagent.pods.steps.termination_message import remove_attempt, remove_pod_files
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
 from windlass_hostagent.static.manifest import is_static
+from windlass_kinds.objects.pods import restart_limits
 
 RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 30.0
@@ -289,7 +290,7 @@ class PodWorker:
         if self._deleted() or is_terminal(self.pod):
             return
         try:
-            self._history.save(restart_policy(self.pod))
+            self._history.save("OnFailure" if restart_limits(self.pod) else restart_policy(self.pod))
         except OSError as error:
             log.warning("pod_history_not_saved", pod_uid=self._uid, error=str(error))
 

@@ -11,6 +11,8 @@ from windlass_kinds.objects.workloads import comparable_template
 NUMBER = "deployment.kubernetes.io/revision"
 CHANGE_CAUSE = "kubernetes.io/change-cause"
 HASH_LABEL = "pod-template-hash"
+GATE_FAILED = "windlass.dev/gate-failed"
+GATE_KEYS = ("windlass.dev/gate", "windlass.dev/gate-opened", "windlass.dev/gate-waiting", GATE_FAILED)
 
 
 class Revision(NamedTuple):
@@ -25,13 +27,16 @@ class Revision(NamedTuple):
         return comparable_template(self.template) == comparable_template(workload["spec"]["template"])
 
     def restoring_patch(self, workload: Obj) -> list[Obj]:
-        """Return the JSON patch that gives the workload this template, and the change cause that describes it."""
-        annotations = {**annotations_of(workload), CHANGE_CAUSE: self.change_cause}
+        """Return the JSON patch that gives the workload this template, and the change cause that describes it.
+
+        It removes a gate, which was meant for the template that is replaced.
+        """
+        annotations = {**annotations_of(workload), CHANGE_CAUSE: self.change_cause, **dict.fromkeys(GATE_KEYS)}
         kept = {key: value for key, value in annotations.items() if value is not None}
-        # Only if the cause differs: the controller writes annotations too, and a stale copy would undo that.
-        has_other_cause = kept != annotations_of(workload)
-        cause = [{"op": "add", "path": "/metadata/annotations", "value": kept}] if has_other_cause else []
-        return [{"op": "replace", "path": "/spec/template", "value": self.template}, *cause]
+        # Only if they differ: the controller writes annotations too, and a stale copy would undo that.
+        is_changed = kept != annotations_of(workload)
+        changes = [{"op": "add", "path": "/metadata/annotations", "value": kept}] if is_changed else []
+        return [{"op": "replace", "path": "/spec/template", "value": self.template}, *changes]
 
 
 def revisions_of(scope: Scope, workload: Obj) -> dict[int, Revision]:

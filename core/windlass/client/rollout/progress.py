@@ -28,7 +28,7 @@ def progress_of(obj: Obj) -> Progress:
     """Return the progress of an object whose group and kind are in `KINDS`."""
     if obj["metadata"].get("deletionTimestamp"):
         return Progress("is being deleted", failed=True)
-    if obj["kind"] in ("Deployment", "Job") and is_gated(obj):
+    if obj["kind"] in ("DaemonSet", "Deployment", "Job") and is_gated(obj):
         annotations = annotations_of(obj)
         return Progress(annotations.get(WAITING) or annotations.get(FAILED) or "waiting for its gate to open")
     if not is_observed(obj):
@@ -57,6 +57,8 @@ def _deployment(obj: Obj, status: Obj) -> Progress:
     if obj["spec"].get("paused"):
         return Progress("paused", done=True)
     wanted = obj["spec"]["replicas"]
+    if is_condition_true(status.get("conditions"), "Completed") and status.get("replicas") == wanted:
+        return Progress("complete", done=True)
     return _replicas(
         wanted,
         updated=status.get("updatedReplicas", 0),

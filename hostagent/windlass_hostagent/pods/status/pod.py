@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from windlass import Obj
-from windlass.apimachinery.meta import annotations_of, is_sidecar
+from windlass.apimachinery.meta import annotations_of, is_being_deleted, is_sidecar
 from windlass_hostagent.pod_fields import is_terminal, restart_policy
 from windlass_hostagent.pods.observation import NodeFacts, PodObservation, Waiting
 from windlass_hostagent.pods.plan import has_init_failed, has_succeeded, pending_init
@@ -13,6 +13,7 @@ from windlass_hostagent.pods.status import conditions
 from windlass_hostagent.pods.status.containers import build_container_status, has_run, lost_state, sorted_by_name
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
 from windlass_kinds.core.v1.pods.qos import pod_qos_class
+from windlass_kinds.objects.pods import COMPLETED, restart_limits
 
 READINESS_GATE = "windlass.dev/readiness-gate"
 """One more readiness gate. Unlike the field, it does not block the pod on a cluster that lacks its controller."""
@@ -45,6 +46,8 @@ def build_status(
     phase = _phase(pod, observed, apps, ending)
     if cause and phase != "Succeeded":
         status.update(reason=cause.reason, message=cause.message)
+    elif phase == "Succeeded" and restart_limits(pod) and not (cause or is_being_deleted(pod)):
+        status["reason"] = COMPLETED
     incomplete = _incomplete(pod, observed, init, apps)
     is_networked = ending is None and observed.sandbox is not None and bool(observed.ips)
     built = [
@@ -147,7 +150,9 @@ def _readiness(pod: Obj, phase: str, init: Sequence[Obj], apps: Sequence[Obj]) -
     spec = pod["spec"]
     existing = {c["type"]: c for c in (pod.get("status") or {}).get("conditions") or ()}
     sidecars = [s for c, s in zip(spec.get("initContainers") or (), init, strict=True) if is_sidecar(c)]
-    containers_ready = conditions.containers_ready_condition(phase, [*sidecars, *apps])
+    limits = restart_limits(pod)
+    working = [s for s in apps if s["name"] not in limits or s["state"].get("terminated", {}).get("exitCode") != 0]
+    containers_ready = conditions.containers_ready_condition(phase, [*sidecars, *(working or apps)])
     gates = [g["conditionType"] for g in spec.get("readinessGates") or ()]
     if annotated := annotations_of(pod).get(READINESS_GATE):
         gates.append(annotated)

@@ -1,4 +1,4 @@
-"""Public rules of pods: resource requests, users, node selection and the downward API."""
+"""Public rules of pods: resource requests, users, restart limits, node selection and the downward API."""
 
 from windlass.apimachinery.meta import is_sidecar
 from windlass_kinds.core.v1.containers.security_validation import validate_user
@@ -6,3 +6,4 @@ from windlass_kinds.rules.downward_values import field_value, resource_value
 from windlass_kinds.rules.node_selection import matches_node
 from windlass_kinds.rules.pod_references import TOKEN_MOUNT_PATH
 from windlass_kinds.rules.pod_resources import CPU, pod_requests, reserved_spec, resource_amount
+from windlass_kinds.rules.restart_limits import COMPLETED, has_completed, has_failed_for_good, restart_limits

@@ -18,10 +18,12 @@ from windlass.client.rollout import wait_until_ready
 from windlass.client.rollout.progress import progress_of
 from windlass.clock import SystemClock, rfc3339_micro
 from windlass.commands import Scope, Target, scoped_command
+from windlass.objects import annotations_of
 from windlass_cli.describe.outline import outline
 from windlass_cli.describe.pods import pod_template
-from windlass_cli.revisions import Revision, revisions_of
+from windlass_cli.revisions import GATE_FAILED, Revision, revisions_of
 from windlass_cli.toolkit.options import AppGroup, Timeout
+from windlass_kinds.objects.workloads import is_gated
 
 FIELD_MANAGER = "windlass-rollout"
 """`windlass apply` takes fields back from this manager without a conflict."""
@@ -104,7 +106,7 @@ def undo(scope: Scope, target: Target, workload: Obj, *, to_revision: int, dry_r
     if not to_revision and not earlier:
         raise WindlassError(f"{target.label} has no earlier revision")
     revision = _numbered(target, revisions, to_revision or earlier[-1])
-    if revision.is_current(workload):
+    if revision.is_current(workload) and not is_gated(workload):
         click.echo(f"{target.label} skipped rollback (current template already matches revision {revision.number})")
         return
     scope.patch(scope.path(target), revision.restoring_patch(workload), FIELD_MANAGER, "json-patch", dry_run=dry_run)
@@ -117,8 +119,22 @@ def restart(scope: Scope, target: Target, workload: Obj) -> None:
     """Replace all pods, as in a rolling update."""
     _reject_paused(target, workload)
     annotations = {RESTARTED_AT: rfc3339_micro(SystemClock().now())}
+    if is_gated(workload) and GATE_FAILED in annotations_of(workload):
+        _drop_blocked_change(scope, target, workload)
+    elif is_gated(workload):
+        click.echo(f"note: {target.label} restarts when it is no longer {progress_of(workload).message}", err=True)
     scope.patch(scope.path(target), {"spec": {"template": {"metadata": {"annotations": annotations}}}}, FIELD_MANAGER)
     click.echo(f"{target.label} restarted")
+
+
+def _drop_blocked_change(scope: Scope, target: Target, workload: Obj) -> None:
+    """Return to the revision that runs. A restart would otherwise wait behind a gate that does not open."""
+    cause, revisions = annotations_of(workload)[GATE_FAILED], revisions_of(scope, workload)
+    if not revisions or workload["kind"] != "Deployment":
+        raise WindlassError(f"{target.label} cannot restart: {cause}; fix that, and apply it again")
+    running = revisions[max(revisions)]
+    scope.patch(scope.path(target), running.restoring_patch(workload), FIELD_MANAGER, "json-patch")
+    click.echo(f"note: {target.label} stays at revision {running.number} until the next apply: {cause}", err=True)
 
 
 @scoped_command()

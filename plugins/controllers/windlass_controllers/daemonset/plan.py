@@ -12,6 +12,7 @@ from windlass.objects import is_being_deleted, labels_of
 from windlass_controllers.daemonset.nodes import node_eligibility, node_of
 from windlass_controllers.pods import phase_of, pod_count, seconds_until_available
 from windlass_controllers.revisions import HASH_LABEL
+from windlass_kinds.objects.workloads import is_gated
 
 BURST = 250  # kube-controller-manager's limit per sync
 
@@ -71,6 +72,8 @@ def is_new(pod: Mapping[str, Any], revision_hash: str) -> bool:
 def plan_daemons(daemon_set: Mapping[str, Any], views: Sequence[NodeView], revision_hash: str, age: Age) -> DaemonPlan:
     """Return the pods to create and delete. At most 250 are created per sync."""
     plan = DaemonPlan()
+    if is_gated(daemon_set):
+        return plan
     wanting = [view for view in views if view.should_run]
     unavailable, surge = bounds(daemon_set, len(wanting))
     rolling = (daemon_set["spec"].get("updateStrategy") or {}).get("type", "RollingUpdate") == "RollingUpdate"

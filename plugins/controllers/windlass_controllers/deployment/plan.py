@@ -31,6 +31,8 @@ from windlass_controllers.deployment.status import PROGRESSING, is_complete, pla
 from windlass_controllers.pods import wanted_replicas
 from windlass_kinds.objects.workloads import is_gated
 
+GATE_FAILED = "windlass.dev/gate-failed"
+
 
 @dataclass(frozen=True, slots=True)
 class Observed:
@@ -63,7 +65,9 @@ def plan_deployment(observed: Observed) -> DeploymentPlan:
     new = find_new(deployment, sets)
     old = old_sets(sets, new)
     if not is_being_deleted(deployment):
-        if deployment["spec"].get("paused") or is_gated(deployment) or is_resize(deployment, sets):
+        if is_gated(deployment):
+            _resize(plan, deployment, _sizes_behind_gate(deployment, new, old), sets)
+        elif deployment["spec"].get("paused") or is_resize(deployment, sets):
             _resize(plan, deployment, plan_resize(deployment, new, old), sets)
         elif is_rolling(deployment):
             _roll(plan, deployment, new, old)
@@ -78,6 +82,16 @@ def plan_deployment(observed: Observed) -> DeploymentPlan:
         deployment, shown, all_sets, observed.now, progress=plan.progress, age=observed.age
     )
     return plan
+
+
+def _sizes_behind_gate(deployment: Obj, new: Obj | None, old: Sequence[Obj]) -> Sizes:
+    """Scale what runs. If nothing does, the last revision starts only once the gate has failed, and not while it waits."""
+    sets = [*old, *([new] if new is not None else [])]
+    if any(map(wanted_replicas, sets)):
+        return plan_resize(deployment, new, old)
+    if not sets or GATE_FAILED not in annotations_of(deployment):
+        return {}
+    return {max(sets, key=lambda rs: number(rs, REVISION))["metadata"]["uid"]: wanted_replicas(deployment)}
 
 
 def _clean_up(plan: DeploymentPlan, deployment: Obj, new: Obj | None, old: Sequence[Obj]) -> None:

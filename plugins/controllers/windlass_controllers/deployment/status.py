@@ -7,16 +7,18 @@ from typing import Any
 from windlass import Obj
 from windlass.apimachinery.meta import get_condition
 from windlass.clock import Age, rfc3339, wall_age
-from windlass.objects import find_condition, remove_condition, set_condition
+from windlass.objects import find_condition, is_condition_true, remove_condition, set_condition
 from windlass_controllers.deployment.replicasets import total
 from windlass_controllers.deployment.rolling import surge_and_unavailable
 from windlass_controllers.pods import wanted_replicas
+from windlass_kinds.objects.pods import COMPLETED
 from windlass_kinds.objects.workloads import is_gated
 
 AVAILABLE, PROGRESSING, FAILURE = "Available", "Progressing", "ReplicaFailure"
 NEW_AVAILABLE, TIMED_OUT = "NewReplicaSetAvailable", "ProgressDeadlineExceeded"
 PAUSED, RESUMED = "DeploymentPaused", "DeploymentResumed"
 GATED = "DeploymentGated"
+ALL_COMPLETED = {"type": COMPLETED, "status": "True", "reason": "PodsCompleted", "message": "Its pods exited with 0."}
 
 
 def counts(deployment: Mapping[str, Any], new: Obj | None, all_sets: Sequence[Obj]) -> Obj:
@@ -68,6 +70,10 @@ def plan_status(
     else:
         update = {key: failure[key] for key in ("type", "status", "reason", "message") if key in failure}
         conditions = _with(conditions, update, moment)
+    if new is not None and is_condition_true((new.get("status") or {}).get("conditions"), COMPLETED):
+        conditions = _with(conditions, ALL_COMPLETED, moment)
+    else:
+        conditions = remove_condition(conditions, COMPLETED)
     status["conditions"] = conditions
     return status, _seconds_to_deadline(deployment, conditions, status, age)
 

@@ -2,7 +2,7 @@
 
 import heapq
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
@@ -10,7 +10,14 @@ from typing import Any
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
 from windlass.clock import Age, rfc3339, wall_age
-from windlass.objects import annotations_of, find_condition, labels_of, remove_condition, set_condition
+from windlass.objects import (
+    annotations_of,
+    find_condition,
+    is_being_deleted,
+    labels_of,
+    remove_condition,
+    set_condition,
+)
 from windlass_controllers.pods import (
     Pod,
     is_active,
@@ -20,6 +27,7 @@ from windlass_controllers.pods import (
     seconds_until_available,
     wanted_replicas,
 )
+from windlass_kinds.objects.pods import COMPLETED, has_completed
 
 BURST = 500  # kube-controller-manager's limit per sync
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
@@ -34,13 +42,30 @@ class ReplicaPlan:
     delete: Sequence[Obj] = ()
 
 
-def plan_replicas(replica_set: Mapping[str, Any], owned: Iterable[Obj], now: datetime) -> ReplicaPlan:
+def plan_replicas(replica_set: Mapping[str, Any], owned: Sequence[Obj], now: datetime) -> ReplicaPlan:
     """Compare the desired replicas with the active pods. At most 500 pods change per sync."""
     active = [pod for pod in owned if is_active(pod)]
-    missing = wanted_replicas(replica_set) - len(active)
+    completed = completed_pods(replica_set, owned)
+    if surplus := [pod for pod in owned if _is_result(pod) and pod["metadata"]["name"] not in completed]:
+        return ReplicaPlan(delete=surplus[:BURST])
+    missing = wanted_replicas(replica_set) - len(active) - len(completed)
     if missing >= 0:
         return ReplicaPlan(create=min(missing, BURST))
     return ReplicaPlan(delete=rank_for_deletion(active, now, min(-missing, BURST)))
+
+
+def completed_pods(replica_set: Mapping[str, Any], owned: Sequence[Obj]) -> list[str]:
+    """Return the names of the pods that have done a replica's work. The status remembers them after their deletion.
+
+    Scaling down forgets them, so their work is done again when the ReplicaSet is scaled up.
+    """
+    condition = find_condition((replica_set.get("status") or {}).get("conditions"), COMPLETED) or {}
+    names = [*condition.get("message", "").split(), *(pod["metadata"]["name"] for pod in owned if _is_result(pod))]
+    return list(dict.fromkeys(names))[: wanted_replicas(replica_set)]
+
+
+def _is_result(pod: Pod) -> bool:
+    return has_completed(pod) and not is_being_deleted(pod)
 
 
 def rank_for_deletion(pods: Sequence[Obj], now: datetime, limit: int = BURST) -> list[Obj]:
@@ -96,7 +121,7 @@ def new_pod(replica_set: Mapping[str, Any], suffix: str) -> Obj:
 
 def plan_status(
     replica_set: Mapping[str, Any],
-    owned: Iterable[Obj],
+    owned: Sequence[Obj],
     now: datetime,
     failure: tuple[str, str] | None,
     age: Age | None = None,
@@ -107,12 +132,13 @@ def plan_status(
     """
     spec, before = replica_set["spec"], replica_set.get("status") or {}
     template_labels = labels_of(spec.get("template") or {})
-    active = [pod for pod in owned if is_active(pod)]
+    active, completed = [pod for pod in owned if is_active(pod)], completed_pods(replica_set, owned)
     age = age or wall_age(now)
     waits = [seconds_until_available(pod, int(spec.get("minReadySeconds") or 0), age) for pod in active]
+    waits += [0.0] * len(completed)  # a rollout must not wait for them
     status: Obj = {
-        "replicas": len(active),
-        "fullyLabeledReplicas": sum(template_labels.items() <= labels_of(pod).items() for pod in active),
+        "replicas": len(waits),
+        "fullyLabeledReplicas": len(completed) + sum(template_labels.items() <= labels_of(p).items() for p in active),
         "readyReplicas": sum(wait is not None for wait in waits),
         "availableReplicas": sum(wait == 0 for wait in waits),
         "observedGeneration": replica_set["metadata"].get("generation", 0),
@@ -125,6 +151,12 @@ def plan_status(
             # Keep the first message. Each error names another pod, and writing it would trigger another attempt.
             condition["message"] = known.get("message") or ""
         conditions = set_condition(before.get("conditions"), condition, rfc3339(now))
+    if completed:
+        is_all = len(completed) == wanted_replicas(replica_set)
+        record = {"type": COMPLETED, "status": str(is_all), "reason": "PodsCompleted", "message": " ".join(completed)}
+        conditions = set_condition(conditions, record, rfc3339(now))
+    else:
+        conditions = remove_condition(conditions, COMPLETED)
     if conditions:
         status["conditions"] = conditions
     return status, min((wait for wait in waits if wait), default=None)

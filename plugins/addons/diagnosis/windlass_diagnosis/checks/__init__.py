@@ -5,6 +5,7 @@ moment counts only after a delay, which each module states, and pods that are be
 """
 
 from windlass.apis.resources import (
+    DAEMONSETS,
     DEPLOYMENTS,
     HORIZONTALPODAUTOSCALERS,
     INGRESSES,
@@ -20,7 +21,7 @@ from windlass_diagnosis.owners import WORKLOADS
 
 BUILT_IN = (
     Check("nodes", NODES, nodes.examine),
-    *(Check("gates", resource, gates.examine) for resource in (DEPLOYMENTS, JOBS)),
+    *(Check("gates", resource, gates.examine) for resource in (DEPLOYMENTS, DAEMONSETS, JOBS)),
     Check("pods", PODS, pods.examine),
     *(Check("workloads", resource, workloads.examine) for resource in WORKLOADS.values()),
     Check("jobs", JOBS, jobs.examine),

@@ -10,6 +10,7 @@ from windlass_diagnosis.containers import Container, containers_of
 from windlass_diagnosis.problem import CERTAIN_SECONDS, Problem
 from windlass_diagnosis.reader import ClusterReader
 from windlass_diagnosis.wording import command, counted, duration, event_line
+from windlass_kinds.objects.pods import has_failed_for_good, restart_limits
 
 RECOVERY_SECONDS, MAX_RECOVERY_SECONDS = 10.0, 60.0
 """A crash loop has ended when the container has run this much longer than the last time, or for the maximum."""
@@ -38,6 +39,7 @@ def is_crashing(container: Container, cluster: ClusterReader) -> bool:
         return False
     if container.state("terminated"):
         is_done = container.is_init or container.pod["spec"].get("restartPolicy") != "Always"
+        is_done = is_done or container.name in restart_limits(container.pod)
         return container.restarts >= 1 and not (is_done and last["exitCode"] == 0)
     last_run = abs(cluster.seconds_since(last.get("startedAt")) - cluster.seconds_since(last.get("finishedAt")))
     this_run = cluster.seconds_since(container.state("running").get("startedAt"))
@@ -130,6 +132,7 @@ def classify(container: Container) -> Problem:
     if code == 128 + signal.SIGKILL and (limit := container.memory_limit):  # Docker can miss an OOM kill
         fix = f"It may have exceeded its memory limit of {limit}. Otherwise: {fix}"
     is_restarted = container.pod["spec"].get("restartPolicy") != "Never"
+    is_restarted = is_restarted and not has_failed_for_good(container.pod, container.status)
     reason = "CrashLoop" if is_restarted else "ContainerFailed"
     if container.is_init:
         reason = "InitContainerFailed"

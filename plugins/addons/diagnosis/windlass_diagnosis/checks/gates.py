@@ -1,4 +1,4 @@
-"""Deployments and Jobs whose pods are held back by a gate, as for Compose's `depends_on`."""
+"""Workloads whose pods are held back by a gate, as for Compose's `depends_on`."""
 
 from collections.abc import Iterator
 

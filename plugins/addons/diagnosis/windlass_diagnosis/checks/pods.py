@@ -13,7 +13,7 @@ from windlass_diagnosis.owners import is_being_replaced, is_observed, owners_of
 from windlass_diagnosis.problem import CERTAIN_SECONDS, Finding, Pending, Problem
 from windlass_diagnosis.reader import ClusterReader
 from windlass_diagnosis.wording import command, duration, event_line
-from windlass_kinds.objects.pods import is_sidecar
+from windlass_kinds.objects.pods import has_failed_for_good, is_sidecar
 
 UNEXPLAINED_SECONDS = 300.0
 """A pod that is not ready by then is reported even if no check finds a cause."""
@@ -21,6 +21,7 @@ EVICTION_SECONDS = 300.0
 """How long an evicted pod is reported after its workload has replaced it."""
 REPLACEMENT_SECONDS = 15.0
 READINESS_GATE = "windlass.dev/readiness-gate"
+AGAIN = "It is not restarted until it is deployed again."
 
 
 async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
@@ -110,6 +111,9 @@ def _stage(pod: Obj, containers: Sequence[Container]) -> str:
 async def _container_problems(container: Container, owners: Sequence[Obj], cluster: ClusterReader) -> list[Problem]:
     if container.waiting_reason in images.REASONS:
         return [await images.unavailable(container, cluster)]
+    if has_failed_for_good(container.pod, container.status):
+        problem = await exits.explain(container, cluster)
+        return [replace(problem, fix=f"{problem.fix} {AGAIN}", grace_seconds=CERTAIN_SECONDS)]
     if exits.is_crashing(container, cluster):
         stopped = await probes.killed(container, cluster) or await exits.failed_hook(container, cluster)
         problem = stopped or await exits.explain(container, cluster)

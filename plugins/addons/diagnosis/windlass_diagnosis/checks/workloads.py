@@ -25,7 +25,7 @@ async def examine(workload: Obj, cluster: ClusterReader) -> AsyncIterator[Findin
     """Yield why the API server rejects a workload's pods."""
     if (get_controller_of(workload) or {}).get("kind") == "Deployment":
         return  # a Deployment repeats the condition of its ReplicaSet
-    if workload["kind"] in ("Deployment", "Job") and is_gated(workload):
+    if workload["kind"] in ("Deployment", "DaemonSet", "Job") and is_gated(workload):
         return  # the check of gates gives the reason
     existing, wanted = workload.get("status", {}).get("replicas", 0), workload["spec"].get("replicas", 0)
     if existing < wanted:

@@ -18,6 +18,8 @@ class MountPoint:
     path: str
     kind: str
     source: str
+    root: str = "/"
+    """The directory of the file system that a bind mount shows."""
 
 
 def can_mount() -> bool:
@@ -64,7 +66,8 @@ def mount_points(text: str | None = None, *, containing: str = "") -> list[Mount
             continue
         before, _, after = line.partition(" - ")
         kind, source = after.split(" ")[:2]
-        found.append(MountPoint(_unescaped(before.split(" ")[4]), kind, _unescaped(source)))
+        root, path = map(_unescaped, before.split(" ")[3:5])
+        found.append(MountPoint(path, kind, _unescaped(source), root))
     return found
 
 

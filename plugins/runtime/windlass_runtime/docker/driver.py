@@ -35,7 +35,6 @@ from windlass.plugin.interfaces.runtime import (
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_runtime.docker import cdi, mount_check, signals, translate
 from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, DockerApiError, DockerEngine, NotFound
-from windlass_runtime.docker.filling import fill_volumes
 from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
 from windlass_runtime.docker.inventory import LISTING_SECONDS, Inventory
@@ -45,6 +44,7 @@ from windlass_runtime.docker.processes import Processes
 from windlass_runtime.docker.scratch import Scratch
 from windlass_runtime.docker.stats import StatsReader
 from windlass_runtime.docker.users import Users
+from windlass_runtime.docker.volumes import fill_volumes, mount_as_volumes
 from windlass_runtime.linux import capabilities
 from windlass_runtime.oom import lowest_oom_score_adj
 from windlass_runtime.owned_images import OwnedImages
@@ -241,6 +241,7 @@ class DockerDriver:
         config = replace(config, mounts=[await with_possible_propagation(mount) for mount in config.mounts])
         await fill_volumes(self._scratch, config)
         body = translate.container_body(await self._users.resolve(config), place)
+        await mount_as_volumes(self._engine, body["HostConfig"]["Mounts"])
         async with self._slots.take():
             try:
                 container_id = await self._create(name, body, "CreateContainerError")

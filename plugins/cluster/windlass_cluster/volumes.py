@@ -1,4 +1,6 @@
-"""Name the data that `windlass down --purge` would delete. It reads only the disk, because the API may be down."""
+"""Name the data that `windlass down --purge` would delete or leave. It reads only the disk, because the API may be down."""
+
+import os
 
 from windlass.cli.local.datadir import DataDir
 from windlass.plugin.hostfs.files import read_or_empty
@@ -6,6 +8,8 @@ from windlass.plugin.hostfs.files import read_or_empty
 CLAIM_NAMES = "agent/*/claim-names/[!.]*"
 """The agents' records: each has the name of a volume, and contains NAMESPACE/NAME of its claim."""
 VOLUMES, SNAPSHOTS = "agent/*/volumes/*/pvc-*", "agent/*/volumes/*/.snapshots/[!.]*"
+RETAINED_NOTES = "agent/*/volumes/local/.retained/[!.]*"
+"""Each has a path outside the data directory, and on the next line what to know about it."""
 
 
 def describe_volumes(data_dir: DataDir) -> list[str]:
@@ -15,6 +19,12 @@ def describe_volumes(data_dir: DataDir) -> list[str]:
     described = {f"claim {claims[name]}" if claims.get(name) else f"volume {name}" for name in volumes}
     snapshots = {f"snapshot {path.stem}" for path in data_dir.root.glob(SNAPSHOTS)}
     return sorted(described | snapshots)
+
+
+def describe_retained(data_dir: DataDir) -> list[str]:
+    """Return the notes about the volumes that a purge leaves."""
+    records = (read_or_empty(path).partition("\n") for path in data_dir.root.glob(RETAINED_NOTES))
+    return sorted({note for path, _, note in records if os.path.lexists(path)})
 
 
 def purge_command(data_dir: DataDir) -> str:

@@ -8,14 +8,16 @@ found by its name, in the driver's present folder.
 """
 
 import asyncio
+import hashlib
 import json
 import shutil
 from collections.abc import AsyncIterator, Callable, Mapping
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from weakref import WeakValueDictionary
 
 from windlass import Obj, VolumeDriverError
+from windlass.objects import annotations_of
 from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.files import make_directories, sync_directory, write_atomically
 from windlass.plugin.hostfs.threads import in_own_thread
@@ -45,6 +47,7 @@ HOSTPATH_PROVISIONER = "windlass.dev/hostpath"
 EXHAUSTED = "ResourceExhausted"
 # These names are stored in existing data directories, and must not change.
 RESERVATIONS, SNAPSHOTS = ".promises", ".snapshots"
+RETAINED, RETAINED_NOTES = "windlass.dev/retained", ".retained"
 FOLLOWED_PARTS = 3
 """The end of a provisioned volume's path that is the same in every data directory: `volumes/local/NAME`."""
 
@@ -80,7 +83,16 @@ class LocalDriver(UnstagedDriver):
         if path != recorded:
             with driver_errors():
                 await in_own_thread(moved.check_copy, Path(recorded), Path(path))
+        if note := annotations_of(request.persistent_volume).get(RETAINED):
+            with suppress(OSError):  # the volume works without it, also on a full disk
+                await asyncio.to_thread(self._note_retained, path, note)
         return await publish(request, path)
+
+    def _note_retained(self, path: str, note: str) -> None:
+        """Record data that outlasts the cluster, so that `windlass down --purge` can name it without the API."""
+        make_directories(self._root, mode=0o711)
+        name = hashlib.sha256(path.encode()).hexdigest()
+        write_atomically(self._root / RETAINED_NOTES / name, f"{path}\n{note}", sync=True)
 
     async def node_unpublish_volume(self, target: str) -> None:
         """Unmount it from the pod."""

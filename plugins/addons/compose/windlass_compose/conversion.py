@@ -15,6 +15,7 @@ from windlass_compose.local_files import LocalFiles
 from windlass_compose.markers import VOLUME_LABEL
 from windlass_compose.origin import origin_of
 from windlass_compose.survey.deployed import read_deployed
+from windlass_compose.survey.docker import survey_docker
 from windlass_compose.translation import (
     SERVICE_LABEL,
     Translation,
@@ -93,7 +94,8 @@ def load(request: FormatRequest, services: Collection[str] = ()) -> Project:
 async def _survey(project: Project, request: FormatRequest, namespace: str) -> Survey:
     if request.client is None:
         return Survey()
-    return Survey(await read_deployed(request.client, namespace, project.model["name"]))
+    survey = Survey(await read_deployed(request.client, namespace, project.model["name"]))
+    return replace(survey, docker=await survey_docker(request.client, project, survey.node))
 
 
 def _translate(project: Project, request: FormatRequest, survey: Survey, images: dict[str, str]) -> Translation:

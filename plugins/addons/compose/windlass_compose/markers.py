@@ -6,6 +6,7 @@ from windlass.objects import labels_of
 PROJECT_LABEL = "compose.windlass.dev/project"
 SERVICE_LABEL = "compose.windlass.dev/service"
 VOLUME_LABEL = "compose.windlass.dev/volume"
+DOCKER_VOLUME = "compose.windlass.dev/docker-volume"
 GUEST_PREFIX = "guest.compose.windlass.dev/"
 """Names a service that runs in the pod of another one, as with `network_mode: service:NAME`."""
 NETWORK_PREFIX = "network.compose.windlass.dev/"
@@ -26,6 +27,7 @@ GATE_WAITING = "windlass.dev/gate-waiting"
 GATE_FAILED = "windlass.dev/gate-failed"
 
 # Read by the host agent.
+RETAINED = "windlass.dev/retained"
 READINESS_GATE = "windlass.dev/readiness-gate"
 OWN_NAMES = "windlass.dev/own-names"
 USERS = "windlass.dev/users"

@@ -35,6 +35,7 @@ from windlass_api.manifests.results import Result
 from windlass_api.manifests.subrequests import Subrequests
 
 HOLDS_DATA = "windlass.dev/holds-data"
+RETAINED = "windlass.dev/retained"
 
 
 class Pruner:
@@ -131,6 +132,8 @@ class Pruner:
                 result.action = "kept"
             else:
                 await self._delete(result, member, "pruned" if wanted else "deleted")
+            if member.identity.group_kind == "PersistentVolume" and not result.error:
+                result.hint = annotations_of(member.obj).get(RETAINED, result.hint)
             results.append(result)
         return self._at_risk(others)
 
@@ -146,6 +149,8 @@ class Pruner:
     def _search(self, wanted: Collection[Identity]) -> MemberSearch:
         kinds = listed_in(self._parent, KINDS) | {identity.group_kind for identity in wanted}
         kinds.discard("Namespace")  # only cluster administrators may list them
+        if not self._set.delete_data:
+            kinds.discard("PersistentVolume")  # likewise, and they would be kept
         namespaces = listed_in(self._parent, NAMESPACES) | {identity.namespace for identity in wanted}
         return MemberSearch(self._subrequests, kinds, (namespaces | {self._set.namespace}) - {""})
 

@@ -22,7 +22,7 @@ from windlass_cluster.lifecycle.zookeeper import stop_member
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.rollout_helper import stop_helper
-from windlass_cluster.volumes import describe_volumes
+from windlass_cluster.volumes import describe_retained, describe_volumes
 from windlass_cluster.zookeeper.member_dir import MemberDir
 
 POD_GRACE_SECONDS = 30.0
@@ -108,6 +108,8 @@ def _purge(cluster: Cluster, data_dir: DataDir) -> None:
         _warn_if_still_member(cluster, member_dir)
     # The generated credentials may also open a tree in the user's own ensemble, from an earlier --store.
     keeps_credentials = not (cluster.has_member or member_dir.exists) or has_used_own_ensemble(data_dir.root)
+    for note in describe_retained(data_dir):
+        click.echo(note)
     purge_data_dir(cluster, data_dir, keep=[data_dir.zookeeper_credentials] if keeps_credentials else [])
 
 

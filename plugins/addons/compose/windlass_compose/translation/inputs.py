@@ -7,6 +7,7 @@ from typing import Protocol
 
 from windlass import Obj, WindlassError
 from windlass.objects import annotations_of
+from windlass_compose.translation.takeover.facts import Docker
 
 
 class TranslationError(WindlassError):
@@ -92,6 +93,7 @@ class Survey:
     deployed: Deployed = field(default_factory=Deployed)
     node: str = ""
     """The node that has this machine's files, if the project may mount them."""
+    docker: Docker | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,6 +18,7 @@ from windlass_compose.translation.resources import add_resources
 from windlass_compose.translation.security import add_security
 from windlass_compose.translation.storage.mounts import add_mounts
 from windlass_compose.translation.storage.record import record_manifests
+from windlass_compose.translation.takeover.volumes import take_over
 from windlass_compose.translation.workloads import add_metadata, build_workload, choose_kind
 
 MAX_SERVICES = 250
@@ -48,6 +49,7 @@ def translate(
     project.drafts.update({name: Draft(project, name, source) for name, source in services.items()})
     for draft in project.drafts.values():
         _assemble(draft, (images or {}).get(draft.name, ""))
+    persistent_volumes = take_over(project)
     shared_names = add_names(project)
     add_waiting(project)
     colocate(project)
@@ -57,6 +59,7 @@ def translate(
     manifests = [
         {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": project.namespace}},
         *record_manifests(project),
+        *persistent_volumes,
         *project.claims.values(),
         *shared_names,
         *(manifest for draft in project.drafts.values() for manifest in draft.objects),

@@ -2,6 +2,7 @@
 
 import posixpath
 import re
+from collections.abc import Mapping
 
 from windlass import Obj
 from windlass.objects import from_bytes, int_value
@@ -33,11 +34,9 @@ def claim(project: Project, name: str, settings: Obj | None = None) -> Obj:
 
 def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
     """Mount a named or anonymous volume. `owner` is the service that lists it, which differs with `volumes_from`."""
-    if use.get("source"):
-        source = _named(draft, use["source"])
-    else:
-        # Compose keeps an anonymous volume when it recreates a container.
-        source = claim(draft.project, f"{owner.object_name}--{digest_of(posixpath.normpath(use['target']))}")
+    key = use.get("source")
+    # Compose keeps an anonymous volume when it recreates a container.
+    source = _named(draft, key) if key else claim(draft.project, anonymous_claim_name(owner, use["target"]))
     options = use.get("volume") or {}
     read_only = bool(use.get("read_only"))
     mount = draft.mount(source, use["target"], read_only=read_only, sub_path=options.get("subpath", ""))
@@ -47,12 +46,17 @@ def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
         draft.annotations[FILL_VOLUMES] = " ".join(sorted(filled))
 
 
+def anonymous_claim_name(owner: Draft, target: str) -> str:
+    """Return the name of the claim for a service's anonymous volume."""
+    return f"{owner.object_name}--{digest_of(posixpath.normpath(target))}"
+
+
 def _named(draft: Draft, key: str) -> Obj:
     project = draft.project
     definition = project.definition("volumes", key)
     if options := definition.get("driver_opts"):
         return _with_options(draft, key, options)
-    name = _claim_name(project, key)
+    name = claim_name(project, key)
     if definition.get("external"):
         return {"persistentVolumeClaim": {"claimName": name}}
     other = project.claimed_by.setdefault(name, key)
@@ -66,7 +70,8 @@ def _named(draft: Draft, key: str) -> Obj:
     return claim(project, name, settings)
 
 
-def _claim_name(project: Project, key: str) -> str:
+def claim_name(project: Project, key: str) -> str:
+    """Return the name of the claim for a top-level volume."""
     definition = project.definition("volumes", key)
     name: str = definition.get("name") or key
     if definition.get("external"):
@@ -74,16 +79,26 @@ def _claim_name(project: Project, key: str) -> str:
     return object_name(key if name == f"{project.model['name']}_{key}" else name)
 
 
-def _with_options(draft: Draft, key: str, options: Obj) -> Obj:
-    """Translate the options of Docker's driver `local`, which are those of mount(8)."""
-    flags = dict(flag.partition("=")[::2] for flag in str(options.get("o", "")).split(","))
-    device, where = str(options.get("device", "")), f"volumes.{key}.driver_opts"
+def source_of_options(options: Mapping[str, str]) -> Obj | None:
+    """Translate the options of Docker's driver `local`, which are those of mount(8), if they are for a bind or NFS."""
+    flags, device = _flags(options), str(options.get("device", ""))
     if "bind" in flags and device.startswith("/"):
         return {"hostPath": {"path": posixpath.normpath(device), "type": "Directory"}}
     if options.get("type") in ("nfs", "nfs4") and flags.get("addr") and ":/" in device:
-        if ignored := sorted(flags.keys() - {"addr", "rw"}):
-            draft.project.warn(where, f"the options {', '.join(ignored)} have no effect")
         return {"nfs": {"server": flags["addr"], "path": device[device.index(":/") + 1 :]}}
+    return None
+
+
+def _flags(options: Mapping[str, str]) -> dict[str, str]:
+    return dict(flag.partition("=")[::2] for flag in str(options.get("o", "")).split(","))
+
+
+def _with_options(draft: Draft, key: str, options: Obj) -> Obj:
+    flags, where = _flags(options), f"volumes.{key}.driver_opts"
+    if source := source_of_options(options):
+        if "nfs" in source and (ignored := sorted(flags.keys() - {"addr", "rw"})):
+            draft.project.warn(where, f"the options {', '.join(ignored)} have no effect")
+        return source
     if options.get("type") == "tmpfs":
         draft.project.warn(where, "each pod gets a tmpfs of its own")
         return memory(_bytes(flags.get("size", "")))

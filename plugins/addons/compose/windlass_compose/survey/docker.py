@@ -1,0 +1,116 @@
+"""Reads a project's volumes and containers from this machine's Docker, with the `docker` command. Changes nothing."""
+
+import json
+import os
+import shutil
+import subprocess
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+from windlass import Obj
+from windlass.apis.resources import PERSISTENTVOLUMES
+from windlass.client import Client
+from windlass.errors import ForbiddenError
+from windlass_compose.loading import ComposeError, Project
+from windlass_compose.markers import VOLUME_LABEL
+from windlass_compose.survey.machine import local_nodes
+from windlass_compose.translation.takeover.facts import Container, Docker, DockerVolume
+
+DOCKER_SECONDS = 30
+DATA_ROOT = "/var/lib/docker"
+LABEL = "com.docker.compose."
+_ORIGIN_FORMAT = '{{.ID}} {{.Label "com.docker.compose.project"}} {{.Label "com.docker.compose.project.working_dir"}}'
+
+
+async def survey_docker(client: Client, project: Project, node_name: str) -> Docker:
+    """Return what Docker has of a project. `node_name` chooses among this machine's nodes. Raises WindlassError."""
+    try:
+        stored = (await client.list(PERSISTENTVOLUMES, label_selector=VOLUME_LABEL))["items"]
+    except ForbiddenError:
+        return Docker(doubt="only an administrator of the cluster can use Docker volumes")
+    nodes = await local_nodes(client)
+    node = min(nodes, key=lambda node: node["metadata"]["name"] != node_name, default=None)
+    docker = read_docker(project) if node else Docker(doubt="this machine is not a node of the cluster")
+    return replace(docker, node=node, persistent_volumes={volume["metadata"]["name"]: volume for volume in stored})
+
+
+def read_docker(project: Project) -> Docker:
+    """Return a project's volumes and containers. Blocks. Raises ComposeError if Docker fails after it has responded."""
+    if shutil.which("docker") is None:
+        return Docker(doubt="the command `docker` is not on the PATH" if os.path.lexists(DATA_ROOT) else "")
+    try:
+        endpoint = _run("context", "inspect", "--format={{.Endpoints.docker.Host}}").strip()
+        if not endpoint.startswith("unix://"):
+            return Docker(doubt=f"`docker` uses the remote daemon {endpoint}")
+        existing = _run("volume", "ls", "--quiet").split()
+    except ComposeError as error:
+        return Docker(doubt=str(error))
+    containers = list(_read_containers(project))
+    wanted = {volume.get("name") or key for key, volume in (project.model.get("volumes") or {}).items()}
+    wanted |= {name for container in containers for name in container.volumes.values()}
+    volumes = {volume.name: volume for volume in _read_volumes(wanted.intersection(existing))}
+    user = os.environ.get("SUDO_UID")
+    has_other_daemon = user and os.path.lexists(f"/run/user/{user}/docker.sock")
+    doubt = "`sudo docker` does not reach your rootless daemon" if has_other_daemon else ""
+    return Docker(volumes=volumes, containers=containers, has_responded=True, doubt=doubt)
+
+
+def _read_containers(project: Project) -> Iterator[Container]:
+    """Yield the containers in the order of their replicas' numbers."""
+    lines = _run("ps", "--all", f"--filter=label={LABEL}project", f"--format={_ORIGIN_FORMAT}").splitlines()
+    rows = (line.split(" ", 2) for line in lines)
+    ids = [row[0] for row in rows if row[1:2] == [project.model["name"]] or row[2:] == [project.directory]]
+    for found in sorted(_inspect("container", ids), key=lambda found: (len(found["Name"]), found["Name"])):
+        labels, mounts, host = found["Config"]["Labels"], found.get("Mounts") or (), found["HostConfig"]
+        yield Container(
+            found["Name"].removeprefix("/"),
+            labels.get(f"{LABEL}project", ""),
+            labels.get(f"{LABEL}service", ""),
+            is_running=found["State"]["Running"],  # also while it is paused or restarting
+            starts_at_boot=host["RestartPolicy"]["Name"] == "always",
+            is_one_off=labels.get(f"{LABEL}oneoff") == "True",
+            volumes={mount["Destination"]: mount["Name"] for mount in mounts if mount["Type"] == "volume"},
+            written=[mount.get("Name") or mount["Source"] for mount in mounts if mount["RW"]],
+            ports=[
+                f"{binding['HostPort']}/{port.partition('/')[2]}"
+                for port, bindings in (host.get("PortBindings") or {}).items()
+                for binding in bindings or ()
+            ],
+        )
+
+
+def _read_volumes(names: Collection[str]) -> Iterator[DockerVolume]:
+    security = _run("info", "--format={{json .SecurityOptions}}") if names else ""
+    for found in _inspect("volume", sorted(names)):
+        obstacle = ""
+        if found["Driver"] != "local":
+            obstacle = f"it has the driver {found['Driver']}"
+        elif "name=rootless" in security or "name=userns" in security:
+            obstacle = "Docker runs in a user namespace, so the files have other owners"
+        elif _is_missing(found["Mountpoint"]):
+            obstacle = f"this machine has no directory {found['Mountpoint']}"
+        yield DockerVolume(found["Name"], found["Mountpoint"], found.get("Options") or {}, obstacle)
+
+
+def _is_missing(path: str) -> bool:
+    try:
+        Path(path).stat()
+    except OSError as error:
+        return not isinstance(error, PermissionError)  # only root may look, and the node checks it again
+    return False
+
+
+def _inspect(kind: str, names: Collection[str]) -> list[Obj]:
+    return json.loads(_run(kind, "inspect", "--", *names)) if names else []
+
+
+def _run(*arguments: str) -> str:
+    command = ["docker", *arguments]
+    try:
+        done = subprocess.run(command, capture_output=True, timeout=DOCKER_SECONDS, check=False)  # noqa: S603
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise ComposeError(f"`docker {arguments[0]}` failed: {error}") from None
+    if done.returncode:
+        raise ComposeError(f"`docker {arguments[0]}` failed: {' '.join(os.fsdecode(done.stderr).split())}")
+    return os.fsdecode(done.stdout)

@@ -1,0 +1,47 @@
+"""What Docker has of a project on this machine."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from windlass import Obj
+
+
+@dataclass(frozen=True, slots=True)
+class DockerVolume:
+    """A volume. `options` are those of the driver `local`, and `obstacle` is why no node can mount it, or ''."""
+
+    name: str
+    path: str
+    options: Mapping[str, str] = field(default_factory=dict)
+    obstacle: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Container:
+    """A container that Compose has created for the project's name or from its directory."""
+
+    name: str
+    project: str
+    service: str
+    is_running: bool = False
+    starts_at_boot: bool = False
+    is_one_off: bool = False
+    volumes: Mapping[str, str] = field(default_factory=dict)
+    """The names of its volumes, by the path in the container."""
+    written: Sequence[str] = ()
+    """The names of the volumes and the host's paths that it may write to."""
+    ports: Sequence[str] = ()
+    """The host's ports, as in `8080/tcp`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Docker:
+    """The project's volumes and containers. `doubt` is why there may be others, or ''."""
+
+    node: Obj | None = None
+    volumes: Mapping[str, DockerVolume] = field(default_factory=dict)
+    containers: Sequence[Container] = ()
+    has_responded: bool = False
+    doubt: str = ""
+    persistent_volumes: Mapping[str, Obj] = field(default_factory=dict)
+    """The PersistentVolumes that stand for Docker volumes, of all projects."""

@@ -1,0 +1,161 @@
+"""Taking over from Docker Compose, through the commands. A script plays `docker`, and a hollow node this machine."""
+
+import json
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.integration.plugins.cli.test_apply_command import cluster, names, run  # noqa: F401
+from tests.integration.plugins.cli.test_pruning import invoke, write
+from tests.support.waiting import wait_until
+from windlass.apis.resources import NODES
+from windlass_compose.loading import ComposeError, load_project, local_source
+from windlass_compose.survey import docker as survey
+from windlass_compose.translation.takeover.facts import Container, DockerVolume
+
+SCRIPT = """#!/bin/sh
+file="$(dirname "$0")/$1"
+[ "$1" != volume ] || file="$file-$2"
+cat "$file"
+"""
+DATABASE = "services:\n  db: {image: db, restart: always, volumes: ['data:/data']}\nvolumes: {data: {}}\n"
+
+
+class FakeDocker:
+    """Each subcommand prints a file, and fails without it."""
+
+    def __init__(self, folder):
+        self.folder = folder
+        write(folder / "docker", SCRIPT)
+        (folder / "docker").chmod(0o755)
+        self.prints(context="unix:///run/docker.sock\n", ps="", info="[]")
+        self.has_volumes()
+
+    def prints(self, **outputs):
+        for name, output in outputs.items():
+            (self.folder / name.replace("_", "-")).write_text(output if isinstance(output, str) else json.dumps(output))
+
+    def has_volumes(self, *volumes, **fields):
+        found = [{"Name": name, "Driver": "local", "Mountpoint": str(self.folder), **fields} for name in volumes]
+        self.prints(volume_ls="\n".join(volumes), volume_inspect=found)
+
+
+@pytest.fixture
+def docker(tmp_path, monkeypatch):
+    async def first_node(client):
+        return (await client.list(NODES))["items"][:1]
+
+    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.environ['PATH']}")
+    monkeypatch.setattr(survey, "local_nodes", first_node)
+    return FakeDocker(tmp_path / "bin")
+
+
+def bound_volume(cluster, namespace, claim="data"):  # noqa: F811
+    def bound():
+        return [found for found in cluster.list("persistentvolumes") if is_bound_to(found)]
+
+    def is_bound_to(volume):
+        stored = cluster.get("persistentvolumeclaims", claim, namespace)
+        return stored["status"]["phase"] == "Bound" and stored["spec"]["volumeName"] == volume["metadata"]["name"]
+
+    (volume,) = wait_until(bound)
+    return volume
+
+
+def test_a_docker_volume_is_used_again_after_every_kind_of_deletion(cluster, docker, monkeypatch):  # noqa: F811
+    write("shop/compose.yaml", DATABASE)
+    docker.has_volumes("shop_data")
+    assert any("persistentvolume/docker-data-" in line for line in run("apply", "-f", "shop", "--dry-run"))
+    run("apply", "-f", "shop", "--wait")
+    first = bound_volume(cluster, "shop")
+    assert (first["spec"]["local"]["path"], first["spec"]["persistentVolumeReclaimPolicy"]) == (
+        str(docker.folder),
+        "Retain",
+    )
+    with monkeypatch.context() as laptop:
+        laptop.setattr(survey, "local_nodes", no_nodes)
+        unchanged = invoke("diff", "-f", "shop", "--prune", "--delete-data")
+        assert (unchanged.exit_code, "warning" in unchanged.output) == (0, False)
+
+    cluster.delete("namespaces", "shop")
+    wait_until(lambda: "shop" not in names(cluster, "namespaces"))
+    run("apply", "-f", "shop", "--wait")
+    assert bound_volume(cluster, "shop")["spec"]["local"] == first["spec"]["local"]
+
+    note = "the Docker volume shop_data stays on its node; to remove it, run `docker volume rm shop_data` there"
+    assert f"persistentvolume/{first['metadata']['name']} kept: {note}" in run("delete", "-f", "shop")
+    deleted = run("delete", "-f", "shop", "--delete-data")
+    assert f"persistentvolume/{first['metadata']['name']} deleted: {note}" in deleted
+    assert names(cluster, "persistentvolumes") == set()
+
+
+async def no_nodes(_client):
+    return []
+
+
+def test_a_laptop_names_the_volumes_that_start_empty(cluster, docker, monkeypatch):  # noqa: F811
+    monkeypatch.setattr(survey, "local_nodes", no_nodes)
+    write("remote/compose.yaml", DATABASE)
+    docker.has_volumes("remote_data")
+    warning = "start empty, because this machine is not a node of the cluster: data (for remote_data)"
+    assert warning in "\n".join(run("apply", "-f", "remote"))
+    assert warning not in "\n".join(run("apply", "-f", "remote"))
+
+
+def read():
+    return survey.read_docker(
+        load_project({"/srv/my shop/compose.yaml": DATABASE.encode()}, local_source(), name="shop")
+    )
+
+
+def test_containers_are_read(docker):
+    labels = {"com.docker.compose.project": "shop", "com.docker.compose.service": "db"}
+    host = {"RestartPolicy": {"Name": "always"}, "PortBindings": {"53/udp": [{"HostPort": "5353"}], "1/tcp": None}}
+    mounts = [
+        {"Type": "volume", "Name": "shop_data", "Source": "/docker/shop_data", "Destination": "/data", "RW": True},
+        {"Type": "bind", "Source": "/srv/in", "Destination": "/in", "RW": True},
+        {"Type": "bind", "Source": "/srv/config", "Destination": "/config", "RW": False},
+    ]
+    found = {"Config": {"Labels": labels}, "State": {"Running": True}, "HostConfig": host, "Mounts": mounts}
+    docker.prints(ps="1 other /srv/other\n", container=[found | {"Name": f"/shop-db-{number}"} for number in (10, 2)])
+    assert read().containers == []
+    for line in ("1 shop /elsewhere", "1 other /srv/my shop"):
+        docker.prints(ps=line)
+        assert read().containers[0] == Container(
+            "shop-db-2", "shop", "db", True, True, False, {"/data": "shop_data"}, ["shop_data", "/srv/in"], ["5353/udp"]
+        )
+
+
+@pytest.mark.parametrize(
+    ("fields", "security", "obstacle"),
+    [
+        ({}, "[]", ""),
+        ({"Driver": "rclone"}, "[]", "it has the driver rclone"),
+        ({"Mountpoint": "/in/a/machine"}, "[]", "this machine has no directory /in/a/machine"),
+        ({}, '["name=rootless"]', "Docker runs in a user namespace, so the files have other owners"),
+        ({}, '["name=userns"]', "Docker runs in a user namespace, so the files have other owners"),
+    ],
+)
+def test_volumes_are_read(docker, fields, security, obstacle):
+    docker.has_volumes("shop_data", **fields)
+    docker.prints(info=security)
+    path = fields.get("Mountpoint", str(docker.folder))
+    assert read().volumes == {"shop_data": DockerVolume("shop_data", path, {}, obstacle)}
+
+
+def test_a_docker_that_cannot_be_asked_leaves_a_doubt(docker, monkeypatch, tmp_path):
+    assert (read().doubt, read().has_responded) == ("", True)
+    (docker.folder / "ps").unlink()
+    with pytest.raises(ComposeError, match="`docker ps` failed"):
+        read()
+    (docker.folder / "volume-ls").unlink()
+    assert read().doubt.startswith("`docker volume` failed: cat: ")
+    docker.prints(context="ssh://server\n")
+    assert read().doubt == "`docker` uses the remote daemon ssh://server"
+    monkeypatch.setattr(shutil, "which", lambda _name: None)
+    monkeypatch.setattr(survey, "DATA_ROOT", str(tmp_path / "docker"))
+    assert (read().doubt, read().has_responded) == ("", False)
+    Path(survey.DATA_ROOT).mkdir()
+    assert read().doubt == "the command `docker` is not on the PATH"

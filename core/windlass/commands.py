@@ -38,6 +38,7 @@ __all__ = [
     "connection_of",
     "data_dir_option",
     "echo_styled",
+    "kubeconfig_options",
     "load_plugins",
     "log_level_option",
     "parse_targets",

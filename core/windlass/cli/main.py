@@ -43,7 +43,8 @@ class WindlassGroup(click.Group):
             use_cluster_plugins(args)
         leading, rest = split_leading_options(args)
         # They go before the command's own arguments, which may end with another program's.
-        is_group = leading and rest and isinstance(self.get_command(ctx, rest[0]), click.Group)
+        command = self.get_command(ctx, rest[0]) if leading and rest else None
+        is_group = isinstance(command, click.Group) and all(param.name != "kubeconfig" for param in command.params)
         words = 2 if is_group and not split_leading_options(rest[1:])[0] else 1
         try:
             return super().parse_args(ctx, [*rest[:words], *leading, *rest[words:]] if rest else [])

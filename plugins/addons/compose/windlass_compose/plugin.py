@@ -6,9 +6,10 @@ from pathlib import Path, PurePath
 from types import MappingProxyType
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
-from windlass import DriverRegistration, hookimpl
+from windlass import CommandRegistration, DriverRegistration, hookimpl
 from windlass.plugin.formats import Conversion, FormatRequest
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
+from windlass_compose.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
 OPTIONS = {
@@ -51,6 +52,12 @@ class ComposeFormat:
 def register_manifest_formats() -> Sequence[DriverRegistration]:
     """Register the format `compose`."""
     return [DriverRegistration("compose", lambda _context: ComposeFormat(), "Docker Compose files")]
+
+
+@hookimpl
+def register_commands() -> Sequence[CommandRegistration]:
+    """Register `windlass compose`."""
+    return COMMANDS
 
 
 @hookimpl

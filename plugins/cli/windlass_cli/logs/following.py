@@ -48,7 +48,7 @@ class Follower:
         self._failing: set[str] = set()
         self._tasks = asyncio.TaskGroup()
 
-    async def run(self, pods: Sequence[Obj], finished: Callable[[], Awaitable[None]]) -> None:
+    async def run(self, pods: Sequence[Obj], finished: Callable[[], Awaitable[object]]) -> None:
         """Follow `pods` and later ones. After `finished` has returned, print the remaining lines and return."""
         for pod in pods:
             for source in self._query.sources(pod):

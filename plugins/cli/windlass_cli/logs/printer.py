@@ -6,6 +6,7 @@ from itertools import cycle
 from typing import Protocol
 
 from windlass.commands import echo_styled, unfiltered_output
+from windlass_cli.logs.sources import Source
 
 COLOURS = ("cyan", "green", "yellow", "magenta", "blue")
 DECORATION = re.compile(r"\x1b\[[0-9;]*m|\r?\n\Z")
@@ -23,9 +24,10 @@ class Labelled(Protocol):
 class Printer:
     """Prints lines. `timestamps` is whether the user wants to see them."""
 
-    def __init__(self, *, prefixes: bool, timestamps: bool) -> None:
+    def __init__(self, *, prefixes: bool, timestamps: bool, colours: bool = True) -> None:
         self.timestamps = timestamps
         self._prefixes = prefixes
+        self._has_colours = colours
         self._colours: dict[Labelled, str] = {}
         self._next_colour = cycle(COLOURS)
         with unfiltered_output():
@@ -38,8 +40,11 @@ class Printer:
     def print(self, source: Labelled, line: bytes) -> None:
         """Print a line. It may stay in a buffer until `flush`."""
         prefix = f"[{source.label}] " if self._prefixes else ""
+        if isinstance(source, Source) and source.prefix is not None:
+            prefix = source.prefix
         if self._is_terminal:
-            echo_styled((prefix, self._colour(source)), DECORATION.sub("", line.decode(errors="backslashreplace")))
+            styled = (prefix, self._colour(source)) if self._has_colours else prefix
+            echo_styled(styled, DECORATION.sub("", line.decode(errors="backslashreplace")))
         elif prefix:
             sys.stdout.buffer.write(prefix.encode() + line.removesuffix(b"\n") + b"\n")
         else:

@@ -1,6 +1,6 @@
 """Which logs to read, and with which parameters."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -17,6 +17,8 @@ class Source(NamedTuple):
     pod: str
     uid: str
     container: str
+    prefix: str | None = None
+    """What begins its lines, instead of its label."""
 
     @property
     def path(self) -> str:
@@ -39,13 +41,16 @@ class Query:
     container: str
     all_containers: bool
     params: Mapping[str, str]
+    prefixes: Callable[[Obj], Mapping[str, str]] | None = None
+    """Chooses a pod's containers in place of `container`, and returns the prefix of each."""
 
     def sources(self, pod: Obj) -> list[Source]:
         """Return the chosen containers of a pod."""
         names = container_names(pod)
         wanted = names if self.all_containers else [self.container or default_container(pod)]
-        metadata = pod["metadata"]
-        return [Source(self.namespace, metadata["name"], metadata["uid"], name) for name in wanted if name in names]
+        chosen = self.prefixes(pod) if self.prefixes else dict.fromkeys(wanted)
+        place = self.namespace, pod["metadata"]["name"], pod["metadata"]["uid"]
+        return [Source(*place, name, prefix) for name, prefix in chosen.items() if name in names]
 
 
 class Run(NamedTuple):

@@ -1,0 +1,113 @@
+"""Applies some of a project's services, and leaves the others as they are."""
+
+import json
+import sys
+from collections.abc import Collection, Iterable, Sequence
+from contextlib import redirect_stdout
+from dataclasses import replace
+from importlib.util import find_spec
+from pathlib import Path
+
+from windlass import Obj
+from windlass.client import Client
+from windlass.client.manifests import ApplySet, ObjectResult, apply_manifests
+from windlass.commands import show_results
+from windlass.objects import annotations_of, labels_of
+from windlass.plugin.formats import Conversion
+from windlass_compose.commands.target import Target, report
+from windlass_compose.conversion import convert_project
+from windlass_compose.loading import Project
+from windlass_compose.markers import SERVICE_LABEL, services_of
+from windlass_compose.status import WORKLOADS
+from windlass_compose.switches import waiting_only_for
+from windlass_compose.translation.names import object_name
+
+
+def with_dependencies(model: Obj, names: Iterable[str]) -> list[str]:
+    """Return the services and all that they depend on."""
+    found = list(dict.fromkeys(names))
+    for name in found:
+        needed = model["services"][name].get("depends_on") or ()
+        found += [other for other in needed if other in model["services"] and other not in found]
+    return found
+
+
+def changed(project: Project, services: Obj) -> Project:
+    """Return a project in which some keys of some services are replaced. None removes a key."""
+    merged = {
+        name: {key: value for key, value in (service | services.get(name, {})).items() if value is not None}
+        for name, service in project.model["services"].items()
+    }
+    return replace(project, model=project.model | {"services": merged})
+
+
+async def convert(
+    client: Client, target: Target, project: Project, names: Collection[str], *, build: bool | None
+) -> Conversion:
+    """Convert a project in order to apply some services. With `build=None`, only a service without an image is built."""
+    reused, pulled = {}, {}
+    for name, service in project.model["services"].items():
+        if "build" not in service or (name in names and (build or service.get("pull_policy") == "build")):
+            continue
+        if image := await _last_build(client, target, name):
+            reused[name] = image
+        elif build is False or _has_only_an_image(service):
+            pulled[name] = {"build": None, "image": service.get("image") or f"{target.name}-{name}".lower()}
+    request = replace(target.request, client=client, may_write=True)
+    return await convert_project(changed(project, pulled), request, only=names, reused=reused)
+
+
+def _has_only_an_image(service: Obj) -> bool:
+    """Return whether a service's source code is missing, as on a server that runs what was built elsewhere."""
+    build = service["build"]
+    sources = (build.get("dockerfile"), "pyproject.toml", "requirements.txt", "pylock.toml")
+    is_local = "dockerfile" in build and Path(build["context"]).is_absolute()
+    return "image" in service and is_local and not any(Path(build["context"], name).exists() for name in sources)
+
+
+async def _last_build(client: Client, target: Target, name: str) -> str:
+    if find_spec("windlass_images") is None:
+        return ""
+    from windlass_compose.builds import last_build  # noqa: PLC0415 - few projects build
+
+    return await last_build(client, target.scope.namespace, name)
+
+
+def select_objects(objects: Sequence[Obj], names: Collection[str]) -> list[Obj]:
+    """Return what some services need: their own objects, their claims, and what the project shares. Pure.
+
+    Their workloads do not wait for other services.
+    """
+    keys = set(map(object_name, names))
+    workloads = [obj for obj in objects if obj["kind"] in WORKLOADS and keys.intersection(services_of(obj))]
+    keys = {key for workload in workloads for key in services_of(workload)}
+    for workload in workloads:
+        if fewer := waiting_only_for(workload, lambda entry: object_name(entry["service"]) in keys):
+            workload["metadata"]["annotations"] = {**annotations_of(workload), **fewer}
+    claims = {claim for workload in workloads for claim in claims_of(workload["spec"]["template"])}
+
+    def is_needed(obj: Obj) -> bool:
+        if obj["kind"] == "PersistentVolumeClaim":
+            return obj["metadata"]["name"] in claims
+        return SERVICE_LABEL not in labels_of(obj) or labels_of(obj)[SERVICE_LABEL] in keys
+
+    return list(filter(is_needed, objects))
+
+
+def claims_of(pod: Obj) -> list[str]:
+    """Return the names of the claims that a pod or template uses."""
+    sources = (volume.get("persistentVolumeClaim") for volume in pod["spec"].get("volumes") or ())
+    return [source["claimName"] for source in sources if source]
+
+
+async def apply(client: Client, conversion: Conversion, objects: Sequence[Obj], prune: str = "") -> list[ObjectResult]:
+    """Apply objects as members of the project, and delete its others that the selector `prune` matches."""
+    for warning in conversion.warnings:
+        report(f"warning: {warning}")
+    apply_set = ApplySet(conversion.apply_set, prune=bool(prune), selector=prune, origin=conversion.origin)
+    results = await apply_manifests(
+        client, json.dumps(objects), default_namespace=conversion.namespace, force=True, apply_set=apply_set
+    )
+    with redirect_stdout(sys.stderr):
+        show_results([result for result in results if result.error or result.warnings])
+    return results

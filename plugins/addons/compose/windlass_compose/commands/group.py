@@ -1,0 +1,68 @@
+"""The global options, and the list of commands."""
+
+import signal
+from collections.abc import Sequence
+from pkgutil import resolve_name
+from typing import Any
+
+import click
+
+from windlass.commands import data_dir_option, kubeconfig_options
+from windlass_compose.commands.options import ignored, rejected, value
+from windlass_compose.commands.target import Target
+
+MODULES = {
+    "up": "up",
+    **dict.fromkeys(("down", "rm"), "down"),
+    "logs": "logs",
+    "exec": "exec",
+    **dict.fromkeys(("ps", "ls", "port", "config", "version"), "listing"),
+    **dict.fromkeys(("start", "stop", "restart", "kill"), "lifecycle"),
+}
+
+
+class ComposeGroup(click.Group):
+    """Imports a command on first use, and exits with Compose's codes."""
+
+    def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002
+        """Return the names of all commands."""
+        return sorted(MODULES)
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:  # noqa: ARG002
+        """Import a command."""
+        module = MODULES.get(cmd_name)
+        return resolve_name(f"{__package__}.{module}:{cmd_name}_command") if module else None
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Run a command."""
+        try:
+            return super().invoke(ctx)
+        except click.UsageError as error:
+            error.exit_code = 1
+            raise
+        except KeyboardInterrupt:
+            ctx.exit(128 + signal.SIGINT)
+
+
+@click.command(cls=ComposeGroup)
+@value("-f --file paths", "FILE", "A Compose file. Repeatable.  [default: found in or above here]", multiple=True)
+@value("-p --project-name", "NAME", "The project's name.")
+@value("--profile", "NAME", "A profile to enable. Repeatable.", multiple=True)
+@value("--env-file", "FILE", "A file of variables, instead of .env. Repeatable.", multiple=True)
+@value("--project-directory", "DIR", "The start of relative paths.  [default: the first file's directory]")
+@value("-O --option options", "NAME=VALUE", "An option of the format, as for `windlass apply`.", multiple=True)
+@value("-n --namespace", "NAME", "The namespace.  [default: the project's name]", default="")
+@ignored("--ansi --progress --parallel", has_value=True)
+@ignored("--compatibility --all-resources --no-ansi --verbose")
+@rejected("--dry-run", "use `windlass diff -f .`")
+@kubeconfig_options
+@data_dir_option
+@click.pass_context
+def compose(ctx: click.Context, /, paths: Sequence[str], options: Sequence[str], namespace: str, **given: Any) -> None:
+    """Run a Docker Compose project, with the commands and options of `docker compose`."""
+    ctx.obj = Target(ctx, paths, namespace)
+    for name in ("project-name", "profile", "env-file", "project-directory"):
+        if values := given[name.replace("-", "_")]:
+            ctx.obj.options[name] = [values] if isinstance(values, str) else list(values)
+    for option in options:
+        ctx.obj.add_option(option)

@@ -1,0 +1,182 @@
+"""`compose start`, `stop`, `restart` and `kill`."""
+
+import time
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+from graphlib import TopologicalSorter
+
+import click
+
+from windlass import NotFoundError, Obj, WindlassError
+from windlass.apis.resources import PODS
+from windlass.client import Client
+from windlass_compose.commands import waiting
+from windlass_compose.commands.options import (
+    flag,
+    ignored,
+    services_argument,
+    timeout_option,
+    value,
+    wait_option,
+    wait_timeout_option,
+)
+from windlass_compose.commands.target import Target, report
+from windlass_compose.markers import services_of
+from windlass_compose.rollouts.pods import is_finished
+from windlass_compose.status import WORKLOADS, Service, written_name
+from windlass_compose.switches import FIELD_MANAGER, dependencies_of, restarting, starting, stopping
+from windlass_compose.translation.names import object_name
+
+MIN_GRACE_SECONDS = 1
+"""With less, a pod would be removed while its container still runs."""
+
+
+@click.command("stop")
+@timeout_option
+@services_argument
+@click.pass_obj
+def stop_command(target: Target, names: Sequence[str], timeout: int | None) -> None:
+    """Stop services. They stay stopped after a reboot."""
+    stop(target, enabled(target, names), timeout)
+
+
+@click.command("kill")
+@value("-s --signal", "SIGNAL", "Only SIGKILL is supported.", default="SIGKILL")
+@ignored("--remove-orphans")
+@services_argument
+@click.pass_obj
+def kill_command(target: Target, names: Sequence[str], signal: str) -> None:
+    """Stop services without waiting for them to exit."""
+    if signal.upper().removeprefix("SIG") not in ("KILL", "9"):
+        raise click.UsageError(f"only SIGKILL can be sent; use `windlass compose exec SERVICE kill -s {signal} 1`")
+    stop(target, enabled(target, names), 0)
+
+
+@click.command("start")
+@wait_option
+@wait_timeout_option
+@services_argument
+@click.pass_obj
+def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_timeout: int) -> None:
+    """Start stopped services and their dependencies."""
+    services = enabled(target, names)
+    if missing := set(map(object_name, names)) - {service.key for service in services} or not services:
+        what = f'service "{written_name(min(missing))}"' if isinstance(missing, set) else f'project "{target.name}"'
+        raise WindlassError(f"{what} has no container to start; run `windlass compose up -d`")
+    deployed = {service.key: service for service in target.services()}
+    for service in services:
+        needed = (deployed.get(object_name(entry["service"])) for entry in dependencies_of(service.workload))
+        services += [other for other in needed if other and other.is_stopped and other not in services]
+    idle = [
+        service for service in services if service.is_stopped or (service.name in names and service.state == "exited")
+    ]
+    _start_again(target, idle, is_named=bool(names))
+    if wait:
+        chosen = [service.name for service in services]
+        target.scope.run(lambda client: waiting.until_healthy(client, target, chosen, wait_timeout))
+
+
+@click.command("restart")
+@flag("--no-deps", "Do not restart the services that depend on these with `restart: true`.")
+@ignored("-t --timeout", has_value=True)
+@services_argument
+@click.pass_obj
+def restart_command(target: Target, names: Sequence[str], *, no_deps: bool) -> None:
+    """Replace the containers of services, without reading changes of the file."""
+    services = enabled(target, names)
+    if names and target.has_files and not no_deps:
+        chosen = list(names)
+        for name in chosen:
+            uses = {
+                other: one.get("depends_on", {}).get(name, {})
+                for other, one in target.project.model["services"].items()
+            }
+            chosen += [other for other, use in uses.items() if use.get("restart") and other not in chosen]
+        services = target.services(chosen)
+    _start_again(target, services, is_named=bool(names))
+
+
+def enabled(target: Target, names: Sequence[str]) -> list[Service]:
+    """Return the named services, or else those of the files whose profiles are enabled."""
+    services = target.select(names)
+    keys = set(map(object_name, target.project.model["services"])) if target.has_files else None
+    return [service for service in services if keys is None or service.key in keys]
+
+
+def _start_again(target: Target, services: Sequence[Service], *, is_named: bool) -> None:
+    tasks = [service for service in services if service.workload["kind"] == "Job" and not service.is_stopped]
+    for task in tasks:
+        advice = f"service {task.name} is a task; `windlass compose up --force-recreate {task.name}` runs it again"
+        if is_named and task.name in target.named:
+            raise WindlassError(advice)
+        report(f"note: {advice}")
+    services = [service for service in services if service not in tasks]
+    running = [one.workload for one in (*services, *(other for other in target.services() if not other.is_stopped))]
+    for service in _by_workload(services):
+        is_stopped = service.is_stopped
+        patch(
+            target,
+            service.workload,
+            starting(service.workload, running) if is_stopped else restarting(datetime.now(UTC)),
+        )
+    if names := [service.name for service in services]:
+        target.scope.run(lambda client: waiting.until_started(client, target, names))
+
+
+def patch(target: Target, workload: Obj, change: Obj) -> None:
+    """Send one of the patches of `switches`."""
+    path = "/apis/{apiVersion}/namespaces/{metadata[namespace]}/{plural}/{metadata[name]}"
+    target.scope.patch(path.format(**workload, plural=WORKLOADS[workload["kind"]].plural), change, FIELD_MANAGER)
+
+
+def _by_workload(services: Iterable[Service]) -> list[Service]:
+    """Return one service for each workload, and report those that are affected because they share its pod."""
+    services = list(services)
+    chosen = {service.workload["metadata"]["uid"]: service for service in services}
+    for service in chosen.values():
+        for other in set(services_of(service.workload)) - {one.key for one in services}:
+            report(f"note: this includes service {written_name(other)}, which shares a pod with {service.name}")
+    return list(chosen.values())
+
+
+def stop(target: Target, services: Iterable[Service], timeout_seconds: int | None) -> None:
+    """Stop services, each after those that depend on it, and wait until their containers have exited.
+
+    One that has exited is left as it is, so that it keeps its log and does not run again.
+    """
+    active = {service.key: service for service in _by_workload(one for one in services if one.state != "exited")}
+    order: TopologicalSorter[str] = TopologicalSorter(dict.fromkeys(active, ()))
+    for key, service in active.items():
+        for needed in active.keys() & {object_name(entry["service"]) for entry in dependencies_of(service.workload)}:
+            order.add(needed, key)
+    order.prepare()
+    pending: set[str] = set()
+    while order.is_active():
+        for key in order.get_ready():
+            if timeout_seconds is not None:
+                delete_pods(target, [one.pod for one in active[key].containers if one.pod], timeout_seconds)
+            patch(target, active[key].workload, stopping(active[key].workload))
+            pending.add(key)
+        time.sleep(waiting.POLL_SECONDS)
+        for key in pending - {
+            key for pod in target.objects([PODS]) if not is_finished(pod) for key in services_of(pod)
+        }:
+            report(f"Service {active[key].name} stopped")
+            pending.remove(key)
+            order.done(key)
+
+
+def delete_pods(target: Target, pods: Sequence[Obj], timeout_seconds: int | None) -> None:
+    """Delete pods, whose containers get the timeout or else their own time to exit."""
+
+    async def delete(client: Client) -> None:
+        for pod in pods:
+            hook = pod["spec"]["containers"][0].get("lifecycle", {}).get("preStop", {})
+            draining = hook.get("sleep", {}).get("seconds", 0) if (timeout_seconds or 0) > MIN_GRACE_SECONDS else 0
+            grace = None if timeout_seconds is None else max(timeout_seconds + draining, MIN_GRACE_SECONDS)
+            with suppress(NotFoundError):
+                await client.delete(PODS, pod["metadata"]["name"], target.scope.namespace, grace_period_seconds=grace)
+
+    if pods:
+        target.scope.run(delete)

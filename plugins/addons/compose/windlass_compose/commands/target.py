@@ -1,0 +1,126 @@
+"""The project that a command works on: its files, and its objects in the cluster."""
+
+import os
+from collections.abc import Collection, Iterable, Sequence
+from functools import cached_property
+from pathlib import Path
+
+import click
+
+from windlass import Obj, Resource, WindlassError
+from windlass.commands import Scope, connection_of, read_files
+from windlass.plugin.formats import FormatRequest
+from windlass_compose import conversion
+from windlass_compose.loading import ComposeError, Project
+from windlass_compose.markers import PROJECT_LABEL
+from windlass_compose.plugin import OPTIONS
+from windlass_compose.status import RESOURCES, Container, Service, describe
+from windlass_compose.translation.names import namespace_of, object_name
+
+RUN_LABEL = "compose.windlass.dev/run"
+"""On the pod of `compose run`, its service."""
+
+
+def report(line: str) -> None:
+    """Show a line of progress."""
+    click.echo(line, err=True)
+
+
+class Target:
+    """Reads files and connects only when a command needs it. `named` are the services on the command line."""
+
+    def __init__(self, context: click.Context, paths: Sequence[str], namespace: str) -> None:
+        self.options: dict[str, list[str]] = {}
+        self.named: Sequence[str] = ()
+        self._context = context
+        self._paths = paths
+        self._namespace = namespace
+
+    def add_option(self, option: str) -> None:
+        """Add `NAME=VALUE` to the options of the format."""
+        name, has_value, text = option.partition("=")
+        if name not in OPTIONS or not has_value:
+            raise click.UsageError(f"-O {option}: use NAME=VALUE, with one of {', '.join(OPTIONS)}")
+        self.options.setdefault(name, []).append(text)
+
+    @cached_property
+    def request(self) -> FormatRequest:
+        """The files and the options, without a client."""
+        files = read_files(self._paths or self._find_files())
+        return FormatRequest(files, self._namespace, self.options, is_local=True, report=report)
+
+    def _find_files(self) -> list[str]:
+        start = Path(self.options.get("project-directory", ["."])[-1]).absolute()
+        for directory in (start, *start.parents):
+            if found := conversion.files_in(directory):
+                return list(map(str, found))
+        raise ComposeError(f"no configuration file provided: no compose.yaml in or above {start}; name one with -f")
+
+    @cached_property
+    def project(self) -> Project:
+        """The loaded files. Raises ComposeError, also if they lack a named service."""
+        project = conversion.load(self.request, self.named)
+        for name in self.named:
+            if name not in project.model["services"]:
+                raise ComposeError(f"no such service: {name}")
+        return project
+
+    @cached_property
+    def has_files(self) -> bool:
+        """Whether the files count. As in Compose, a name alone is enough for the commands that deploy nothing."""
+        if "project-name" in self.options and not self._paths:
+            return False
+        try:
+            return bool(self.request)
+        except ComposeError:
+            if not os.environ.get("COMPOSE_PROJECT_NAME"):
+                raise
+            return False
+
+    @cached_property
+    def name(self) -> str:
+        """The project's name."""
+        if self.has_files:
+            return str(self.project.model["name"])
+        return self.options.get("project-name", [""])[-1] or os.environ["COMPOSE_PROJECT_NAME"]
+
+    @property
+    def selector(self) -> str:
+        """The label selector of the project's objects."""
+        return f"{PROJECT_LABEL}={object_name(self.name)}"
+
+    @cached_property
+    def cluster(self) -> Scope:
+        """The namespace of `-n`, or else all of them."""
+        return Scope(connection_of(self._context), self._namespace)
+
+    @cached_property
+    def scope(self) -> Scope:
+        """The project's namespace."""
+        return self.cluster.within(self._namespace or namespace_of({"name": self.name}))
+
+    def objects(self, resources: Iterable[Resource]) -> list[Obj]:
+        """Return the project's objects."""
+        return [obj for resource in resources for obj in self.scope.items(resource, self.selector)]
+
+    def services(self, names: Collection[str] = (), resources: Iterable[Resource] = RESOURCES) -> list[Service]:
+        """Return the deployed services that have these names, or all."""
+        keys = set(map(object_name, names))
+        return [service for service in describe(self.objects(resources)) if not names or service.key in keys]
+
+    def select(self, names: Sequence[str]) -> list[Service]:
+        """Return the deployed services that a command line names, or all. Raises ComposeError for an unknown one."""
+        self.named = names
+        services = self.services(names)
+        for name in () if self.has_files else names:
+            if all(service.key != object_name(name) for service in services):
+                raise ComposeError(f"no such service: {name}")
+        return services
+
+    def running(self, name: str, index: int) -> list[Container]:
+        """Return a service's running containers, or only the one with an `index` above 0. Raises WindlassError if none."""
+        containers = [container for service in self.select([name]) for container in service.containers]
+        chosen = containers[index - 1 : index] if index else containers
+        if running := [container for container in chosen if container.state == "running"]:
+            return running
+        raise WindlassError(f'service "{name}" is not running' + (f" container #{index}" if index else ""))

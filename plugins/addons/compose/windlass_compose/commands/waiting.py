@@ -1,0 +1,85 @@
+"""Waits for services as Compose does: until their containers have started, or until they are healthy."""
+
+import asyncio
+import math
+from collections.abc import Awaitable, Callable, Collection, Sequence
+
+from windlass import Obj, WindlassError
+from windlass.apis.resources import PODS
+from windlass.client import Client
+from windlass.client.manifests import ObjectResult
+from windlass.client.rollout import wait_until_ready
+from windlass_compose.commands.target import Target, report
+from windlass_compose.status import WORKLOADS, Service, wanted_replicas
+from windlass_kinds.objects.workloads import is_gated
+
+POLL_SECONDS = 0.2
+HANDOVER_SECONDS = 15.0
+"""How long an old container may go on serving before the command returns anyway."""
+
+
+async def poll(
+    target: Target, names: Collection[str], is_done: Callable[[list[Service]], bool], *, slowly: bool = False
+) -> list[Service]:
+    """Return the services once they meet a condition."""
+    while not is_done(services := await asyncio.to_thread(target.services, names, (*WORKLOADS.values(), PODS))):  # noqa: ASYNC110
+        await asyncio.sleep(POLL_SECONDS * (5 if slowly else 1))
+    return services
+
+
+async def until_started(client: Client, target: Target, names: Collection[str]) -> list[Service]:
+    """Return the services when each has started its containers, whatever these do next. Raises WindlassError."""
+    services = await poll(target, names, lambda _: True)
+    async with asyncio.TaskGroup() as group:
+        # These end the wait, with the cause, if a service cannot start.
+        guards = {
+            service.key: group.create_task(_rollout(client, [service.workload], math.inf))
+            for service in services
+            if not _has_started(service)
+        }
+
+        def have_started(services: Sequence[Service]) -> bool:
+            for service in filter(_has_started, services):
+                if guard := guards.pop(service.key, None):
+                    guard.cancel()
+                    report(f"Service {service.name} started")
+            for lost in guards.keys() - {service.key for service in services}:
+                raise WindlassError(f"service {lost} was removed while it was starting")
+            return not guards
+
+        await poll(target, names, have_started)
+    try:
+        async with asyncio.timeout(HANDOVER_SECONDS):
+            return await poll(target, names, lambda services: not any(map(_has_old_container, services)))
+    except TimeoutError:
+        services = await poll(target, names, lambda _: True)
+    for service in filter(_has_old_container, services):
+        report(f"warning: service {service.name}: the previous container keeps serving until the new one is ready")
+    return services
+
+
+async def until_healthy(client: Client, target: Target, names: Collection[str], timeout_seconds: float) -> None:
+    """Return when the services are healthy or have finished. The timeout 0 is no limit. Raises WindlassError."""
+    workloads = [service.workload for service in await poll(target, names, lambda _: True)]
+    await _rollout(client, workloads, timeout_seconds or math.inf, report=report)
+
+
+def _rollout(
+    client: Client, workloads: Sequence[Obj], seconds: float, **options: Callable[[str], None]
+) -> Awaitable[None]:
+    return wait_until_ready(client, list(map(_result_of, workloads)), timeout_seconds=seconds, **options)
+
+
+def _result_of(workload: Obj) -> ObjectResult:
+    kind, (namespace, name, uid) = workload["kind"], (workload["metadata"][key] for key in ("namespace", "name", "uid"))
+    return ObjectResult(WORKLOADS[kind], kind, namespace, name, uid, "configured", "", (), None)
+
+
+def _has_started(service: Service) -> bool:
+    started = [one for one in service.containers if one.is_current and one.state != "created"]
+    is_rolling = started and _has_old_container(service)  # the other replicas follow when these are ready
+    return not is_gated(service.workload) and bool(is_rolling or len(started) >= wanted_replicas(service.workload))
+
+
+def _has_old_container(service: Service) -> bool:
+    return any(not container.is_current for container in service.containers)

@@ -1,0 +1,189 @@
+"""Describes a project's services in Compose's terms, from its objects in the cluster. Pure."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import product
+from typing import NamedTuple
+
+from windlass import Obj
+from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, INGRESSES, JOBS, PODS, SERVICES
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
+from windlass_compose.markers import HOST_ADDRESS, PROJECT_LABEL, services_of
+from windlass_compose.rollouts.pods import has_condition, is_finished, state_of, statuses_of
+from windlass_compose.switches import is_stopped
+from windlass_compose.translation.names import object_name
+from windlass_kinds.objects.pods import has_failed_for_good
+
+WORKLOADS = {"Deployment": DEPLOYMENTS, "Job": JOBS, "DaemonSet": DAEMONSETS}
+RESOURCES = (*WORKLOADS.values(), PODS, SERVICES, INGRESSES)
+EVERY_ADDRESS = "0.0.0.0"  # noqa: S104 - shown, not bound
+MAX_SEPARATORS = 6
+
+
+class Port(NamedTuple):
+    """A published port. `protocol` is in lower case."""
+
+    address: str
+    published: int
+    target: int
+    protocol: str
+
+    def __str__(self) -> str:
+        return f"{self.address}:{self.published}->{self.target}/{self.protocol}"
+
+
+class Volume(NamedTuple):
+    """A mount. `source` is a claim or a path on the node."""
+
+    source: str
+    target: str
+
+
+@dataclass(frozen=True, slots=True)
+class Container:
+    """One replica. `key` is its name in `pod`, which is {} if it has none, as after `stop`.
+
+    `state` is created, running, restarting or exited. `health` is starting, healthy, unhealthy, or '' without a check.
+    It `is_current` unless a rollout is going to replace it.
+    """
+
+    name: str
+    key: str
+    image: str
+    pod: Obj
+    state: str
+    id: str = ""
+    health: str = ""
+    exit_code: int = 0
+    is_current: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class Service:
+    """A deployed service. `key` is its name in labels. Services that share a pod have the same `workload`."""
+
+    name: str
+    key: str
+    project: str
+    workload: Obj
+    containers: Sequence[Container]
+    ports: Sequence[Port]
+    urls: Sequence[str]
+    volumes: Sequence[Volume]
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether a user has stopped it."""
+        return is_stopped(self.workload)
+
+    @property
+    def state(self) -> str:
+        """The state of its most active container."""
+        states = {container.state for container in self.containers}
+        return next((state for state in ("running", "restarting", "created") if state in states), "exited")
+
+
+def describe(objects: Iterable[Obj]) -> list[Service]:
+    """Return the services by name, given one project's objects of `RESOURCES`."""
+    objects = sorted(objects, key=lambda obj: (obj["metadata"]["creationTimestamp"], obj["metadata"]["name"]))
+    objects = [obj for obj in objects if not is_being_deleted(obj)]
+    newest = {key: obj for obj in objects if obj["kind"] in WORKLOADS for key in services_of(obj)}
+    services = (_service(key, newest[key], [obj for obj in objects if key in services_of(obj)]) for key in newest)
+    return sorted(services, key=lambda service: service.name)
+
+
+def written_name(key: str) -> str:
+    """Return the name in the file for the value of a label, which lacks `_` and `.`. If it cannot be found, return the value."""
+    first, *words = key.rpartition("--")[0].split("-")
+    for separators in product("_-.", repeat=len(words)) if len(words) <= MAX_SEPARATORS else ():
+        name = first + "".join(map(str.__add__, separators, words))
+        if name and object_name(name) == key:
+            return name
+    return key
+
+
+def wanted_replicas(workload: Obj) -> int:
+    """Return how many containers a service has once it has started."""
+    if workload["kind"] == "DaemonSet":
+        return int((workload.get("status") or {}).get("desiredNumberScheduled", 1))
+    return int(workload["spec"].get("replicas", workload["spec"].get("completions", 1)))
+
+
+def _service(key: str, workload: Obj, objects: Sequence[Obj]) -> Service:
+    name, project = written_name(key), written_name(labels_of(workload)[PROJECT_LABEL])
+    template = workload["spec"]["template"]
+    spec = _spec_of(template, key)
+    pods = [obj for obj in objects if obj["kind"] == "Pod" and get_controller_of(obj)]
+    active = [pod for pod in pods if not is_finished(pod)]
+    # Of the pods that have finished, such as a Job's attempts, the latest stand for the missing replicas.
+    finished = [pod for pod in reversed(pods) if is_finished(pod) and _is_current(pod, workload)]
+    pods = active + finished[: max(wanted_replicas(workload) - len(active), 0)]
+    pods.sort(key=lambda pod: not _is_current(pod, workload))
+    containers = [_container(f"{project}-{name}-{number}", key, pod, workload) for number, pod in enumerate(pods, 1)]
+    if not containers and (is_stopped(workload) or wanted_replicas(workload)):
+        is_over = is_stopped(workload) or has_condition(workload, "Completed") or has_condition(workload, "Complete")
+        containers = [Container(f"{project}-{name}-1", key, spec["image"], {}, "exited" if is_over else "created")]
+    ports = [port for obj in objects if obj["kind"] == "Service" for port in _published_ports(obj)]
+    ports += [
+        Port(port.get("hostIP") or EVERY_ADDRESS, port["hostPort"], port["containerPort"], port["protocol"].lower())
+        for port in spec.get("ports") or ()
+        if port.get("hostPort")
+    ]
+    urls = [url for obj in objects if obj["kind"] == "Ingress" for url in _urls(obj)]
+    return Service(name, key, project, workload, containers, ports, urls, list(_volumes(template, spec)))
+
+
+def _spec_of(pod: Obj, key: str) -> Obj:
+    containers: list[Obj] = pod["spec"]["containers"]
+    return next((container for container in containers if container["name"] == key), containers[0])
+
+
+def _is_current(pod: Obj, workload: Obj) -> bool:
+    if workload["kind"] == "Job":
+        return bool((get_controller_of(pod) or {}).get("uid") == workload["metadata"]["uid"])
+    return annotations_of(workload["spec"]["template"]).items() <= annotations_of(pod).items()
+
+
+def _container(name: str, key: str, pod: Obj, workload: Obj) -> Container:
+    spec = _spec_of(pod, key)
+    status = next((status for status in statuses_of(pod) if status["name"] == key), {})
+    ended = state_of(status, "terminated") or (status.get("lastState") or {}).get("terminated") or {}
+    state, health = "created", ""
+    if state_of(status, "running"):
+        state, ended = "running", {}
+        if "readinessProbe" in spec:
+            health = "healthy" if status.get("ready") else "unhealthy" if status.get("started") else "starting"
+    elif is_finished(pod) or has_failed_for_good(pod, status):
+        state = "exited"
+    elif ended:
+        state = "restarting"
+    container_id = status.get("containerID", "").rpartition("/")[2]
+    exit_code = ended.get("exitCode", int(pod.get("status", {}).get("phase") == "Failed"))
+    return Container(name, key, spec["image"], pod, state, container_id, health, exit_code, _is_current(pod, workload))
+
+
+def _published_ports(service: Obj) -> Iterator[Port]:
+    address = annotations_of(service).get(HOST_ADDRESS)
+    for port in service["spec"].get("ports") or ():
+        if published := port["port"] if address or service["spec"]["type"] == "LoadBalancer" else port.get("nodePort"):
+            yield Port(address or EVERY_ADDRESS, published, port["targetPort"], port["protocol"].lower())
+
+
+def _urls(ingress: Obj) -> Iterator[str]:
+    secure = {host for entry in ingress["spec"].get("tls") or () for host in entry.get("hosts") or ()}
+    balancers = ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress") or [{}]
+    # The built-in ingress lists its HTTP and HTTPS ports if they are not the default ones.
+    ports = dict(zip(("http", "https"), balancers[0].get("ports") or (), strict=False))
+    for rule in ingress["spec"].get("rules") or ():
+        scheme = "https" if rule.get("host") in secure else "http"
+        port = f":{ports[scheme]['port']}" if scheme in ports else ""
+        if host := rule.get("host") or balancers[0].get("ip"):
+            yield from (f"{scheme}://{host}{port}{path['path']}" for path in rule["http"]["paths"])
+
+
+def _volumes(template: Obj, container: Obj) -> Iterator[Volume]:
+    volumes = {volume["name"]: volume for volume in template["spec"].get("volumes") or ()}
+    for mount in container.get("volumeMounts") or ():
+        volume = volumes[mount["name"]]
+        if source := volume.get("persistentVolumeClaim", {}).get("claimName") or volume.get("hostPath", {}).get("path"):
+            yield Volume("/".join(filter(None, (source, mount.get("subPath")))), mount["mountPath"])

@@ -1,0 +1,43 @@
+"""Reads logs for a command that chooses its own containers and prefixes."""
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
+
+from windlass import Obj
+from windlass.client import Client
+from windlass.commands import Scope
+from windlass_cli.logs.following import Follower
+from windlass_cli.logs.merging import print_merged
+from windlass_cli.logs.printer import Printer
+from windlass_cli.logs.sources import Query, latest_run
+
+
+@dataclass(frozen=True, slots=True)
+class LogReader:
+    """Prints the logs of the pods that `selector` matches. `params` are the API's, such as `tailLines`.
+
+    `prefixes` returns the containers to read of a pod, each with the text that begins its lines.
+    """
+
+    scope: Scope
+    selector: str
+    prefixes: Callable[[Obj], Mapping[str, str]]
+    params: Mapping[str, str]
+    timestamps: bool = False
+    colours: bool = True
+
+    def print(self, pods: Sequence[Obj]) -> bool:
+        """Print the lines that exist now, merged by time. Report the logs that cannot be read, and return whether all could."""
+        query = self._query()
+        sources = {source: None for pod in pods for source in query.sources(pod) if latest_run(pod, source.container)}
+        return print_merged(self.scope, list(sources), self.params, self._printer())
+
+    async def follow(self, client: Client, pods: Sequence[Obj], finished: Callable[[], Awaitable[object]]) -> None:
+        """Print lines as they are written, until `finished` returns. `params` apply only to `pods`, not to later ones."""
+        await Follower(client, self._query(), self._printer()).run(pods, finished)
+
+    def _query(self) -> Query:
+        return Query(self.scope.namespace, self.selector, "", "", False, self.params, self.prefixes)
+
+    def _printer(self) -> Printer:
+        return Printer(prefixes=True, timestamps=self.timestamps, colours=self.colours)

@@ -21,7 +21,7 @@ from windlass_compose.origin import origin_of
 from windlass_compose.status import WORKLOADS, Service
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.names import namespace_of
-from windlass_compose.translation.storage.volumes import _claim_name
+from windlass_compose.translation.storage.volumes import claim_name
 
 _ANONYMOUS = re.compile(r".*--[0-9a-f]{10}(-.*)?")
 _OF_NO_VOLUME = re.compile(r"(project|host)--(?![0-9a-f]{6}).*")
@@ -101,7 +101,7 @@ def _deletable(
     if target.has_files:
         model = target.project.model
         declared = {
-            _claim_name(Project(model, "", None), key)
+            claim_name(Project(model, "", None), key)
             for key, volume in model.get("volumes", {}).items()
             if not volume.get("external")
         }

@@ -168,14 +168,14 @@ class DockerRegistry:
 
 
 @contextmanager
-def docker_registry(folder):
+def docker_registry(folder, *, needs_password=True):
     ca_file, certificate, key = issue_certificate(folder)
     port = free_port()
     (folder / "htpasswd").write_text(HTPASSWD)
     config = {
         "version": "0.1",
         "storage": {"filesystem": {"rootdirectory": str(folder / "storage")}},
-        "auth": {"htpasswd": {"realm": "test", "path": str(folder / "htpasswd")}},
+        "auth": {"htpasswd": {"realm": "test", "path": str(folder / "htpasswd")}} if needs_password else {},
         "http": {
             "addr": f"127.0.0.1:{port}",
             "relativeurls": True,

@@ -1,0 +1,98 @@
+# What Docker Compose did. Written by `python -m tests.reference.compose_behaviour --record`.
+takeover/named-volumes:
+  digest: 4d176018a687
+  steps:
+  - step: 1
+    script: cd "$(in_volume "$(volume data)")" && echo old >rows && chown -R 70:70 . && chmod 700 .
+    result: exit 0
+  - step: 2
+    script: echo renamed >"$(in_volume "$(volume renamed $PROJECT-own)")/rows"
+    result: exit 0
+  - step: 3
+    script: compose up -d
+    result: exit 0
+  - step: 4
+    script: show app
+    result: |-
+      app:/data drwx------ 70:70
+      app:/data/rows -rw-r--r-- 70:70
+      app:old
+      app:renamed
+      app:start
+  - step: 5
+    script: compose down
+    result: exit 0
+  - step: 6
+    script: cat "$(in_volume ${PROJECT}_data)/rows"
+    result: |-
+      old
+      new
+      exit 0
+takeover/external-volume:
+  digest: 1144f2434493
+  steps:
+  - step: 1
+    script: echo old >"$(in_volume "$(docker volume create $PROJECT)")/rows"
+    result: exit 0
+  - step: 2
+    script: compose up -d && await app start
+    result: exit 0
+  - step: 3
+    script: docker volume rm $PROJECT
+    result: exit 1
+  - step: 4
+    script: compose down --volumes
+    result: exit 0
+  - step: 5
+    script: show app; cat "$(in_volume $PROJECT)/rows"
+    result: |-
+      app:old
+      app:start
+      app:stop
+      old
+      new
+      exit 0
+takeover/volume-of-image:
+  digest: 4d727fd80166
+  steps:
+  - step: 2
+    script: container app $IMAGE sh -c 'echo old >/data/rows'
+    result: exit 0
+  - step: 3
+    script: compose up -d
+    result: exit 0
+  - step: 4
+    script: show app
+    result: |-
+      app:old
+      app:start
+takeover/down-with-volumes:
+  digest: f22520308aaf
+  steps:
+  - step: 1
+    script: volume data
+    result: exit 0
+  - step: 2
+    script: compose up -d
+    result: exit 0
+  - step: 3
+    script: compose down --volumes
+    result: exit 0
+  - step: 4
+    script: docker volume ls --quiet --filter name=$PROJECT
+    result: exit 0
+takeover/still-running:
+  digest: ef3efbd00605
+  steps:
+  - step: 1
+    script: volume data && container app -d -v ${PROJECT}_data:/data -v $PWD/out:/out -e NAME=app -e V=old $BUSYBOX && await app 'start old'
+    result: exit 0
+  - step: 2
+    script: V=new compose up -d
+    result: exit 0
+  - step: 3
+    script: show app
+    result: |-
+      app:start old
+      app:stop old
+      app:start new

@@ -12,16 +12,16 @@ from windlass_cluster.doctor.problems import MAX_LINES, WHOLE_CLUSTER, describe_
 BACKUPS_API = "/apis/backup.windlass.dev/v1"
 """Not served without that plugin."""
 CLAIMS = "/api/v1/persistentvolumeclaims"
-AGE, MISSING = "BackupAge", "BackupMissing"
+AGE, MISSING, UNCOVERED = "BackupAge", "BackupMissing", "NotBackedUp"
 MAX_CLAIMS = 10
 
 
-def _notes(diagnosis: Obj) -> list[Obj]:
-    return [note for note in diagnosis.get("notes", ()) if note["reason"] in (AGE, MISSING)]
+def _notes(diagnosis: Obj, reasons: Sequence[str] = (AGE, MISSING)) -> list[Obj]:
+    return [note for note in diagnosis.get("notes", ()) if note["reason"] in reasons]
 
 
 def describe_backups(diagnosis: Obj) -> Iterator[str]:
-    """Yield the failures that the list of problems has left out, and the age of each claim's backup."""
+    """Yield the failures that the list of problems has left out, the age of each claim's backup, and other data."""
     failures = [problem for problem in listed_problems(diagnosis)[MAX_LINES:] if problem["reason"].startswith("Backup")]
     entries = [*failures, *_notes(diagnosis)]
     if entries:
@@ -29,6 +29,9 @@ def describe_backups(diagnosis: Obj) -> Iterator[str]:
         yield from map(describe_problem, entries[:MAX_CLAIMS])
     if len(entries) > MAX_CLAIMS:
         yield "  and more; see `windlass volumes list -A`"
+    if uncovered := _notes(diagnosis, [UNCOVERED]):
+        yield "data outside claims:"
+        yield from map(describe_problem, uncovered)
 
 
 def check_backups(diagnosis: Obj, claims: Sequence[Obj]) -> Iterator[Finding]:
@@ -39,6 +42,8 @@ def check_backups(diagnosis: Obj, claims: Sequence[Obj]) -> Iterator[Finding]:
     for problem in diagnosis["problems"]:
         if problem["reason"].startswith("Backup"):
             yield Finding(Level.WARNING, "backups", describe_problem(problem).strip(), problem["fix"])
+    for note in _notes(diagnosis, [UNCOVERED]):
+        yield Finding(Level.NOTE, "backups", describe_problem(note).strip(), note["fix"])
     notes = _notes(diagnosis)
     bound = [claim["metadata"] for claim in claims if claim["spec"].get("volumeName")]
     if notes:

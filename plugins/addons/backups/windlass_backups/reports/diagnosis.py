@@ -14,6 +14,7 @@ from windlass_backups.builtin_objects import is_short_lived, lacks_storage
 from windlass_backups.moves.model import OLD_COPY, is_old_copy
 from windlass_backups.names import BACKUPS, REPOSITORIES, Phase, phase_of
 from windlass_backups.ordering import time_of
+from windlass_backups.reports import uncovered
 from windlass_backups.state import ClaimBackups, claim_state, is_scheduled
 from windlass_backups.wording import FREE_SPACE_ADVICE, age_text, describe_backup, describe_task
 from windlass_backups.writers.identity import CONDITION as WRITABLE
@@ -188,4 +189,5 @@ CHECKS = [
     Check("backup repositories", REPOSITORIES, examine_repository),
     Check("old copies", PERSISTENTVOLUMES, examine_volume),
     Check("old copies in the way", PODS, examine_pod),
+    *uncovered.CHECKS,
 ]

@@ -8,6 +8,7 @@ import pytest
 
 from windlass_backups.moves.model import OLD_COPY
 from windlass_backups.reports.diagnosis import examine_claim, examine_pod, examine_repository
+from windlass_backups.reports.uncovered import examine_mounts
 from windlass_backups.writers.identity import EXPLANATIONS
 from windlass_cluster.commands import doctor
 from windlass_cluster.doctor.volume_backups import BACKUPS_API, check_backups, describe_backups
@@ -172,3 +173,28 @@ def test_doctor_reports_no_missing_backup_without_the_add_ons(served, expected, 
     monkeypatch.setattr(doctor.Api, "of", lambda *_: api)
     findings = doctor._backups(SimpleNamespace(joined=False), None)
     assert [(finding.level, finding.detail) for finding in findings] == expected
+
+
+@pytest.mark.parametrize(
+    ("source", "mount", "place"),
+    [
+        ({"hostPath": {"path": "/srv/shop"}}, {"subPath": "media"}, "the host path /srv/shop/media"),
+        ({"nfs": {"server": "nas", "path": "/a"}}, {}, "the NFS export nas:/a"),
+        ({"hostPath": {"path": "/srv/shop"}}, {"readOnly": True}, ""),
+        ({"hostPath": {"path": "/var/run/docker.sock"}}, {}, ""),
+        ({"persistentVolumeClaim": {"claimName": "data"}}, {}, ""),
+    ],
+)
+async def test_data_outside_claims_is_named(source, mount, place):
+    pod = {"spec": {"volumes": [{"name": "v", **source}], "containers": [{"volumeMounts": [{"name": "v", **mount}]}]}}
+    for obj in (pod, {"spec": {"replicas": 0, "template": pod}}):
+        notes = [(note.reason, note.cause) async for note in examine_mounts(obj, reader(1, [repository()]))]
+        assert notes == ([("NotBackedUp", f"Backups do not cover {place}.")] if place else [])
+        assert [note async for note in examine_mounts(obj, reader(1))] == []
+
+
+def test_status_and_doctor_name_data_outside_claims_however_many_claims_there_are():
+    diagnosis = {"problems": [], "notes": [*[entry("BackupAge")] * 20, entry("NotBackedUp", "web")]}
+    heading, line = list(describe_backups(diagnosis))[-2:]
+    assert (heading, "/web" in line) == ("data outside claims:", True)
+    assert "/web" in next(check_backups(diagnosis, [])).detail

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import uuid
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -13,7 +14,8 @@ from tests.support.cdi import CdiOnRuntime
 from tests.support.compose_runtimes import ComposeFeatures
 from tests.support.saved_images import Saved, docker_archive, entry, layer
 from tests.support.suites import without
-from windlass.plugin.interfaces.runtime import ContainerState
+from windlass.plugin.hostfs import mounts
+from windlass.plugin.interfaces.runtime import ContainerState, Mount
 from windlass.testing.conformance.runtime import RuntimeConformance
 from windlass.testing.dockerd import PrivateDockerd
 from windlass_runtime import pause
@@ -69,6 +71,25 @@ class TestDocker(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
                 assert [line.content for line in lines] == [text + b"\n" for text in expected[3 - count :]]
         finally:
             await driver.remove_pod_sandbox(sandbox_id)
+
+    async def test_a_bound_docker_volume_is_in_use_and_outlasts_its_container(self, driver, dockerd, tmp_path):
+        name = dockerd.docker("volume", "create").strip()  # anonymous, like those that are removed with a container
+        directory = Path(dockerd.docker("volume", "inspect", "--format={{.Mountpoint}}", name).strip())
+        other = tmp_path / name / "_data"
+        other.mkdir(parents=True)
+        for source, is_in_use in ((directory, True), (other, False)):
+            (tmp_path / "target").mkdir(exist_ok=True)
+            mounts.bind(str(source), str(tmp_path / "target"))
+            try:
+                async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+                    config = self.container("echo kept >/data/file", mounts=[Mount(str(tmp_path / "target"), "/data")])
+                    container_id = await self.run(driver, sandbox_id, config)
+                    await self.wait_state(driver, container_id, ContainerState.EXITED)
+                    assert (name not in dockerd.docker("volume", "ls", "--filter=dangling=true")) == is_in_use
+            finally:
+                mounts.unmount(str(tmp_path / "target"))
+            assert (source / "file").read_text() == "kept\n"
+        dockerd.docker("volume", "rm", name)
 
     async def test_dockers_own_features_stay_out_of_pods(self, driver, dockerd, tmp_path, monkeypatch):
         seed = dockerd.docker("create", "--health-cmd=true", "busybox:local").strip()

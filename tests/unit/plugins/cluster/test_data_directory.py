@@ -85,6 +85,13 @@ def test_purge_asks_on_a_terminal(data_dir, with_volumes, monkeypatch, options, 
     assert (result.exit_code != 0, data_dir.agent("n1").exists()) == (is_kept, is_kept)
 
 
+def test_purge_names_the_data_that_it_leaves(data_dir, tmp_path):
+    notes = data_dir.agent("n1") / "volumes/local/.retained"
+    notes.mkdir(parents=True)
+    (notes / "1").write_text(f"{tmp_path}\nthe Docker volume stays")
+    assert "the Docker volume stays" in windlass(data_dir, "down", "--purge").stdout.splitlines()
+
+
 def test_advice_to_purge_names_the_data(data_dir, with_volumes):
     result = windlass(data_dir, "join", "127.0.0.1:1", "--token", "a.b", "--ca-cert-hash", "sha256:0")
     assert f"`windlass down --purge` (which deletes the data of {', '.join(with_volumes)})" in str(result.exception)

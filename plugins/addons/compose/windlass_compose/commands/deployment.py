@@ -17,7 +17,7 @@ from windlass.plugin.formats import Conversion
 from windlass_compose.commands.target import Target, report
 from windlass_compose.conversion import convert_project
 from windlass_compose.loading import Project
-from windlass_compose.markers import SERVICE_LABEL, services_of
+from windlass_compose.markers import DOCKER_VOLUME, SERVICE_LABEL, services_of
 from windlass_compose.status import WORKLOADS
 from windlass_compose.switches import waiting_only_for
 from windlass_compose.translation.names import object_name
@@ -89,6 +89,8 @@ def select_objects(objects: Sequence[Obj], names: Collection[str]) -> list[Obj]:
     def is_needed(obj: Obj) -> bool:
         if obj["kind"] == "PersistentVolumeClaim":
             return obj["metadata"]["name"] in claims
+        if obj["kind"] == "PersistentVolume":
+            return obj["spec"]["claimRef"]["name"] in claims
         return SERVICE_LABEL not in labels_of(obj) or labels_of(obj)[SERVICE_LABEL] in keys
 
     return list(filter(is_needed, objects))
@@ -110,4 +112,7 @@ async def apply(client: Client, conversion: Conversion, objects: Sequence[Obj], 
     )
     with redirect_stdout(sys.stderr):
         show_results([result for result in results if result.error or result.warnings])
+    created = {result.name for result in results if result.kind == "PersistentVolume" and result.action == "created"}
+    for volume in (obj for obj in objects if obj["kind"] == "PersistentVolume" and obj["metadata"]["name"] in created):
+        report(f"Docker volume {annotations_of(volume)[DOCKER_VOLUME]} taken over")
     return results

@@ -13,6 +13,7 @@ from windlass.client import Client
 from windlass.client.manifests import ApplySet, ObjectResult, delete_manifests, raise_for_failures
 from windlass.client.rollout import wait_until_deleted
 from windlass_compose.commands.deployment import claims_of
+from windlass_compose.commands.docker_volumes import release
 from windlass_compose.commands.lifecycle import delete_pods, enabled, stop
 from windlass_compose.commands.options import flag, ignored, services_argument, timeout_option
 from windlass_compose.commands.target import RUN_LABEL, Target, report
@@ -123,9 +124,13 @@ def _is_leaving(pod: Obj, target: Target, keys: Collection[str]) -> bool:
 
 
 async def _delete_claims(client: Client, claims: Sequence[ObjectResult]) -> None:
+    left = {}
     for claim in claims:
         with suppress(NotFoundError):
+            stored = await client.get(claim.resource, claim.name, claim.namespace)
             await client.delete(claim.resource, claim.name, claim.namespace, uid=claim.uid)
+            left[claim.name] = await release(client, stored)
     await wait_until_deleted(client, claims)
     for claim in claims:
-        report(f"Volume {claim.name} removed")
+        note = left.get(claim.name)
+        report(f"Volume {claim.name} released: {note}" if note else f"Volume {claim.name} removed")

@@ -12,6 +12,7 @@ from windlass import NotFoundError, Obj, WindlassError
 from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass_compose.commands import waiting
+from windlass_compose.commands.docker_volumes import check_start
 from windlass_compose.commands.options import (
     flag,
     ignored,
@@ -112,6 +113,7 @@ def _start_again(target: Target, services: Sequence[Service], *, is_named: bool)
             raise WindlassError(advice)
         report(f"note: {advice}")
     services = [service for service in services if service not in tasks]
+    check_start(target, [service for service in services if service.is_stopped])
     running = [one.workload for one in (*services, *(other for other in target.services() if not other.is_stopped))]
     for service in _by_workload(services):
         is_stopped = service.is_stopped

@@ -12,8 +12,9 @@ from windlass import Obj
 from windlass.apis.resources import PERSISTENTVOLUMES
 from windlass.client import Client
 from windlass.errors import ForbiddenError
+from windlass.objects import annotations_of
 from windlass_compose.loading import ComposeError, Project
-from windlass_compose.markers import VOLUME_LABEL
+from windlass_compose.markers import DOCKER_VOLUME, VOLUME_LABEL
 from windlass_compose.survey.machine import local_nodes
 from windlass_compose.translation.takeover.facts import Container, Docker, DockerVolume
 
@@ -31,12 +32,17 @@ async def survey_docker(client: Client, project: Project, node_name: str) -> Doc
         return Docker(doubt="only an administrator of the cluster can use Docker volumes")
     nodes = await local_nodes(client)
     node = min(nodes, key=lambda node: node["metadata"]["name"] != node_name, default=None)
-    docker = read_docker(project) if node else Docker(doubt="this machine is not a node of the cluster")
+    if node is None:
+        docker = Docker(doubt="this machine is not a node of the cluster")
+    else:
+        names = {volume.get("name") or key for key, volume in (project.model.get("volumes") or {}).items()}
+        names |= {annotations_of(volume).get(DOCKER_VOLUME, "") for volume in stored}
+        docker = read_docker(project.model["name"], project.directory, names)
     return replace(docker, node=node, persistent_volumes={volume["metadata"]["name"]: volume for volume in stored})
 
 
-def read_docker(project: Project) -> Docker:
-    """Return a project's volumes and containers. Blocks. Raises ComposeError if Docker fails after it has responded."""
+def read_docker(project: str, directory: str, volume_names: Collection[str] = ()) -> Docker:
+    """Return a project's containers, their volumes and the named ones. Raises ComposeError if Docker fails midway."""
     if shutil.which("docker") is None:
         return Docker(doubt="the command `docker` is not on the PATH" if os.path.lexists(DATA_ROOT) else "")
     try:
@@ -46,9 +52,8 @@ def read_docker(project: Project) -> Docker:
         existing = _run("volume", "ls", "--quiet").split()
     except ComposeError as error:
         return Docker(doubt=str(error))
-    containers = list(_read_containers(project))
-    wanted = {volume.get("name") or key for key, volume in (project.model.get("volumes") or {}).items()}
-    wanted |= {name for container in containers for name in container.volumes.values()}
+    containers = list(_read_containers(project, directory))
+    wanted = {*volume_names, *(name for container in containers for name in container.volumes.values())}
     volumes = {volume.name: volume for volume in _read_volumes(wanted.intersection(existing))}
     user = os.environ.get("SUDO_UID")
     has_other_daemon = user and os.path.lexists(f"/run/user/{user}/docker.sock")
@@ -56,11 +61,11 @@ def read_docker(project: Project) -> Docker:
     return Docker(volumes=volumes, containers=containers, has_responded=True, doubt=doubt)
 
 
-def _read_containers(project: Project) -> Iterator[Container]:
+def _read_containers(project: str, directory: str) -> Iterator[Container]:
     """Yield the containers in the order of their replicas' numbers."""
     lines = _run("ps", "--all", f"--filter=label={LABEL}project", f"--format={_ORIGIN_FORMAT}").splitlines()
     rows = (line.split(" ", 2) for line in lines)
-    ids = [row[0] for row in rows if row[1:2] == [project.model["name"]] or row[2:] == [project.directory]]
+    ids = [row[0] for row in rows if row[1:2] == [project] or (directory and row[2:] == [directory])]
     for found in sorted(_inspect("container", ids), key=lambda found: (len(found["Name"]), found["Name"])):
         labels, mounts, host = found["Config"]["Labels"], found.get("Mounts") or (), found["HostConfig"]
         yield Container(

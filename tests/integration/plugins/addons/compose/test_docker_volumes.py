@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.plugins.cli.test_apply_command import cluster, names, run  # noqa: F401
+from tests.integration.plugins.cli.test_apply_command import cluster, error_of, names, run  # noqa: F401
 from tests.integration.plugins.cli.test_pruning import invoke, write
 from tests.support.waiting import wait_until
 from windlass.apis.resources import NODES
-from windlass_compose.loading import ComposeError, load_project, local_source
+from windlass_compose.loading import ComposeError
 from windlass_compose.survey import docker as survey
 from windlass_compose.translation.takeover.facts import Container, DockerVolume
 
@@ -49,6 +49,7 @@ def docker(tmp_path, monkeypatch):
 
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.environ['PATH']}")
     monkeypatch.setattr(survey, "local_nodes", first_node)
+    monkeypatch.setattr("windlass_compose.commands.docker_volumes.local_nodes", first_node)
     return FakeDocker(tmp_path / "bin")
 
 
@@ -104,22 +105,48 @@ def test_a_laptop_names_the_volumes_that_start_empty(cluster, docker, monkeypatc
     assert warning not in "\n".join(run("apply", "-f", "remote"))
 
 
+def test_the_compose_commands_report_what_they_take_and_leave(cluster, docker):  # noqa: F811
+    def compose(*arguments):
+        return ("compose", "-f", "blog/compose.yaml", *arguments)
+
+    write("blog/compose.yaml", DATABASE)
+    docker.has_volumes("blog_data")
+    assert "Docker volume blog_data taken over" in run(*compose("up", "-d"))
+    run(*compose("stop"))
+    mount = {"Type": "volume", "Name": "blog_data", "Destination": "/data", "RW": True}
+    docker.prints(ps="1 blog /blog", container=[container("blog-db-1", "blog", [mount])])
+    for command in (["start"], ["up", "-d"]):
+        assert "first run `docker compose -p blog stop && docker update" in error_of(*compose(*command))
+    assert cluster.get("deployments", "db", "blog")["spec"]["replicas"] == 0
+    docker.prints(ps="")
+    run(*compose("start"))
+    assert run(*compose("down", "-v"))[-1].startswith("Volume data released: the Docker volume blog_data stays")
+    wait_until(lambda: not names(cluster, "persistentvolumes"))
+
+
+def container(name, project, mounts):
+    labels = {"com.docker.compose.project": project, "com.docker.compose.service": "db"}
+    host = {"RestartPolicy": {"Name": "always"}, "PortBindings": {"53/udp": [{"HostPort": "5353"}], "1/tcp": None}}
+    return {
+        "Name": f"/{name}",
+        "Config": {"Labels": labels},
+        "State": {"Running": True},
+        "HostConfig": host,
+        "Mounts": mounts,
+    }
+
+
 def read():
-    return survey.read_docker(
-        load_project({"/srv/my shop/compose.yaml": DATABASE.encode()}, local_source(), name="shop")
-    )
+    return survey.read_docker("shop", "/srv/my shop", ["shop_data"])
 
 
 def test_containers_are_read(docker):
-    labels = {"com.docker.compose.project": "shop", "com.docker.compose.service": "db"}
-    host = {"RestartPolicy": {"Name": "always"}, "PortBindings": {"53/udp": [{"HostPort": "5353"}], "1/tcp": None}}
     mounts = [
         {"Type": "volume", "Name": "shop_data", "Source": "/docker/shop_data", "Destination": "/data", "RW": True},
         {"Type": "bind", "Source": "/srv/in", "Destination": "/in", "RW": True},
         {"Type": "bind", "Source": "/srv/config", "Destination": "/config", "RW": False},
     ]
-    found = {"Config": {"Labels": labels}, "State": {"Running": True}, "HostConfig": host, "Mounts": mounts}
-    docker.prints(ps="1 other /srv/other\n", container=[found | {"Name": f"/shop-db-{number}"} for number in (10, 2)])
+    docker.prints(ps="1 other /srv/other\n", container=[container(f"shop-db-{n}", "shop", mounts) for n in (10, 2)])
     assert read().containers == []
     for line in ("1 shop /elsewhere", "1 other /srv/my shop"):
         docker.prints(ps=line)

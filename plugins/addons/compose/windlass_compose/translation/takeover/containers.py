@@ -1,42 +1,46 @@
-"""Rejects a project whose data or ports Compose's containers still have. Two databases would corrupt one directory."""
+"""Finds Compose's containers that still have a project's data or ports. Two databases would corrupt one directory."""
 
-import posixpath
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import PurePosixPath
 
+from windlass import Obj
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.storage.binds import is_system_path
 from windlass_compose.translation.takeover.facts import Container, Docker
 
 
 def check_containers(project: Project, docker: Docker, volumes: Collection[str]) -> None:
-    """Reject the project, with the commands that end the conflict. `volumes` are the Docker volumes that it uses."""
-    paths = [PurePosixPath(path) for path in _host_paths(project) if not is_system_path(path)]
-    if paths and docker.node and docker.doubt and not project.survey.deployed.workloads:
+    """Reject a project that conflicts with Compose's containers. `volumes` are the Docker volumes that it uses."""
+    drafts = project.drafts.values()
+    pods = [{**draft.pod, "containers": [draft.container]} for draft in drafts]
+    if docker.node and docker.doubt and any(_host_paths(pods)) and not project.survey.deployed.workloads:
         project.warn("services", f"make sure that Docker Compose no longer runs the project: {docker.doubt}")
-    ports = {
-        f"{entry['published']}/{entry.get('protocol') or 'tcp'}"
-        for draft in project.drafts.values()
-        for entry in draft.source.get("ports") or ()
-        if entry.get("published")
-    }
+    entries = (entry for draft in drafts for entry in draft.source.get("ports") or () if entry.get("published"))
+    ports = {f"{entry['published']}/{entry.get('protocol') or 'tcp'}" for entry in entries}
+    if conflict := describe_conflict(docker.containers, volumes, pods, ports):
+        project.reject("services", conflict)
+
+
+def describe_conflict(
+    containers: Sequence[Container], volumes: Collection[str], pods: Iterable[Obj], ports: set[str]
+) -> str:
+    """Return which containers keep these pod specs from running, and the commands that end that. Return '' if none does."""
+    paths = list(_host_paths(pods))
 
     def is_shared(source: str) -> bool:
         path = PurePosixPath(source)
-        is_nested = any(path.is_relative_to(own) or own.is_relative_to(path) for own in paths)
-        return source in volumes or (path.is_absolute() and is_nested and not is_system_path(source))
+        return source in volumes or any(path.is_relative_to(own) or own.is_relative_to(path) for own in paths)
 
-    rivals = [found for found in docker.containers if any(map(is_shared, found.written)) or ports & set(found.ports)]
+    rivals = [found for found in containers if any(map(is_shared, found.written)) or ports & set(found.ports)]
     running = [found for found in rivals if found.is_running]
-    restarting = " ".join(found.name for found in rivals if found.starts_at_boot)
-    commands = dict.fromkeys(map(_stop_command, running))
-    if restarting:
-        commands[f"docker update --restart=no {restarting}"] = None
-    if commands:
-        names = " ".join(found.name for found in running)
-        state = f"still runs {names}" if running else f"starts {restarting} at the next boot (`restart: always`)"
-        advice = f"first run `{' && '.join(commands)}`"
-        project.reject("services", f"Docker {state}, with the same data or ports; {advice}")
+    commands = list(dict.fromkeys(map(_stop_command, running)))
+    if restarting := " ".join(found.name for found in rivals if found.starts_at_boot):
+        commands.append(f"docker update --restart=no {restarting}")
+    if not commands:
+        return ""
+    names = ", ".join(found.name for found in running)
+    state = f"still runs {names}" if running else f"starts {restarting} at the next boot (`restart: always`)"
+    return f"Docker {state}, with the same data or ports; first run `{' && '.join(commands)}`"
 
 
 def _stop_command(container: Container) -> str:
@@ -44,13 +48,9 @@ def _stop_command(container: Container) -> str:
     return f"docker stop {container.name}" if container.is_one_off else f"docker compose -p {container.project} stop"
 
 
-def _host_paths(project: Project) -> Iterator[str]:
-    for draft in project.drafts.values():
-        paths = {
-            volume["name"]: volume["hostPath"]["path"]
-            for volume in draft.pod.get("volumes", ())
-            if "hostPath" in volume
-        }
-        for mount in draft.container.get("volumeMounts", ()):
-            if mount["name"] in paths:
-                yield posixpath.join(paths[mount["name"]], mount.get("subPath", ""))
+def _host_paths(pods: Iterable[Obj]) -> Iterator[PurePosixPath]:
+    for pod in pods:
+        sources = {volume["name"]: volume.get("hostPath") for volume in pod.get("volumes", ())}
+        for mount in (mount for container in pod["containers"] for mount in container.get("volumeMounts", ())):
+            if (source := sources[mount["name"]]) and not is_system_path(source["path"]):
+                yield PurePosixPath(source["path"], mount.get("subPath", ""))

@@ -23,7 +23,6 @@ from windlass_compose.translation.takeover.facts import Docker, DockerVolume
 from windlass_kinds.objects.volumes import claim_ref, fits_node
 
 PREFIX = "docker-"
-"""Of the PersistentVolumes. A claim that was restored or moved still has its annotation, but another volume."""
 LOCATION_FIELDS = ("local", "nfs", "mountOptions", "nodeAffinity")
 _ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 
@@ -56,6 +55,17 @@ def take_over(project: Project) -> list[Obj]:
     with_options = {definition.get("name") for definition in definitions if definition.get("driver_opts")}
     check_containers(project, docker, binder.used | with_options)
     return binder.manifests
+
+
+def docker_volume_of(existing: Obj) -> str:
+    """Return the Docker volume behind a claim, or ''. One that was restored or moved has only kept its annotation."""
+    is_bound_to_it = existing["spec"].get("volumeName", "").startswith(PREFIX)
+    return annotations_of(existing).get(DOCKER_VOLUME, "") if is_bound_to_it else ""
+
+
+def retention_note(volume: str) -> str:
+    """Return what a user should know when the claim of a Docker volume is deleted."""
+    return f"the Docker volume {volume} stays on its node; to remove it, run `docker volume rm {volume}` there"
 
 
 def _uses(project: Project, docker: Docker) -> Iterator[_Use]:
@@ -112,7 +122,7 @@ class _Binder:
         """Repeat the binding of an existing claim."""
         project, docker = self.project, self.docker
         recorded, name = annotations_of(existing).get(DOCKER_VOLUME, ""), existing["spec"].get("volumeName", "")
-        used = recorded if name.startswith(PREFIX) else ""
+        used = docker_volume_of(existing)
         self.used.add(used)
         if use.volume in docker.volumes and use.volume != used:
             advice = f"to use it instead, delete the claim {use.claim} and its data"
@@ -122,7 +132,7 @@ class _Binder:
         location = {}
         if stored := docker.persistent_volumes.get(name):
             location = {key: value for key, value in stored["spec"].items() if key in LOCATION_FIELDS}
-            if self._is_here(stored) and docker.has_responded and used == use.volume and used not in docker.volumes:
+            if self._is_here(stored) and docker.has_responded and used not in docker.volumes:
                 restore = f"windlass volumes restore {use.claim} --to {use.claim} --overwrite -n {project.namespace}"
                 advice = f"restore a backup with `{restore}`, or delete the claim {use.claim} to start empty"
                 project.reject(use.key, f"Docker no longer has the volume {used}; {advice}")
@@ -166,8 +176,7 @@ class _Binder:
             manifest["spec"]["volumeName"] = name
         if not location:
             return
-        note = f"the Docker volume {volume} stays on its node; to remove it, run `docker volume rm {volume}` there"
-        annotations = {DOCKER_VOLUME: volume, RETAINED: note}
+        annotations = {DOCKER_VOLUME: volume, RETAINED: retention_note(volume)}
         metadata = {"name": name, "labels": dict(manifest["metadata"]["labels"]), "annotations": annotations}
         spec = {
             "accessModes": list(manifest["spec"]["accessModes"]),

@@ -1,7 +1,9 @@
 """Accessors for the fields of a pod that several parts of the agent read. Pure."""
 
 from windlass import Obj, ObjView
+from windlass.objects import annotations_of
 
+UNPACK_VOLUMES = "windlass.dev/unpack-volumes"
 TERMINAL_PHASES = ("Succeeded", "Failed")
 
 
@@ -25,14 +27,20 @@ def desired_resources(pod: ObjView) -> dict[str, Obj]:
     return {container["name"]: container.get("resources") or {} for container in declared_containers(pod["spec"])}
 
 
+def unpacked_volumes(pod: ObjView) -> list[tuple[str, str]]:
+    """Return the name of each volume that is an archive, and of the volume to unpack it into."""
+    return [pair.partition("=")[::2] for pair in annotations_of(pod).get(UNPACK_VOLUMES, "").split()]
+
+
 def used_volumes(pod: ObjView) -> list[Obj]:
-    """Return the volumes that some container mounts or uses as a device."""
+    """Return the volumes that some container mounts or uses as a device, and the archives."""
     spec = pod["spec"]
     used = {
         use["name"]
         for container in (*declared_containers(spec), *(spec.get("ephemeralContainers") or ()))
         for use in (*(container.get("volumeMounts") or ()), *(container.get("volumeDevices") or ()))
     }
+    used.update(archive for archive, _ in unpacked_volumes(pod))
     return [volume for volume in spec.get("volumes") or () if volume["name"] in used]
 
 

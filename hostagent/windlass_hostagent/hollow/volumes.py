@@ -70,6 +70,9 @@ class HollowVolumes(VolumeManager):
         with in_real_time(self._clock):
             return await super()._call_publish(entry, volume)
 
+    async def _unpack(self, entry: PodVolumes) -> None:
+        """Do nothing: no container reads the files."""
+
     async def _bind(self, entry: PodVolumes, volume: str, subpath: str, where: Path) -> None:
         """Do nothing: no container reads the subPath."""
 

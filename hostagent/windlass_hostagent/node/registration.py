@@ -10,6 +10,7 @@ from windlass.clock import housekeeping
 from windlass.errors import UnauthorizedError
 from windlass.logs import get_logger
 from windlass_hostagent.node.peers import pod_cidrs
+from windlass_hostagent.pod_fields import UNPACK_VOLUMES
 from windlass_kinds.rules.claimed_volumes import PROVISIONER_NODE
 
 RETRY_SECONDS = 1.0
@@ -36,6 +37,7 @@ def node_object(name: str, pod_cidrs: Sequence[str], status: Obj, labels: Mappin
         "kubernetes.io/arch": info["architecture"],
         "beta.kubernetes.io/os": info["operatingSystem"],
         "beta.kubernetes.io/arch": info["architecture"],
+        UNPACK_VOLUMES: "true",  # a pod that needs this selects it, since older agents ignore the annotation
     }
     spec: Obj = {"podCIDR": pod_cidrs[0], "podCIDRs": list(pod_cidrs)} if pod_cidrs else {}
     return {

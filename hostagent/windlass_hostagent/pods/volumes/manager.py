@@ -12,6 +12,7 @@ from windlass import ApiError, Clock, Obj, RuntimeDriverError, VolumeDriverError
 from windlass.aio import every, wait_event
 from windlass.aio.timeouts import clock_jump
 from windlass.logs import get_logger
+from windlass.objects import annotations_of
 from windlass.plugin.hostfs import beneath, trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Device, Mount
@@ -31,7 +32,9 @@ from windlass_hostagent.pods.volumes.translate import (
     plan_devices,
     plan_mounts,
 )
+from windlass_hostagent.pods.volumes.unpacking import Unpacker
 from windlass_hostagent.pods.volumes.uses import CLAIMS, Use, VolumeUses
+from windlass_kinds.core.v1.volumes.annotations import PROVISIONED_BY
 from windlass_kinds.rules.claimed_volumes import claim_of, source_of
 
 VOLUMES, SUBPATHS = "volumes", "volume-subpaths"
@@ -88,6 +91,7 @@ class VolumeManager:
         )
         self.uses.attach, self.uses.release = self._attachments.attach, self._attachments.release
         self._tokens = PodTokens(client, clock)
+        self._unpacker = Unpacker(node.record_event)
         self._pods: dict[str, PodVolumes] = {}
         self._readers: dict[Key, set[tuple[str, str]]] = {}
         self._due = asyncio.Event()
@@ -123,6 +127,7 @@ class VolumeManager:
         entry = self._entry(pod)
         published = {name: v.published for name, v in entry.volumes.items() if v.published is not None}
         found, plan = [], plan_mounts(container, published, env)
+        await self._unpack(entry)
         for volume, path in nested_mount_points(pod, plan):
             with suppress(OSError):  # a file is mounted on one of the volume's own, or the start reports the conflict
                 beneath.make_directories(volume, path)
@@ -317,6 +322,7 @@ class VolumeManager:
         fetch = partial(self._fetch, pod["metadata"]["uid"], volume.spec["name"])
         claim = claim_of(pod, volume.spec)
         persistent_volume, staging = await self._stage_claim(pod, volume, claim, fetch) if claim else (None, "")
+        volume.is_provisioned = persistent_volume is not None and PROVISIONED_BY in annotations_of(persistent_volume)
         if volume.driver is None:
             raise VolumeDriverError(
                 f"no volume plugin matched: no driver on this node supports {volume.source} volumes"
@@ -414,6 +420,9 @@ class VolumeManager:
         finally:
             entry.refreshing = False
             self._due.set()
+
+    async def _unpack(self, entry: PodVolumes) -> None:
+        await self._unpacker.fill(entry)
 
     async def _bind(self, entry: PodVolumes, volume: str, subpath: str, where: Path) -> None:
         async with entry.subpaths:

@@ -23,7 +23,7 @@ CLAIM = "persistentVolumeClaim"
 class PodVolume:
     """One volume. Times are on the monotonic clock. `error` is why the last attempt to publish it failed.
 
-    For a claim, `driver` and `target` are known once its PersistentVolume is. `measured` caches the usage of a volume
+    For a claim, `driver`, `target` and `is_provisioned` are known once its PersistentVolume is. `measured` caches the usage of a volume
     that only its driver writes to, until it is published again.
     """
 
@@ -32,6 +32,7 @@ class PodVolume:
     driver: NodeVolumeDriver | None
     target: Path
     published: Published | None = None
+    is_provisioned: bool = False
     stale: bool = True
     refresh_at: float | None = None
     retry_at: float = 0.0

@@ -16,6 +16,7 @@ from windlass_compose.markers import VOLUME_LABEL
 from windlass_compose.origin import origin_of
 from windlass_compose.survey.deployed import read_deployed
 from windlass_compose.survey.docker import survey_docker
+from windlass_compose.survey.machine import find_node
 from windlass_compose.translation import (
     SERVICE_LABEL,
     Translation,
@@ -25,6 +26,7 @@ from windlass_compose.translation import (
     translate,
 )
 from windlass_compose.translation.inputs import Survey
+from windlass_compose.uploads import NOT_UPLOADED, upload
 
 UNBUILT_IMAGE = "unbuilt"
 NEEDS_IMAGES = "building needs the add-on windlass-images, which is not installed; install it, or use `image` instead"
@@ -73,7 +75,8 @@ async def convert_project(
         )
         translation = _translate(project, request, survey, images)
     warnings = [*project.warnings, *(_located(project, warning) for warning in translation.warnings)]
-    return Conversion(translation.manifests, warnings, namespace, apply_set, _enabled_services(project), origin)
+    conversion = Conversion(translation.manifests, warnings, namespace, apply_set, _enabled_services(project), origin)
+    return await _upload(request, conversion, translation) if translation.uploads else conversion
 
 
 def load(request: FormatRequest, services: Collection[str] = ()) -> Project:
@@ -94,7 +97,10 @@ def load(request: FormatRequest, services: Collection[str] = ()) -> Project:
 async def _survey(project: Project, request: FormatRequest, namespace: str) -> Survey:
     if request.client is None:
         return Survey()
-    survey = Survey(await read_deployed(request.client, namespace, project.model["name"]))
+    deployed = await read_deployed(request.client, namespace, project.model["name"])
+    used = {storage.node for storage in deployed.storage.values()} | set(map(deployed.node_of, deployed.claims))
+    node = await find_node(request.client, namespace, used)
+    survey = Survey(deployed, node=node, is_take_over=bool(request.apply_set and request.apply_set.take_over))
     return replace(survey, docker=await survey_docker(request.client, project, survey.node))
 
 
@@ -130,6 +136,16 @@ async def _prepare_push(request: FormatRequest, unbuilt: Conversion) -> None:
         (result,) = await apply(json.dumps(unbuilt.objects[0]), apply_set=ApplySet(name, origin=unbuilt.origin))
         if result.action == "created":
             request.report(f"{result.label} created")
+
+
+async def _upload(request: FormatRequest, conversion: Conversion, translation: Translation) -> Conversion:
+    if not request.may_write or request.client is None:
+        return replace(conversion, warnings=[*conversion.warnings, NOT_UPLOADED])
+    await _prepare_push(request, conversion)
+    requested = request.apply_set or ApplySet("")
+    apply_set = replace(requested, name=requested.name or conversion.apply_set, prune=False, delete_data=False)
+    await upload(request.client, translation, conversion.namespace, replace(apply_set, origin=conversion.origin))
+    return conversion
 
 
 def _enabled_services(project: Project) -> str:

@@ -1,12 +1,15 @@
 """Reads the files that a project's secrets, configs and bind mounts name. The API server has no such reader."""
 
+import os
 import stat
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from windlass_compose.translation.inputs import LocalFile, LocalTree
+from windlass_compose.translation.inputs import Contents, LocalFile, LocalTree
 
-MAX_FILES = 1000
+ENTRY_BYTES = 1024
+"""What a file costs in an archive besides its content."""
+PLACEHOLDERS = (".gitkeep", ".gitignore", ".keep")
 
 
 class LocalFiles:
@@ -20,35 +23,48 @@ class LocalFiles:
         """Return a variable's value, or None if it is not set."""
         return self._environment.get(name)
 
+    def contents(self, path: str) -> Contents:
+        """Return what is at a path. What the user may not read, such as a database's directory, counts as files."""
+        try:
+            with os.scandir(path) as entries:
+                return Contents.EMPTY if all(entry.name in PLACEHOLDERS for entry in entries) else Contents.FILES
+        except FileNotFoundError:
+            return Contents.MISSING
+        except NotADirectoryError:
+            return Contents.FILE
+        except OSError:
+            return Contents.FILES
+
     def read(self, path: str, max_bytes: int) -> LocalTree | None:
-        """Return a file, or the files below a directory. Return None if the path does not exist. Raises OSError."""
-        root = Path(path)
-        if not root.exists():
+        """Return a file, or a directory and all below it. Return None if the path does not exist. Raises OSError."""
+        if not Path(path).exists():
             return None
+        root = Path(path).resolve()
         is_directory = root.is_dir()
         files: list[LocalFile] = []
-        size = 0
-        for found in _files_below(root) if is_directory else [root]:
-            status = found.stat()
-            if not stat.S_ISREG(status.st_mode):
+        for found in _walk(root):
+            status, content = found.lstat(), b""
+            if stat.S_ISREG(status.st_mode):
+                with found.open("rb") as stream:
+                    content = stream.read(max_bytes + 1)
+            elif stat.S_ISLNK(status.st_mode):
+                content = os.fsencode(found.readlink())
+            elif not is_directory:
                 raise OSError(f"{found} is not a regular file")
-            with found.open("rb") as stream:
-                content = stream.read(max_bytes - size + 1)
-            size += len(content)
-            if size > max_bytes or len(files) == MAX_FILES:
+            elif not stat.S_ISDIR(status.st_mode):
+                continue  # a socket or a pipe has no content
+            max_bytes -= len(content) + ENTRY_BYTES
+            if max_bytes < 0:
                 return LocalTree(is_directory, is_too_large=True)
-            name = found.relative_to(root).as_posix() if is_directory else ""
-            files.append(LocalFile(name, content, is_executable=bool(status.st_mode & stat.S_IXUSR)))
+            name = "/".join(found.relative_to(root).parts)
+            files.append(LocalFile(name, content, status.st_mode, (status.st_uid, status.st_gid)))
         return LocalTree(is_directory, files)
 
 
-def _files_below(directory: Path) -> Iterator[Path]:
-    """Yield files in a stable order. In a container, a link out of the mount would not lead to this machine's file."""
-    root = directory.resolve()
-    for path in sorted(directory.iterdir()):
-        if path.name == ".git":
-            continue
-        if path.is_dir() and not path.is_symlink():
-            yield from _files_below(path)
-        elif path.is_file() and path.resolve().is_relative_to(root):
-            yield path
+def _walk(path: Path) -> Iterator[Path]:
+    """Yield a path and all below it, in a stable order. A link is not followed, as in a mount."""
+    yield path
+    if path.is_dir() and not path.is_symlink():
+        for child in sorted(path.iterdir()):
+            if child.name != ".git":
+                yield from _walk(child)

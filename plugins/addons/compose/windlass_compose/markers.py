@@ -20,11 +20,17 @@ PULLS_FOR = "compose.windlass.dev/pulls-for"
 LISTENING = "compose.windlass.dev/listening"
 MUST_LISTEN = "compose.windlass.dev/must-listen"
 
+# Changes with the configuration files that a pod mounts from its node.
+FILES = "compose.windlass.dev/files"
+
 # Read by the controllers of Deployments and Jobs, and by the diagnosis.
 GATE = "windlass.dev/gate"
 GATE_OPENED = "windlass.dev/gate-opened"
 GATE_WAITING = "windlass.dev/gate-waiting"
 GATE_FAILED = "windlass.dev/gate-failed"
+
+# Read by the API server when it prunes.
+HOLDS_DATA = "windlass.dev/holds-data"
 
 # Read by the host agent.
 RETAINED = "windlass.dev/retained"
@@ -35,6 +41,7 @@ STOP_SIGNAL = "windlass.dev/stop-signal"
 ULIMITS = "windlass.dev/ulimits"
 FILL_VOLUMES = "windlass.dev/fill-volumes"
 HOST_ADDRESS = "windlass.dev/host-address"
+UNPACK_VOLUMES = "windlass.dev/unpack-volumes"
 ALL_PORTS = "windlass.dev/all-ports"
 ADDRESS_FROM = "windlass.dev/address-from"
 UNREADY_FALLBACK = "windlass.dev/unready-fallback"

@@ -13,6 +13,7 @@ TYPES: dict[str, tuple[tuple[type, ...], str]] = {
     "port": ((int, str), "a number"),
     "pull_secret": ((str,), "the name of a Secret"),
     "host_path": ((bool,), "true or false"),
+    "storage": ((str,), "node, claim, copy or writable-copy"),
     "size": ((str,), "a quantity such as 10Gi"),
     "storage_class": ((str,), "the name of a StorageClass"),
 }

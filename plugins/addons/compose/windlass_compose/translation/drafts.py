@@ -46,7 +46,8 @@ class Project:
 
     `claimed_by` has the volume's key for the name of each claim, and `secret_bytes` is the size of all Secrets.
     Everything else that is generated or used again is charged to `budget`. `storage` is the record of where the
-    project's data is, with the entries of earlier applies.
+    project's data is, with the entries of earlier applies. `archives` has the Secrets with copied files by name, and
+    `uploads` the data that their manifests lack.
     """
 
     model: Obj
@@ -57,6 +58,8 @@ class Project:
     claims: dict[str, Obj] = field(default_factory=dict)
     claimed_by: dict[str, str] = field(default_factory=dict)
     storage: dict[str, Storage] = field(default_factory=dict)
+    archives: dict[str, Obj] = field(default_factory=dict)
+    uploads: dict[str, Obj] = field(default_factory=dict)
     secret_bytes: int = 0
     budget: Budget = field(default_factory=Budget)
     warnings: list[str] = field(default_factory=list)

@@ -1,13 +1,17 @@
 """What the translation needs besides the model, and what it returns."""
 
+import stat
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from enum import StrEnum
+from enum import Enum, StrEnum, auto
 from typing import Protocol
 
 from windlass import Obj, WindlassError
 from windlass.objects import annotations_of
 from windlass_compose.translation.takeover.facts import Docker
+
+HOST_CLAIM = "host--anchor"
+"""Keeps the users of host paths on one node, if the project was not applied on a node."""
 
 
 class TranslationError(WindlassError):
@@ -16,11 +20,21 @@ class TranslationError(WindlassError):
 
 @dataclass(frozen=True, slots=True)
 class LocalFile:
-    """A regular file. `name` is its path in the directory that was read, or '' if the file itself was read."""
+    """A file, a directory, or a link with its target as `content`. `name` is '' for the path that was read."""
 
     name: str
     content: bytes
-    is_executable: bool = False
+    mode: int = stat.S_IFREG | 0o644
+    owner: tuple[int, int] = (0, 0)
+
+
+class Contents(Enum):
+    """What is at a path: nothing, an empty directory, a directory with files, or a single file."""
+
+    MISSING = auto()
+    EMPTY = auto()
+    FILES = auto()
+    FILE = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,8 +55,12 @@ class LocalReader(Protocol):
         """Return a variable's value, or None if it is not set."""
         ...
 
+    def contents(self, path: str) -> Contents:
+        """Return what is at a path."""
+        ...
+
     def read(self, path: str, max_bytes: int) -> LocalTree | None:
-        """Return a file, or the files below a directory. Return None if the path does not exist. Raises OSError."""
+        """Return a file, or a directory and all below it. Return None if the path does not exist. Raises OSError."""
         ...
 
 
@@ -93,7 +111,12 @@ class Survey:
     deployed: Deployed = field(default_factory=Deployed)
     node: str = ""
     """The node that has this machine's files, if the project may mount them."""
+    is_take_over: bool = False
     docker: Docker | None = None
+
+    def is_on(self, storage: Storage) -> bool:
+        """Return whether this machine is the node of a real path."""
+        return bool(self.node) and self.node == (storage.node or self.deployed.node_of(HOST_CLAIM) or self.node)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,3 +125,5 @@ class Translation:
 
     manifests: list[Obj]
     warnings: list[str]
+    uploads: Mapping[str, Obj] = field(default_factory=dict)
+    """The data of the Secrets whose manifests have none, by name."""

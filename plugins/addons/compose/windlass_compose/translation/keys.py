@@ -114,6 +114,7 @@ KEYS: dict[str, Rule] = {
     **_each("services.networks", "ipv4_address ipv6_address link_local_ips mac_address", NO_FIXED_ADDRESS),
     **_each("services.networks", "interface_name driver_opts priority gw_priority", REMOVE),
     **_each("services.volumes", "source target read_only bind volume tmpfs x-windlass x-windlass.host_path", OBEYED),
+    "services.volumes.x-windlass.storage": _obeyed("`node`, `claim`, `copy` or `writable-copy`"),
     "services.volumes.type": _obeyed("`volume`, `bind` or `tmpfs`"),
     **_each(
         "services.volumes", "bind.propagation bind.create_host_path volume.nocopy volume.subpath tmpfs.size", OBEYED

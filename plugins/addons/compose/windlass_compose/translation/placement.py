@@ -5,14 +5,14 @@ import re
 from windlass import Obj
 from windlass_compose.markers import SERVICE_LABEL
 from windlass_compose.translation.drafts import Draft, Project
+from windlass_compose.translation.inputs import HOST_CLAIM
 from windlass_compose.translation.network.ports import has_private_port
-from windlass_compose.translation.storage.binds import is_system_path
+from windlass_compose.translation.storage.sources import is_system_path
 from windlass_compose.translation.storage.volumes import claim
 
 HOSTNAME, OS, ARCHITECTURE = "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"
 ATTRIBUTES = {"node.hostname": HOSTNAME, "node.platform.os": OS, "node.platform.arch": ARCHITECTURE}
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
-HOST_CLAIM = "host--anchor"
 _CONSTRAINT = re.compile(r"\s*([\w./-]+)\s*(==|!=)\s*(\S+)\s*")
 
 
@@ -32,7 +32,7 @@ def add_placement(draft: Draft) -> None:
     if runtime := draft.source.get("runtime"):
         _set_runtime(draft, runtime)
     is_chosen = any(found["key"] == HOSTNAME and found["operator"] == "In" for found in expressions)
-    if not (draft.node or draft.is_global or is_chosen):
+    if not (draft.is_global or is_chosen):
         _stay_on_host(draft)
     _keep_apart(draft)
 
@@ -67,8 +67,9 @@ def _set_runtime(draft: Draft, runtime: str) -> None:
 def _stay_on_host(draft: Draft) -> None:
     """Keep all users of host paths and of loopback ports on one node for good. A claim's node never changes."""
     paths = [volume["hostPath"]["path"] for volume in draft.pod.get("volumes", ()) if "hostPath" in volume]
-    paths = [path for path in paths if not is_system_path(path)]
-    if paths or has_private_port(draft):
+    pinned = {storage.path for storage in draft.project.storage.values() if storage.node and storage.node == draft.node}
+    paths = [path for path in paths if not is_system_path(path) and path not in pinned]
+    if paths or (has_private_port(draft) and not draft.node):
         draft.add_volume(claim(draft.project, HOST_CLAIM, {"size": "1Mi"}))
     if paths:
         advice = "to choose it, add `node.hostname == NAME` to deploy.placement.constraints"

@@ -16,6 +16,7 @@ from windlass_compose.translation.placement import add_placement, colocate
 from windlass_compose.translation.process import add_lifecycle, add_process
 from windlass_compose.translation.resources import add_resources
 from windlass_compose.translation.security import add_security
+from windlass_compose.translation.storage.choice import choose_storage
 from windlass_compose.translation.storage.mounts import add_mounts
 from windlass_compose.translation.storage.record import record_manifests
 from windlass_compose.translation.takeover.volumes import take_over
@@ -47,6 +48,7 @@ def translate(
     check_keys(project)
     _raise_errors(project)
     project.drafts.update({name: Draft(project, name, source) for name, source in services.items()})
+    choose_storage(project)
     for draft in project.drafts.values():
         _assemble(draft, (images or {}).get(draft.name, ""))
     persistent_volumes = take_over(project)
@@ -61,11 +63,12 @@ def translate(
         *record_manifests(project),
         *persistent_volumes,
         *project.claims.values(),
+        *project.archives.values(),
         *shared_names,
         *(manifest for draft in project.drafts.values() for manifest in draft.objects),
         *workloads,
     ]
-    return Translation(manifests, _summarized(project.warnings, "warnings"))
+    return Translation(manifests, _summarized(project.warnings, "warnings"), project.uploads)
 
 
 def _assemble(draft: Draft, built_image: str) -> None:

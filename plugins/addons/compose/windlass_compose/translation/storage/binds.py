@@ -1,79 +1,114 @@
-"""Bind mounts. The project's directory is on the user's machine, and any other path is on a node.
-
-A project path with files is copied, and mounted read-only so that a write fails instead of being lost. One without files
-is a place for data, and becomes a directory in one claim of the project. There, nested paths stay nested.
-"""
+"""Bind mounts, secrets and configs, each with the storage that the project's record has for it."""
 
 import posixpath
-from pathlib import PurePosixPath
 
 from windlass import Obj
+from windlass_compose.markers import FILES
 from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.inputs import LocalReader
-from windlass_compose.translation.storage.files import MAX_BYTES, NEEDS_CLI, TOO_LARGE, mount_copy
+from windlass_compose.translation.inputs import Contents, Kind, Storage
+from windlass_compose.translation.storage.copies import fill_claim, mount_copy
+from windlass_compose.translation.storage.files import NEEDS_CLI, mode_of, mount_value
+from windlass_compose.translation.storage.sources import (
+    DEFAULT_DIRECTORIES,
+    PROJECT_CLAIM,
+    Source,
+    is_system_path,
+    source_of,
+)
 from windlass_compose.translation.storage.volumes import claim
 
-PROJECT_CLAIM = "project--files"
-PLACEHOLDERS = (".gitkeep", ".gitignore", ".keep")
-SYSTEM_PATHS = ("/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules", "/etc/localtime", "/etc/timezone")
-"""Every node has its own, and they store no data."""
 PROPAGATIONS = {
     "slave": "HostToContainer",
     "rslave": "HostToContainer",
     "shared": "Bidirectional",
     "rshared": "Bidirectional",
 }
-
-
-def is_system_path(path: str) -> bool:
-    """Return whether a host path means the same on every node."""
-    return any(map(PurePosixPath(path).is_relative_to, SYSTEM_PATHS))
+WRITABLE_COPY = "set `x-windlass: {storage: writable-copy}` on the mount"
 
 
 def mount_bind(draft: Draft, use: Obj) -> None:
     """Mount a path of the project or of the node."""
-    path, local = PurePosixPath(posixpath.normpath(use["source"])), draft.project.local
-    is_forced = (use.get("x-windlass") or {}).get("host_path")
-    if not path.is_absolute():
+    source = source_of(draft, "volumes", use)
+    if not use["source"].startswith("/"):
         draft.reject("volumes", f"{use['source']}: {NEEDS_CLI}")
-    elif local and local.directory != "/" and path.is_relative_to(local.directory) and not is_forced:
-        _mount_project_path(draft, use, path.relative_to(local.directory), local)
-    else:
-        _mount_host_path(draft, use, str(path))
-
-
-def _mount_project_path(draft: Draft, use: Obj, relative: PurePosixPath, local: LocalReader) -> None:
-    shown, read_only = f"./{relative}".removesuffix("/."), bool(use.get("read_only"))
-    alternative = "put it into the image, use a named volume, or set `x-windlass: {host_path: true}` on the mount"
-    try:
-        tree = local.read(use["source"], MAX_BYTES)
-    except OSError as error:
-        draft.reject("volumes", f"cannot copy {shown}: {error.strerror or error}; {alternative}")
         return
-    if tree is None and (use.get("bind") or {}).get("create_host_path") is False:
-        draft.reject("volumes", f"{shown} does not exist; create it")
-    elif tree is not None and tree.is_too_large:
-        draft.reject("volumes", f"cannot copy {shown}: {TOO_LARGE}; {alternative}")
-    elif tree is not None and any(file.name not in PLACEHOLDERS for file in tree.files):
-        mount_copy(draft, "volumes", tree, use["target"])
-        if not read_only:
-            draft.warn("volumes", f"{shown} is a read-only copy; add `:ro`, or use a named volume if it is written")
+    storage = draft.project.storage.get(source.key) if source else None
+    if (use.get("bind") or {}).get("create_host_path") is False:
+        if source is None or (storage and storage.kind is Kind.NODE and not source.is_at(storage)):
+            draft.warn("volumes", f"if {use['source']} is missing on the node, it is created")
+        elif source.contents is Contents.MISSING:
+            source.reject("does not exist; create it")
+    if source is None:
+        _mount_host_path(draft, use, posixpath.normpath(use["source"]))
+    elif storage is None:
+        draft.mount({"emptyDir": {}}, source.target, read_only=True)
+        source.warn("does not exist, so it is an empty directory")
+    elif storage.kind is Kind.NODE:
+        _stay_with(source, storage)
+        _mount_host_path(draft, use, storage.path)
+    elif storage.kind is Kind.COPY:
+        if source.is_writable:
+            report = source.warn if storage.is_legacy else source.reject
+            report(f"is a read-only copy; add `:ro`, or {WRITABLE_COPY}")
+        mount_copy(source, storage)
     else:
-        sub_path = "/".join(relative.parts)
-        draft.mount(claim(draft.project, PROJECT_CLAIM), use["target"], read_only=read_only, sub_path=sub_path)
-        draft.writes |= not read_only
-        draft.warn("volumes", f"{shown} has no files here, so it is a directory in the claim {PROJECT_CLAIM}")
+        _mount_claim(source, storage)
+
+
+def add_secrets_and_configs(draft: Draft) -> None:
+    """Mount the service's secrets and configs. One with a `file` is a read-only bind mount, as in Compose."""
+    for section in DEFAULT_DIRECTORIES:
+        for use in draft.source.get(section) or ():
+            source = source_of(draft, section, use)
+            if source is None:
+                mount_value(draft, section, use)
+                continue
+            storage = draft.project.storage.get(source.key, Storage(Kind.COPY))
+            if storage.kind is not Kind.NODE:
+                mount_copy(source, storage, mode_of(use))
+                continue
+            if source.is_at(storage) and source.contents is Contents.MISSING:
+                source.reject("does not exist; create it")
+            if use.keys() & {"mode", "uid", "gid"}:
+                source.warn("keeps its own mode and owner, as in Compose; change them on the file")
+            _stay_with(source, storage)
+            draft.mount({"hostPath": {"path": storage.path}}, source.target, read_only=True)
+
+
+def _stay_with(source: Source, storage: Storage) -> None:
+    """Tie a service to a real path. One whose `deploy` selects other nodes means their own host paths."""
+    draft = source.draft
+    if storage.node and (draft.can_stay_on(storage.node) or not source.is_host_path):
+        draft.pin(storage.node, source.section)
+    if storage.digest:
+        draft.annotations[FILES] = " ".join(sorted({*draft.annotations.get(FILES, "").split(), storage.digest}))
+
+
+def _mount_claim(source: Source, storage: Storage) -> None:
+    draft, volume = source.draft, claim(source.draft.project, PROJECT_CLAIM)
+    mount = draft.mount(volume, source.target, read_only=not source.is_writable, sub_path=source.key[2:])
+    draft.writes |= source.is_writable
+    if storage.kind is Kind.WRITABLE_COPY:
+        fill_claim(source, mount["name"])
+        source.warn(
+            f"is a writable copy in the claim {PROJECT_CLAIM}: your later edits arrive unless the service has changed "
+            "the same files, and nothing is deleted or copied back"
+        )
+    elif source.contents in (Contents.MISSING, Contents.EMPTY):
+        source.warn(f"is a directory in the claim {PROJECT_CLAIM}")
+    else:
+        source.warn(
+            f"is a directory in the claim {PROJECT_CLAIM}, without the files here; to add them, {WRITABLE_COPY}"
+        )
 
 
 def _mount_host_path(draft: Draft, use: Obj, path: str) -> None:
-    options, read_only = use.get("bind") or {}, bool(use.get("read_only"))
+    read_only = bool(use.get("read_only"))
     mount = draft.mount({"hostPath": {"path": path}}, use["target"], read_only=read_only)
     draft.writes |= not (read_only or is_system_path(path))
-    if options.get("create_host_path") is False:
-        draft.warn("volumes", f"if {path} is missing on the node, it is created")
     if path.endswith(("docker.sock", "podman.sock")):
         draft.warn("volumes", f"{path} is that of the node, and does not show this project's containers as Compose's")
-    if propagation := PROPAGATIONS.get(options.get("propagation", "")):
+    if propagation := PROPAGATIONS.get((use.get("bind") or {}).get("propagation", "")):
         mount["mountPropagation"] = propagation
         if propagation == "Bidirectional" and not draft.source.get("privileged"):
             draft.reject("volumes", f"{path}: shared propagation needs `privileged: true`")

@@ -1,4 +1,4 @@
-"""Secrets, configs and copies of the project's files.
+"""Variables, secrets, configs and small copies of the project's files.
 
 All become immutable Secrets that are named after their content. A change therefore replaces the pods that use it, while
 the old pods keep what they were started with.
@@ -6,21 +6,20 @@ the old pods keep what they were started with.
 
 import base64
 import posixpath
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from windlass import Obj
 from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.inputs import LocalFile, LocalTree, TranslationError
+from windlass_compose.translation.inputs import Contents, LocalFile, TranslationError
 from windlass_compose.translation.names import SUBDOMAIN, digest_of
+from windlass_compose.translation.storage.sources import Source, target_of
 
 MAX_BYTES = 700 * 1024
 """In base64, this fits into an object of every store."""
 KEY_BYTES = 16 * 1024
 MAX_PROJECT_BYTES = 16 << 20
-TOO_LARGE = f"it has more than {MAX_BYTES // 1024} KiB or 1,000 files"
 NEEDS_CLI = "the API server cannot read your files or variables; run `windlass apply -f FILE`"
-DEFAULT_DIRECTORIES = {"secrets": "/run/secrets", "configs": "/"}
-READ_BITS, READABLE, EXECUTABLE = 0o444, 0o644, 0o755
+READ_BITS, READABLE = 0o444, 0o644
 
 
 def add_secret(draft: Draft, key: str, values: Mapping[str, bytes]) -> str:
@@ -42,41 +41,45 @@ def add_secret(draft: Draft, key: str, values: Mapping[str, bytes]) -> str:
     return name
 
 
-def mount_copy(draft: Draft, key: str, tree: LocalTree, target: str, mode: int = 0) -> None:
-    """Mount a read-only copy of a file or directory. Without a `mode`, every user can read it."""
+def mount_files(draft: Draft, key: str, files: Sequence[LocalFile], target: str, *, is_exact: bool = False) -> None:
+    """Mount regular files, or a single one without a name. `is_exact` hides the links of a Secret's volume."""
+    stem, directory = ("copy", "files") if is_exact else ("file", "")
     contents: dict[str, bytes] = {}
     items: list[Obj] = []
-    for number, file in enumerate(tree.files):
-        contents[f"file-{number}"] = file.content
-        default_mode = EXECUTABLE if file.is_executable else READABLE
-        items.append({"key": f"file-{number}", "path": file.name or "file", "mode": mode or default_mode})
+    for number, file in enumerate(files):
+        contents[f"{stem}-{number}"] = file.content
+        path = posixpath.join(directory, file.name) if file.name else "file"
+        items.append({"key": f"{stem}-{number}", "path": path, "mode": file.mode & 0o777})
     volume = {"secret": {"secretName": add_secret(draft, key, contents), "items": items}}
-    draft.mount(volume, target, read_only=True, sub_path="" if tree.is_directory else "file")
+    draft.mount(volume, target, read_only=True, sub_path=directory if files[0].name else "file")
 
 
-def add_secrets_and_configs(draft: Draft) -> None:
-    """Mount the service's secrets and configs."""
-    for section, directory in DEFAULT_DIRECTORIES.items():
-        for use in draft.source.get(section) or ():
-            target = posixpath.join(directory, use.get("target") or use["source"])
-            _mount(draft, section, use, target)
+def digest_of_file(source: Source, previous: str) -> str:
+    """Return the digest of a single small file, or ''. For a user who may not read it, it stays the `previous` one."""
+    try:
+        tree = source.local.read(str(source.path), MAX_BYTES) if source.contents is Contents.FILE else None
+    except OSError:
+        return previous
+    return digest_of([source.key, tree.files[0].content.hex()]) if tree and tree.files else ""
 
 
-def _mount(draft: Draft, section: str, use: Obj, target: str) -> None:
-    key = f"{section}.{use['source']}"
+def mount_value(draft: Draft, section: str, use: Obj) -> None:
+    """Mount a secret or config that is not a file of the user."""
+    key, target, mode = f"{section}.{use['source']}", target_of(section, use), mode_of(use) or READABLE
     definition = draft.project.definition(section, use["source"])
     if not definition.get("external"):
-        mount_copy(draft, section, _content(draft, key, definition), target, _mode(use))
+        content = _content(draft, key, definition).encode(errors="surrogateescape")
+        mount_files(draft, section, [LocalFile("", content, mode)], target)
         return
     name = definition.get("name") or use["source"]
     secret = name.lower().replace("_", "-")
     if not SUBDOMAIN.fullmatch(secret):
         draft.project.reject(f"{key}.name", "use the name of a Secret in the namespace")
-    item = {"key": name, "path": "file", "mode": _mode(use) or READABLE}
+    item = {"key": name, "path": "file", "mode": mode}
     draft.mount({"secret": {"secretName": secret, "items": [item]}}, target, read_only=True, sub_path="file")
 
 
-def _mode(use: Obj) -> int:
+def mode_of(use: Obj) -> int:
     """Return a file's mode, or 0. It belongs to root, so everybody must be able to read one that is meant for another owner."""
     given = use.get("mode") or 0
     mode = (int(given, 8) if isinstance(given, str) else int(given)) & 0o777
@@ -85,31 +88,17 @@ def _mode(use: Obj) -> int:
     return mode | READ_BITS
 
 
-def _content(draft: Draft, key: str, definition: Obj) -> LocalTree:
+def _content(draft: Draft, key: str, definition: Obj) -> str:
     """Return the content of a secret or config. After a rejection, it is empty."""
     project, local = draft.project, draft.project.local
     source = next((name for name in ("file", "environment") if definition.get(name)), None)
     if source is None:
-        return _text_file(definition.get("content") or "")
-    where = definition[source]
-    if local is None:
+        return definition.get("content") or ""
+    if local is None or source == "file":
         problem = NEEDS_CLI
-    elif source == "environment":
-        if (value := local.variable(where)) is not None:
-            return _text_file(value)
-        problem = f"{where} is not set; export it, or add it to .env"
+    elif (value := local.variable(definition[source])) is not None:
+        return value
     else:
-        try:
-            tree = local.read(where, MAX_BYTES)
-        except OSError as error:
-            problem = f"cannot read {where}: {error.strerror or error}"
-        else:
-            if tree is not None and not tree.is_too_large:
-                return tree
-            problem = f"{where} does not exist; create it" if tree is None else f"{TOO_LARGE}; put it into the image"
+        problem = f"{definition[source]} is not set; export it, or add it to .env"
     project.reject(f"{key}.{source}", problem)
-    return _text_file("")
-
-
-def _text_file(text: str) -> LocalTree:
-    return LocalTree(is_directory=False, files=[LocalFile("", text.encode(errors="surrogateescape"))])
+    return ""

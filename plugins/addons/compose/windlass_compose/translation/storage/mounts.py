@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from windlass import Obj
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.inputs import TranslationError
-from windlass_compose.translation.storage.binds import mount_bind
-from windlass_compose.translation.storage.files import add_secrets_and_configs
+from windlass_compose.translation.storage.binds import add_secrets_and_configs, mount_bind
+from windlass_compose.translation.storage.choice import pin_bound_volumes
 from windlass_compose.translation.storage.volumes import add_tmpfs, memory, mount_volume
 
 MAX_MOUNTS = 200
@@ -30,6 +30,7 @@ def add_mounts(draft: Draft) -> None:
             draft.mount(memory(size_bytes), use["target"], read_only=bool(use.get("read_only")))
         else:
             draft.reject("volumes", f"the type {use['type']} is not supported; use volume, bind or tmpfs")
+    pin_bound_volumes(draft)
     add_tmpfs(draft)
     add_secrets_and_configs(draft)
     for device in draft.source.get("devices") or ():

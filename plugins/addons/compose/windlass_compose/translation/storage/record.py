@@ -8,12 +8,12 @@ from collections.abc import Mapping
 from dataclasses import asdict, fields
 
 from windlass import Obj
+from windlass_compose.markers import HOLDS_DATA
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.inputs import Kind, Storage, TranslationError
 from windlass_compose.translation.names import object_name
 
 KEY = "mounts.json"
-HOLDS_DATA = "windlass.dev/holds-data"
 
 
 def record_name(project: str) -> str:

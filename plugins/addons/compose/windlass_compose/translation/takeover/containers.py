@@ -5,7 +5,7 @@ from pathlib import PurePosixPath
 
 from windlass import Obj
 from windlass_compose.translation.drafts import Project
-from windlass_compose.translation.storage.binds import is_system_path
+from windlass_compose.translation.storage.sources import is_system_path
 from windlass_compose.translation.takeover.facts import Container, Docker
 
 

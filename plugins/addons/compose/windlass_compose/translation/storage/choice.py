@@ -1,0 +1,166 @@
+"""Chooses the storage of each path that a project mounts.
+
+What a directory contains, and where the command runs, count only the first time. After that the record decides, and
+only the setting `storage` changes it. Nested paths get the same storage, so that their services see the same files.
+"""
+
+import stat
+from collections.abc import Sequence
+from dataclasses import replace
+
+from windlass_compose.translation.drafts import Draft, Project
+from windlass_compose.translation.inputs import HOST_CLAIM, Contents, Kind, Storage
+from windlass_compose.translation.storage.files import digest_of_file
+from windlass_compose.translation.storage.sources import PROJECT_CLAIM, Source, sources_of
+from windlass_compose.translation.storage.unrecorded import mounted_storage, possible_storage, record_unrecorded_claim
+
+IN_CLAIM = (Kind.CLAIM, Kind.WRITABLE_COPY)
+MAX_REMAINS_BYTES = 1 << 20
+
+
+def choose_storage(project: Project) -> None:
+    """Add the project's paths to its record."""
+    record_unrecorded_claim(project)
+    by_key: dict[str, list[Source]] = {}
+    for source in sorted(sources_of(project), key=lambda source: source.path):  # parents first
+        by_key.setdefault(source.key, []).append(source)
+    written = {source.path for sources in by_key.values() for source in sources if source.is_writable}
+    for key, sources in by_key.items():
+        path = sources[0].path
+        is_written = any(path.is_relative_to(other) or other.is_relative_to(path) for other in written)
+        if storage := _choose(project, sources, is_written=is_written):
+            if storage.kind is Kind.NODE and sources[0].is_at(storage):
+                is_configuration = not (is_written or sources[0].is_host_path)
+                storage = replace(
+                    storage, digest=digest_of_file(sources[0], storage.digest) if is_configuration else ""
+                )
+            project.storage[key] = storage
+
+
+def pin_bound_volumes(draft: Draft) -> None:
+    """Keep a service on the node of its volumes whose `driver_opts` bind a directory."""
+    project = draft.project
+    for volume in draft.pod.get("volumes", ()) if project.local else ():
+        if volume.get("hostPath", {}).get("type") == "Directory":
+            path = volume["hostPath"]["path"]
+            node = project.storage.setdefault(f"device:{path}", _on_node(project, path, [draft])).node
+            if node and draft.can_stay_on(node):
+                draft.pin(node, "volumes")
+
+
+def _choose(project: Project, sources: Sequence[Source], *, is_written: bool) -> Storage | None:
+    source = next((source for source in sources if source.requested), sources[0])
+    if _has_invalid_request(sources):
+        return None
+    kept = project.storage.get(source.key) or next(filter(None, map(mounted_storage, sources)), None)
+    if source.requested and (kept is None or kept.kind != source.requested):
+        return _switch(project, source, kept or _of_parent(project, source))
+    if kept is None and source.is_host_path:
+        return _on_node(project, str(source.path), [source.draft for source in sources])
+    kept = kept or _of_parent(project, source) or possible_storage(source, is_written=is_written)
+    if kept is None:
+        return _first(project, sources, is_written=is_written)
+    return _follow(project, source, kept) if kept.kind is Kind.NODE else kept
+
+
+def _has_invalid_request(sources: Sequence[Source]) -> bool:
+    source, requested = sources[0], {source.requested for source in sources} - {""}
+    if not requested <= set(Kind):
+        source.reject(f"has an unknown `x-windlass.storage`; use one of {', '.join(Kind)}")
+    elif len(requested) > 1:
+        source.reject("has different values of `x-windlass.storage`; use one for all of its mounts")
+    elif source.is_host_path and requested & set(IN_CLAIM):
+        source.reject("is outside the project, so its `x-windlass.storage` must be node or copy")
+    else:
+        return False
+    return True
+
+
+def _switch(project: Project, source: Source, kept: Storage | None) -> Storage:
+    """Return the storage that the user has set. The paths below follow, unless they have another one."""
+    kind = Kind(source.requested)
+    if kept and kept.kind is kind:
+        return kept
+    if kept:
+        for key, storage in _below(project, source).items():
+            if storage.kind is kept.kind:
+                del project.storage[key]
+        if kept.kind is not Kind.COPY and not {kind, kept.kind} <= set(IN_CLAIM):
+            place = f"the claim {PROJECT_CLAIM}" if kept.kind in IN_CLAIM else f"{kept.path} on its node"
+            source.warn(f"changes its storage from {kept.kind} to {kind}; its data so far stays in {place}")
+    return _on_node(project, str(source.path), [source.draft]) if kind is Kind.NODE else Storage(kind)
+
+
+def _on_node(project: Project, path: str, drafts: Sequence[Draft]) -> Storage:
+    """Return a host path: on this machine if it is a node, and otherwise on the node that has the project's others."""
+    node = project.survey.node or next((storage.node for storage in project.storage.values() if storage.node), "")
+    # A service that has been removed may have left data on the node of the anchor.
+    is_anchored = project.survey.deployed.node_of(HOST_CLAIM) not in ("", node)
+    is_usable = not is_anchored and any(draft.can_stay_on(node) for draft in drafts)
+    return Storage(Kind.NODE, node if is_usable else "", path)
+
+
+def _of_parent(project: Project, source: Source) -> Storage | None:
+    """Return the storage that a project path has as a part of a recorded directory."""
+    key = source.key if source.is_in_project and source.section == "volumes" else ""
+    while key := key.rpartition("/")[0]:
+        if parent := project.storage.get(key):
+            return Storage(parent.kind, parent.node, parent.path and parent.path + source.key.removeprefix(key))
+    return None
+
+
+def _below(project: Project, source: Source) -> dict[str, Storage]:
+    return {key: storage for key, storage in project.storage.items() if key.startswith(f"{source.key}/")}
+
+
+def _first(project: Project, sources: Sequence[Source], *, is_written: bool) -> Storage | None:
+    """Return the storage of a new path, or None if there is nothing to store."""
+    source, node = sources[0], project.survey.node
+    below = _below(project, source)
+    has_data_in_claim = any(storage.kind in IN_CLAIM for storage in below.values())
+    is_real = bool(node) and not has_data_in_claim and all(source.draft.can_stay_on(node) for source in sources)
+    for key, storage in below.items():
+        is_part = is_real and source.is_at(
+            replace(storage, path=storage.path.removesuffix(key.removeprefix(source.key)))
+        )
+        if storage.kind is Kind.NODE and not is_part:
+            source.reject(
+                f"contains {key}, which is {storage.path} on a node; apply there, or set `x-windlass.storage`"
+            )
+    if is_real:
+        return Storage(Kind.NODE, node, str(source.path))
+    contents = source.contents
+    if source.section == "volumes" and (is_written or has_data_in_claim):
+        return Storage(Kind.CLAIM if contents in (Contents.MISSING, Contents.EMPTY) else Kind.WRITABLE_COPY)
+    return None if contents is Contents.MISSING else Storage(Kind.COPY)
+
+
+def _follow(project: Project, source: Source, kept: Storage) -> Storage:
+    """Return a recorded real path, or the source's own if the user confirms that the data has moved there."""
+    survey = project.survey
+    if source.is_at(kept):
+        return kept
+    if survey.is_take_over and survey.node and (source.requested or source.section != "volumes"):
+        return Storage(Kind.NODE, survey.node, str(source.path))
+    if survey.is_on(kept) and _was_moved(source, kept):
+        if survey.is_take_over:
+            return replace(kept, path=str(source.path))
+        source.reject(f"was {kept.path}, whose files are gone; if you have moved the project, add --take-over")
+    if not source.is_host_path or kept.path != str(source.path) or (survey.node and kept.node):
+        setting = " and `x-windlass: {storage: node}` on the mount" if source.section == "volumes" else ""
+        source.warn(
+            f"remains {kept.path} on {f'the node {kept.node}' if kept.node else 'its node'}, so edit it there; "
+            f"to replace it, apply on a node with --take-over{setting}"
+        )
+    return kept
+
+
+def _was_moved(source: Source, kept: Storage) -> bool:
+    """Return whether the project's old directory is gone. A pod that restarts creates its empty mounts again."""
+    if not source.is_in_project:
+        return source.local.contents(kept.path) is Contents.MISSING
+    try:
+        remains = source.local.read(kept.path.removesuffix(source.relative[1:]), MAX_REMAINS_BYTES)
+    except OSError:
+        return False
+    return remains is None or (not remains.is_too_large and all(stat.S_ISDIR(file.mode) for file in remains.files))

@@ -1,0 +1,69 @@
+"""Recovers the storage of a project from 0.3.0, which kept no record, from its workloads and claims.
+
+That release copied a project path that had files, and gave any other a directory in the project's claim.
+"""
+
+from collections.abc import Iterable, Iterator
+
+from windlass import Obj
+from windlass.objects import labels_of
+from windlass_compose.markers import SERVICE_LABEL
+from windlass_compose.translation.drafts import Project
+from windlass_compose.translation.inputs import Contents, Kind, Storage
+from windlass_compose.translation.storage.sources import PROJECT_CLAIM, Source
+
+LEGACY_COPY = Storage(Kind.COPY, is_legacy=True)
+
+
+def record_unrecorded_claim(project: Project) -> None:
+    """Record the directories that workloads use in a claim without a record, and that it may have others."""
+    deployed = project.survey.deployed
+    claim = deployed.claims.get(PROJECT_CLAIM)
+    if deployed.storage or claim is None or not project.labels.items() <= labels_of(claim).items():
+        return
+    project.storage[PROJECT_CLAIM] = Storage(Kind.CLAIM, is_legacy=True)
+    for mount, volume in _mounts(deployed.workloads):
+        if volume.get("persistentVolumeClaim", {}).get("claimName") == PROJECT_CLAIM:
+            project.storage[f"./{mount.get('subPath', '')}".removesuffix("/")] = Storage(Kind.CLAIM)
+
+
+def mounted_storage(source: Source) -> Storage | None:
+    """Return the copy or host path that a source's service has at its target."""
+    draft = source.draft
+    workloads = draft.project.survey.deployed.workloads
+    for mount, volume in _mounts(one for one in workloads if labels_of(one).get(SERVICE_LABEL) == draft.object_name):
+        if mount["mountPath"] != source.target:
+            continue
+        if not source.is_host_path and any(
+            item["key"] == "file-0" for item in volume.get("secret", {}).get("items", ())
+        ):
+            return LEGACY_COPY
+        path = volume.get("hostPath", {}).get("path", "")
+        is_from_elsewhere = source.requested and source.is_in_project and path.endswith(source.relative[1:])
+        if path and (path == str(source.path) or is_from_elsewhere):
+            return Storage(Kind.NODE, path=path)
+    return None
+
+
+def possible_storage(source: Source, *, is_written: bool) -> Storage | None:
+    """Return where a path would be if a removed service, or a deleted project, has left it in an unrecorded claim."""
+    project = source.draft.project
+    deployed = project.survey.deployed
+    if not (PROJECT_CLAIM in project.storage and PROJECT_CLAIM in deployed.claims and source.is_in_project):
+        return None
+    contents = source.contents
+    if contents in (Contents.MISSING, Contents.EMPTY) and source.section == "volumes":
+        return Storage(Kind.CLAIM)
+    if contents is Contents.FILES and is_written:
+        source.reject(
+            f"has files here, but an earlier release may have stored its data in the claim {PROJECT_CLAIM}; "
+            "choose with `x-windlass: {storage: claim}` on the mount, or with `node`, `copy` or `writable-copy`"
+        )
+    return None if deployed.storage else LEGACY_COPY
+
+
+def _mounts(workloads: Iterable[Obj]) -> Iterator[tuple[Obj, Obj]]:
+    for workload in workloads:
+        pod = workload["spec"]["template"]["spec"]
+        volumes = {volume["name"]: volume for volume in pod.get("volumes", ())}
+        yield from ((mount, volumes[mount["name"]]) for mount in pod["containers"][0].get("volumeMounts", ()))

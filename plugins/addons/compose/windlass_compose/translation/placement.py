@@ -5,7 +5,7 @@ import re
 from windlass import Obj
 from windlass_compose.markers import SERVICE_LABEL
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.inputs import HOST_CLAIM
+from windlass_compose.translation.inputs import HOST_CLAIM, Kind, Storage
 from windlass_compose.translation.network.ports import has_private_port
 from windlass_compose.translation.storage.sources import is_system_path
 from windlass_compose.translation.storage.volumes import claim
@@ -13,6 +13,7 @@ from windlass_compose.translation.storage.volumes import claim
 HOSTNAME, OS, ARCHITECTURE = "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"
 ATTRIBUTES = {"node.hostname": HOSTNAME, "node.platform.os": OS, "node.platform.arch": ARCHITECTURE}
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
+LOOPBACK = "loopback"
 _CONSTRAINT = re.compile(r"\s*([\w./-]+)\s*(==|!=)\s*(\S+)\s*")
 
 
@@ -69,11 +70,22 @@ def _stay_on_host(draft: Draft) -> None:
     paths = [volume["hostPath"]["path"] for volume in draft.pod.get("volumes", ()) if "hostPath" in volume]
     pinned = {storage.path for storage in draft.project.storage.values() if storage.node and storage.node == draft.node}
     paths = [path for path in paths if not is_system_path(path) and path not in pinned]
+    if has_private_port(draft):
+        _stay_with_loopback(draft)
     if paths or (has_private_port(draft) and not draft.node):
         draft.add_volume(claim(draft.project, HOST_CLAIM, {"size": "1Mi"}))
     if paths:
         advice = "to choose it, add `node.hostname == NAME` to deploy.placement.constraints"
         draft.warn("volumes", f"the service uses {', '.join(paths)} on the node where it first runs; {advice}")
+
+
+def _stay_with_loopback(draft: Draft) -> None:
+    """Make 127.0.0.1 mean the machine on which the project was first applied, if that is a node."""
+    survey, storage = draft.project.survey, draft.project.storage
+    if survey.node and HOST_CLAIM not in survey.deployed.claims:
+        storage.setdefault(LOOPBACK, Storage(Kind.NODE, survey.node))
+    if LOOPBACK in storage and not draft.node and draft.can_stay_on(storage[LOOPBACK].node):
+        draft.pin(storage[LOOPBACK].node, "ports")
 
 
 def _keep_apart(draft: Draft) -> None:

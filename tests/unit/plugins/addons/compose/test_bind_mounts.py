@@ -263,6 +263,12 @@ def test_a_service_for_other_nodes_is_not_pinned(shop, deploy):
         shop.apply({"db": {"volumes": ["./db:/db"], "deploy": deploy}}, "one")
 
 
+def test_a_loopback_port_stays_on_the_first_machine(shop):
+    for node in ("one", "", "two"):
+        shop.apply({"web": {"ports": ["127.0.0.1:80:80"]}}, node)
+        assert (shop.node(), shop.claims) == ("one", {})
+
+
 def test_a_volume_that_binds_a_device_path_stays_on_this_machine(shop):
     volumes = {"data": {"driver_opts": {"type": "none", "o": "bind", "device": "/srv/data"}}}
     for node in ("one", "", "two"):

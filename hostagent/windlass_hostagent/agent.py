@@ -456,7 +456,7 @@ class HostAgent:
 
         dns = NodeDns(self.settings.dns, context.degraded, use)
         namespaces = Informer(context.client, NAMESPACES, clock=self._clock)
-        view = InformerView(context.services, context.endpoint_slices, namespaces)
+        view = InformerView(context.services, context.endpoint_slices, namespaces, context.attached)
         group.create_task(namespaces.run(), name="namespaces")
         group.create_task(dns.run(config, view, self._clock), name="dns")
         await wait_event(dns.tried, self._clock, START_SECONDS)

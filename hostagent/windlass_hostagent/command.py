@@ -174,6 +174,11 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
     multiple=True,
     help="Unsafe sysctl that pods may set, or a pattern ending in *. Repeatable.",
 )
+@click.option(
+    "--namespaced-sysctls/--no-namespaced-sysctls",
+    default=True,
+    help="Let a pod with the annotation windlass.dev/namespaced-sysctls set any sysctl of its own namespaces.",
+)
 @click.option("--pod-max-pids", default=0, help="Maximum number of processes per pod. 0 means no limit.")
 @click.option(
     "--cgroup-root",

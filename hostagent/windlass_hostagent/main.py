@@ -97,6 +97,7 @@ class AgentConfig:
     dns: bool = True
     resolv_conf: Path | None = None
     allowed_unsafe_sysctls: Sequence[str] = ()
+    namespaced_sysctls: bool = True
     pod_max_pids: int = 0
     cgroup_root: str = "/"
     seccomp_default: bool = False
@@ -282,6 +283,7 @@ def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
         resolv_conf=config.resolv_conf or RESOLV_CONF,
         security=SecurityDefaults((config.data_dir / "seccomp").absolute(), seccomp),
         allowed_unsafe_sysctls=tuple(config.allowed_unsafe_sysctls),
+        namespaced_sysctls=config.namespaced_sysctls,
         max_pids=config.pod_max_pids,
         cgroup_root=f"{config.cgroup_root}/kubepods".lstrip("/"),
         apparmor=read_or_empty("/sys/module/apparmor/parameters/enabled").startswith("Y"),

@@ -7,7 +7,7 @@ change costs one line however large the cluster is. The file is rewritten once i
 import asyncio
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -20,16 +20,20 @@ from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
 from windlass_hostagent.dns_server.view import (
     ADDRESS_FROM,
+    PEER_NAMES,
     SERVICE_NAME,
     UNREADY_FALLBACK,
+    AttachedPods,
     InformerView,
     ServiceKey,
     cluster_ips,
+    peer_labels,
+    peer_names,
     slice_addresses,
 )
 
 SERVICE_FIELDS = ("type", "clusterIP", "clusterIPs", "externalName", "ports", "publishNotReadyAddresses")
-ANNOTATIONS = (ADDRESS_FROM, UNREADY_FALLBACK)
+ANNOTATIONS = (ADDRESS_FROM, UNREADY_FALLBACK, PEER_NAMES)
 ENDPOINT_FIELDS = ("addresses", "hostname", "conditions")
 MIN_GROWTH_BYTES = 1024 * 1024
 LINE_COST = 50
@@ -92,9 +96,9 @@ class Journal:
 
     def _line(self, namespace: str, name: str) -> bytes:
         service = self._view.service(namespace, name)
-        if not name and self._view.has_namespace(namespace):
-            service = {}  # a namespace is stored as a Service without a name
         spec = None if service is None else _only(service.get("spec") or {}, SERVICE_FIELDS)
+        if not name and self._view.has_namespace(namespace):  # a namespace is stored as a Service without a name
+            spec = {"labels": self._view.namespace_labels(namespace)}
         if service and (annotations := _only(annotations_of(service), ANNOTATIONS)):
             spec = {**(spec or {}), "annotations": annotations}  # here, so that lines keep their format
         slices = [
@@ -108,9 +112,10 @@ class Journal:
 
 
 class SavedView:
-    """The `ServiceView` of a journal. It is not ready if there is none, so that no name is denied."""
+    """The `PeerView` of a journal. It is not ready if there is none, so that no name is denied."""
 
     def __init__(self, path: Path) -> None:
+        self.attached: AttachedPods = {}
         self._is_ready = False
         self._services: dict[ServiceKey, ObjView] = {}
         self._slices: dict[ServiceKey, list[ObjView]] = {}
@@ -121,6 +126,8 @@ class SavedView:
                 self._load(*orjson.loads(line))
         self._namespaces = {namespace for namespace, _ in self._services}
         self._services_at = _index(self._services.values(), cluster_ips)
+        self._by_peer_label = _index(self._services.values(), peer_labels)
+        self._by_peer_name = _index(self._services.values(), peer_names)
         self._slices_with = _index((one for found in self._slices.values() for one in found), slice_addresses)
 
     def _load(self, namespace: str, name: str, spec: ObjView | None, slices: Sequence[ObjView]) -> None:
@@ -143,6 +150,18 @@ class SavedView:
         """Return whether a namespace exists."""
         return namespace in self._namespaces
 
+    def namespace_labels(self, namespace: str) -> Mapping[str, str]:
+        """Return the labels of a Namespace."""
+        return dict(self._services.get((namespace, ""), {}).get("spec", {}).get("labels", {}))
+
+    def listed_labels(self) -> Collection[str]:
+        """Return the label keys in the `peer_names` of all Services."""
+        return self._by_peer_label.keys()
+
+    def services_named(self, entry: str) -> Sequence[ObjView]:
+        """Return the Services that have an entry in their `peer_names`."""
+        return self._by_peer_name.get(entry, ())
+
     def service(self, namespace: str, name: str) -> ObjView | None:
         """Return a Service."""
         return self._services.get((namespace, name))
@@ -163,9 +182,9 @@ class SavedView:
         """Do nothing: this view never changes."""
 
 
-def _index(objects: Iterable[ObjView], addresses_of: Callable[[ObjView], Iterable[str]]) -> dict[str, list[ObjView]]:
+def _index(objects: Iterable[ObjView], values_of: Callable[[ObjView], Iterable[str]]) -> dict[str, list[ObjView]]:
     index = defaultdict(list)
     for obj in objects:
-        for address in addresses_of(obj):
-            index[address].append(obj)
+        for value in values_of(obj):
+            index[value].append(obj)
     return index

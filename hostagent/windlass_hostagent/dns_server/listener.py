@@ -37,7 +37,7 @@ class DatagramEndpoint(asyncio.DatagramProtocol):
             DROPPED.labels("source").inc()
             return
         try:
-            reply = self._server.respond_now(data)
+            reply = self._server.respond_now(data, address[0])
         except Exception:
             log.exception("dns_query_failed")  # one query must not stop the server
             DROPPED.labels("error").inc()
@@ -56,7 +56,7 @@ class DatagramEndpoint(asyncio.DatagramProtocol):
 
     async def _respond(self, data: bytes, question: Question, address: Any) -> None:
         try:
-            self._send(await self._server.respond_later(data, question), address)
+            self._send(await self._server.respond_later(data, question, address[0]), address)
         except Exception:
             log.exception("dns_query_failed")
             DROPPED.labels("error").inc()
@@ -90,7 +90,7 @@ class StreamEndpoint:
             return
         self._connections += 1
         try:
-            while await self._serve_query(reader, writer):
+            while await self._serve_query(reader, writer, source[0]):
                 pass
         except (OSError, TimeoutError, asyncio.IncompleteReadError) as error:
             log.debug("dns_connection_ended", error=repr(error))
@@ -100,10 +100,10 @@ class StreamEndpoint:
             self._connections -= 1
             writer.close()
 
-    async def _serve_query(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
+    async def _serve_query(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, source: str) -> bool:
         async with asyncio.timeout(IDLE_SECONDS):
             data = await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
-        reply = await self._server.respond(data)
+        reply = await self._server.respond(data, source)
         if reply is None:
             return False
         async with asyncio.timeout(IDLE_SECONDS):

@@ -6,6 +6,7 @@
     10-0-0-1.NAMESPACE.pod.DOMAIN             A and SRV by arithmetic, in any namespace that exists
     4.3.2.1.in-addr.arpa, ...ip6.arpa         PTR of cluster IPs and endpoints
     my_db.NAMESPACE.svc.DOMAIN                an extension: the records of the Service `service_name_for("my_db")`
+    NAME, NAME.NAMESPACE.svc.DOMAIN           an extension: the Services that are visible to the client (see `peers`)
 
 A name without any record does not exist (NXDOMAIN); one with records of other types, or with names below it, has no data.
 """
@@ -16,6 +17,7 @@ from windlass import ObjView
 from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.plugin.interfaces.dns import ServiceView
 from windlass_hostagent.dns_server.endpoints import Endpoint, Port, endpoints_of, ports_of
+from windlass_hostagent.dns_server.peers import Peers, PeerView, Scope
 from windlass_hostagent.dns_server.records import (
     NXDOMAIN,
     SERVFAIL,
@@ -49,6 +51,11 @@ class Resolver:
         self.zone = zone
         self._view = view
         self._origin = zone.labels
+        self._peers = Peers(view) if isinstance(view, PeerView) else None
+
+    def scope_of(self, address: str) -> Scope | None:
+        """Return what sets a client apart from others, or None if it gets the responses of the specification."""
+        return self._peers and self._peers.scope_of(address)
 
     def is_ours(self, labels: Labels) -> bool:
         """Return whether a name is in the zone."""
@@ -62,8 +69,11 @@ class Resolver:
                 return None if service and ADDRESS_FROM in annotations_of(service) else (namespace, name)
         return None
 
-    def resolve(self, labels: Labels, kind: str) -> Answer | None:
+    def resolve(self, labels: Labels, kind: str, scope: Scope | None = None) -> Answer | None:
         """Resolve a name. Return None if it must be forwarded upstream."""
+        if scope and (peers := self._peers_named(labels, scope)):
+            targets = [target for service in peers for target in self._targets(service)]
+            return _select(_host_records(labels, targets) or self._alias(labels, peers[0]), kind)
         if self.is_ours(labels):
             if not self._view.ready():
                 return Answer(SERVFAIL)
@@ -77,6 +87,13 @@ class Resolver:
         if not found and not self.zone.owns(address):
             return None
         return _select((found, []) if found else None, kind)
+
+    def _peers_named(self, labels: Labels, scope: Scope) -> list[ObjView]:
+        """Return the Services of a name that has no domain, or the first of the client's search list."""
+        domain = (scope.namespace, "svc", *self._origin)
+        host = labels[: -len(domain)] if labels[-len(domain) :] == domain else labels
+        is_host = bool(host) and not self.is_ours(host) and not any("." in label for label in host)
+        return self._peers.named(".".join(host), scope) if self._peers and is_host else []
 
     # -- the zone; every function returns (records, additional), None when the name does not exist
 

@@ -2,7 +2,7 @@
 
 import random
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Hashable, Iterable
 
 from windlass_hostagent.dns_server.view import ServiceKey
 from windlass_kinds.core.v1.services.host_names import is_encoded
@@ -11,20 +11,20 @@ CACHED = 20_000
 
 
 class ResponseCache:
-    """Responses by query, both without the message id. Several orders are kept of a response with several records."""
+    """Responses without the message id, by a key for their query. Several orders are kept of one with several records."""
 
     def __init__(self) -> None:
-        self._responses: dict[bytes, deque[bytes]] = {}
-        self._queries: dict[ServiceKey | None, set[bytes]] = {}
+        self._responses: dict[Hashable, deque[bytes]] = {}
+        self._queries: dict[ServiceKey | None, set[Hashable]] = {}
 
-    def get(self, query: bytes) -> bytes | None:
+    def get(self, query: Hashable) -> bytes | None:
         """Return a cached response, or None until all of its orders are cached."""
         known = self._responses.get(query)
         if known is None or len(known) != known.maxlen:
             return None
         return known[random.randrange(len(known))]  # noqa: S311 - to spread load
 
-    def put(self, query: bytes, response: bytes, orders: int, service: ServiceKey | None) -> None:
+    def put(self, query: Hashable, response: bytes, orders: int, service: ServiceKey | None) -> None:
         """Cache a response. `service` is the only Service that it depends on, or None if it may depend on any."""
         if len(self._responses) >= CACHED:
             self._responses.clear()

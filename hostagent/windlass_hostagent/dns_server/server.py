@@ -8,6 +8,7 @@ from typing import Any
 from dnslib import QTYPE, DNSError, DNSLabelError, DNSRecord
 from prometheus_client import Counter
 
+from windlass_hostagent.dns_server.peers import Scope
 from windlass_hostagent.dns_server.records import (
     NOERROR,
     NXDOMAIN,
@@ -68,44 +69,47 @@ class DnsServer:
             self._known_sources[source] = known
         return known
 
-    def respond_now(self, data: bytes) -> bytes | Question | None:
+    def respond_now(self, data: bytes, source: str = "") -> bytes | Question | None:
         """Return the response to a datagram, None to drop it, or its Question if that needs `respond_later`."""
+        scope = self._resolver.scope_of(source)
         # The first two bytes are the message id, which differs between otherwise equal queries.
-        known = self._responses.get(data[2:])
-        reply = self._respond_locally(data) if known is None else data[:2] + known
+        known = self._responses.get((data[2:], scope))
+        reply = self._respond_locally(data, scope) if known is None else data[:2] + known
         if isinstance(reply, bytes):
             QUERIES.labels("udp").inc()
         return reply
 
-    def _respond_locally(self, data: bytes) -> bytes | Question | None:
+    def _respond_locally(self, data: bytes, scope: Scope | None) -> bytes | Question | None:
         try:
             question = parse_question(data)
         except RejectedQueryError as rejected:
             return rejected.reply or None
-        answer = self._resolver.resolve(question.labels, question.type)
+        answer = self._resolver.resolve(question.labels, question.type, scope)
         if answer is None or answer.chase:
             return question
         reply = fit(question, self._pack(question, answer))
         if code_of(reply) in (NOERROR, NXDOMAIN):
             orders = min(max(1, len(answer.records)), ORDERS)
-            self._responses.put(data[2:], reply[2:], orders, self._resolver.service_of(question.labels))
+            service = None if scope else self._resolver.service_of(question.labels)
+            self._responses.put((data[2:], scope), reply[2:], orders, service)
         return reply
 
-    async def respond_later(self, data: bytes, question: Question, *, tcp: bool = False) -> bytes:
+    async def respond_later(self, data: bytes, question: Question, source: str = "", *, tcp: bool = False) -> bytes:
         """Return the response to a query that may need an upstream resolver."""
-        answer = self._resolver.resolve(question.labels, question.type)
+        scope = self._resolver.scope_of(source)
+        answer = self._resolver.resolve(question.labels, question.type, scope)
         transport = "tcp" if tcp else "udp"
         QUERIES.labels("upstream" if answer is None else transport).inc()
         try:
             if answer is None:
                 reply = await self._forwarder.query(data, tcp=tcp)
             else:
-                reply = await self._follow(question, answer) if answer.chase else self._pack(question, answer)
+                reply = await self._follow(question, answer, scope) if answer.chase else self._pack(question, answer)
         except UpstreamError as error:
             return pack(question, SERVFAIL if error.configured else REFUSED)
         return fit(question, reply, tcp=tcp)
 
-    async def respond(self, data: bytes) -> bytes | None:
+    async def respond(self, data: bytes, source: str = "") -> bytes | None:
         """Return the response to a message that arrived over TCP, or None to drop it."""
         try:
             question = parse_question(data)
@@ -113,7 +117,7 @@ class DnsServer:
             if rejected.reply:
                 QUERIES.labels("tcp").inc()
             return rejected.reply or None
-        return await self.respond_later(data, question, tcp=True)
+        return await self.respond_later(data, question, source, tcp=True)
 
     def _pack(self, question: Question, answer: Answer) -> bytes:
         zone, qname = self._resolver.zone, question.request.q.qname
@@ -133,7 +137,7 @@ class DnsServer:
             authoritative=answer.code in (NOERROR, NXDOMAIN),
         )
 
-    async def _follow(self, question: Question, answer: Answer) -> bytes:
+    async def _follow(self, question: Question, answer: Answer, scope: Scope | None) -> bytes:
         """Follow a CNAME chain to its addresses, inside and outside the cluster."""
         chain = list(answer.records)
         seen = {question.labels}
@@ -142,7 +146,7 @@ class DnsServer:
             if target in seen or len(seen) > LONGEST_CHAIN:
                 return pack(question, SERVFAIL)
             seen.add(target)
-            found = self._resolver.resolve(target, question.type)
+            found = self._resolver.resolve(target, question.type, scope)
             if found is None:
                 return self._pack_chain(question, chain, *await self._query_addresses(target, question.type))
             chain += found.records

@@ -3,21 +3,26 @@
 While the API server is unreachable, the resolver responds from the last cached state.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, TypeAlias
 
 from windlass import ObjView
-from windlass.apimachinery.meta import labels_of, namespaced_name
+from windlass.apimachinery.meta import annotations_of, labels_of, namespaced_name
 
 if TYPE_CHECKING:  # the standby starts faster without the API client
     from windlass.client import Informer
 
 ServiceKey: TypeAlias = tuple[str, str]
 """Namespace and name. With an empty name, it stands for the namespace itself."""
+AttachedPods: TypeAlias = Mapping[str, tuple[str, Collection[str]]]
+"""The namespace and the label keys of the pod that last had each address on this node."""
 SERVICE_NAME = "kubernetes.io/service-name"
 ADDRESS_FROM = "windlass.dev/address-from"
 """Names the Service whose cluster IPs are returned for a headless one."""
 UNREADY_FALLBACK = "windlass.dev/unready-fallback"
+PEER_NAMES = "windlass.dev/peer-names"
+"""Lists `LABEL=NAME`: a pod with that label key resolves the name to this Service."""
+BY_PEER_LABEL, BY_PEER_NAME = "dns-peer-label", "dns-peer-name"
 BY_ADDRESS = "dns-address"
 BY_SERVICE = "dns-service"
 
@@ -29,6 +34,16 @@ def cluster_ips(service: ObjView) -> list[str]:
         return []
     found = spec.get("clusterIPs") or [spec.get("clusterIP")]
     return [str(ip) for ip in found if ip and ip != "None"]
+
+
+def peer_names(service: ObjView) -> set[str]:
+    """Return a Service's `LABEL=NAME` entries."""
+    return set(annotations_of(service).get(PEER_NAMES, "").split())
+
+
+def peer_labels(service: ObjView) -> set[str]:
+    """Return the label keys in a Service's `peer_names`."""
+    return {entry.partition("=")[0] for entry in peer_names(service)}
 
 
 def _owner(endpoint_slice: ObjView) -> list[ServiceKey]:
@@ -44,14 +59,19 @@ def slice_addresses(endpoint_slice: ObjView) -> Iterable[str]:
 
 
 class InformerView:
-    """The `ServiceView` over informers."""
+    """The `PeerView` over informers."""
 
-    def __init__(self, services: "Informer", slices: "Informer", namespaces: "Informer") -> None:
+    def __init__(
+        self, services: "Informer", slices: "Informer", namespaces: "Informer", attached: AttachedPods | None = None
+    ) -> None:
+        self.attached: AttachedPods = {} if attached is None else attached
         self._changed: Callable[[Iterable[ServiceKey]], None] = lambda _keys: None
         self._services = services
         self._slices = slices
         self._namespaces = namespaces
         services.add_index(BY_ADDRESS, cluster_ips)
+        services.add_index(BY_PEER_LABEL, peer_labels)
+        services.add_index(BY_PEER_NAME, peer_names)
         slices.add_index(BY_ADDRESS, slice_addresses)
         slices.add_index(BY_SERVICE, lambda endpoint_slice: map("/".join, _owner(endpoint_slice)))
         services.on_event(lambda _, old, new: self._changed({namespaced_name(obj) for obj in (old, new) if obj}))
@@ -80,6 +100,18 @@ class InformerView:
     def has_namespace(self, namespace: str) -> bool:
         """Return whether a namespace may exist. An API server of an earlier release does not let a node list them."""
         return not self._namespaces.has_synced or self._namespaces.get("", namespace) is not None
+
+    def namespace_labels(self, namespace: str) -> Mapping[str, str]:
+        """Return the labels of a Namespace."""
+        return labels_of(self._namespaces.get("", namespace) or {})
+
+    def listed_labels(self) -> Collection[str]:
+        """Return the label keys in the `peer_names` of all Services."""
+        return self._services.index_values(BY_PEER_LABEL)
+
+    def services_named(self, entry: str) -> Sequence[ObjView]:
+        """Return the Services that have an entry in their `peer_names`."""
+        return self._services.by_index(BY_PEER_NAME, entry)
 
     def service(self, namespace: str, name: str) -> ObjView | None:
         """Return a Service."""

@@ -128,7 +128,7 @@ def unsupported(pod: Obj, options: PodOptions, features: RuntimeFeatures = UNREP
     system = (spec.get("os") or {}).get("name") or "linux"
     if system != "linux":
         return TerminationReason("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")
-    problem = forbidden(pod, options.allowed_unsafe_sysctls)
+    problem = forbidden(pod, options.allowed_unsafe_sysctls, may_opt_in=options.namespaced_sysctls)
     if problem:
         return TerminationReason("SysctlForbidden", problem)
     if has_strict_groups(pod) and not features.strict_groups:

@@ -102,6 +102,7 @@ class AgentContext:
 
     `node` is the last known Node, or None before registration. `services` and `endpoint_slices` cover all namespaces.
     `policies` applies NetworkPolicies to new pods, and is None if they are not enforced.
+    `attached` has the namespace and the label keys of the pod that last had each address, for the cluster DNS.
     """
 
     node_name: str
@@ -132,6 +133,7 @@ class AgentContext:
     image_providers: ImageProviders = field(default_factory=ImageProviders)
     features: NodeFeatures = field(default_factory=NodeFeatures)
     resizes: ResizeQueue = field(default_factory=ResizeQueue)
+    attached: dict[str, tuple[str, list[str]]] = field(default_factory=dict)
     pauses: Pauses = field(default_factory=Pauses)
 
     @property

@@ -22,6 +22,7 @@ class PodOptions:
     hosts: Path = Path("/etc/hosts")
     security: SecurityDefaults = field(default_factory=SecurityDefaults)
     allowed_unsafe_sysctls: Sequence[str] = ()
+    namespaced_sysctls: bool = True
     max_pids: int = 0
     cgroup_root: str = "kubepods"
     apparmor: bool = False

@@ -18,6 +18,7 @@ from windlass import Obj
 from windlass.apimachinery.meta import is_sidecar
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
 from windlass_hostagent.pod_fields import declared_containers, log_name, restart_policy
+from windlass_hostagent.pods.config.start_order import WAITING_FOR_CONTAINER, awaited_by
 from windlass_hostagent.pods.observation import LABEL_HASH, LOST, NOTHING, PodObservation, Waiting, has_started
 from windlass_hostagent.pods.restart import SETTLE_SECONDS, BackOff, remaining_seconds, should_restart
 from windlass_kinds.objects.pods import restart_limits
@@ -242,7 +243,10 @@ def plan_pod(pod: Obj, observed: PodObservation, back_offs: Mapping[str, BackOff
     if pending:
         planner.consider(pending[0], "Never" if policy == "Never" and not is_sidecar(pending[0]) else "Always")
     for container in () if pending else apps:
-        planner.consider(container, policy)
+        if awaited := awaited_by(pod, container["name"], observed):
+            planner.waiting[container["name"]] = Waiting(WAITING_FOR_CONTAINER, awaited)
+        else:
+            planner.consider(container, policy)
     for container in spec.get("ephemeralContainers") or ():
         planner.ephemeral(container)
     return PodPlan(

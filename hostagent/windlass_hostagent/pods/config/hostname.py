@@ -7,6 +7,7 @@ from windlass import ObjView
 from windlass.apimachinery.meta import annotations_of
 
 OWN_NAMES = "windlass.dev/own-names"
+NODE_NAMES = "windlass.dev/node-names"
 _HOST_NAME = re.compile(r"[\w.-]{1,253}", re.ASCII)
 LABEL_LENGTH = 63
 KERNEL_LENGTH = 64
@@ -52,12 +53,14 @@ def kernel_name(pod: ObjView, cluster_domain: str) -> str:
     return full
 
 
-def own_names(pod: ObjView) -> list[str]:
-    """Return the further names of a pod's own address. Anything that is not a host name is left out."""
-    return [name for name in annotations_of(pod).get(OWN_NAMES, "").split() if _HOST_NAME.fullmatch(name)]
+def _names_in(pod: ObjView, annotation: str) -> list[str]:
+    """Return the names in an annotation. Anything that is not a host name is left out."""
+    return [name for name in annotations_of(pod).get(annotation, "").split() if _HOST_NAME.fullmatch(name)]
 
 
-def hosts_file(pod: ObjView, ips: Sequence[str], cluster_domain: str, node_hosts: str = "") -> str:
+def hosts_file(
+    pod: ObjView, ips: Sequence[str], cluster_domain: str, node_hosts: str = "", node_ips: Sequence[str] = ()
+) -> str:
     """Return the content of /etc/hosts. A pod on the host network gets the node's, `node_hosts`."""
     if pod["spec"].get("hostNetwork"):
         text = HOST_NETWORK_HEADER + node_hosts
@@ -66,8 +69,9 @@ def hosts_file(pod: ObjView, ips: Sequence[str], cluster_domain: str, node_hosts
     else:
         name, where = short_name(pod), domain(pod, cluster_domain)
         names = f"{name}.{where}\t{name}" if where else name
-        names += "".join(f"\t{own}" for own in own_names(pod))
+        names += "".join(f"\t{own}" for own in _names_in(pod, OWN_NAMES))
         text = HEADER + LOCAL + "".join(f"{ip}\t{names}\n" for ip in ips)
+    text += "".join(f"{ip}\t{name}\n" for name in _names_in(pod, NODE_NAMES) for ip in node_ips)
     aliases = pod["spec"].get("hostAliases") or ()
     if aliases:
         text += "\n# Entries added by HostAliases.\n"

@@ -3,7 +3,10 @@
 from collections.abc import Sequence
 
 from windlass import ObjView
+from windlass.apimachinery.meta import annotations_of
 
+NAMESPACED_SYSCTLS = "windlass.dev/namespaced-sysctls"
+"""Lifts only the node's list. The sysctls are still in the pod's spec, where Pod Security checks them."""
 SAFE = frozenset({
     "kernel.shm_rmid_forced", "net.ipv4.ip_local_port_range", "net.ipv4.tcp_syncookies", "net.ipv4.ping_group_range",
     "net.ipv4.ip_unprivileged_port_start", "net.ipv4.ip_local_reserved_ports", "net.ipv4.tcp_keepalive_time",
@@ -27,9 +30,11 @@ def sysctls_of(pod: ObjView) -> dict[str, str]:
     return {normal(str(entry["name"])): str(entry["value"]) for entry in context.get("sysctls") or ()}
 
 
-def forbidden(pod: ObjView, allowed_unsafe: Sequence[str] = ()) -> str:
+def forbidden(pod: ObjView, allowed_unsafe: Sequence[str] = (), *, may_opt_in: bool = True) -> str:
     """Return why the pod's sysctls are rejected, or ''. A pattern may end with `*`."""
     spec = pod["spec"]
+    if may_opt_in and annotations_of(pod).get(NAMESPACED_SYSCTLS) == "true":
+        allowed_unsafe = ["*"]
     for name in sysctls_of(pod):
         ipc, net = name.startswith(IPC), name.startswith("net.")
         if net and spec.get("hostNetwork"):

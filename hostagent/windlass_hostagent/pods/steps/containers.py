@@ -11,6 +11,7 @@ from windlass.apis.job_pods import is_job_pod
 from windlass.plugin.interfaces.runtime import ContainerConfig, Mount
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pods.config.env import EnvContext, EnvError, build_env, expand_all, sources
+from windlass_hostagent.pods.config.host_devices import host_devices
 from windlass_hostagent.pods.config.resources import container_resources
 from windlass_hostagent.pods.config.security import SecurityError, container_security
 from windlass_hostagent.pods.config.service_env import service_env
@@ -98,10 +99,16 @@ def container_config(
         stdin_once=bool(spec.get("stdinOnce")),
         **vars(security),
         annotations=without_cdi(annotations_of(pod)),
-        stop_signal=annotations_of(pod).get(STOP_SIGNAL, ""),
+        stop_signal=_stop_signal(pod, spec["name"]),
         target_container_id=start.target_id,
         runs_to_completion=_runs_to_completion(pod, spec, complete_jobs=context.options.complete_jobs),
     )
+
+
+def _stop_signal(pod: Obj, container: str) -> str:
+    """Return the annotation's `CONTAINER=SIGNAL` for a container, or else the signal that it has for all, or ''."""
+    signals = dict(entry.rpartition("=")[::2] for entry in annotations_of(pod).get(STOP_SIGNAL, "").split())
+    return signals.get(container) or signals.get("", "")
 
 
 def _runs_to_completion(pod: Obj, spec: Obj, *, complete_jobs: bool) -> bool:
@@ -139,7 +146,7 @@ async def create_container(
         context.event(pod, "Warning", "ImageWarning", f'Image "{start.spec["image"]}": {image.warning}', name)
     try:
         env = await resolve_env(context, pod, start.spec, ips)
-        mounts = await container_mounts(context, pod, start.spec, env)
+        mounts, own_devices = host_devices(pod, start.spec, await container_mounts(context, pod, start.spec, env))
         message_log = prepare_message_log(context, pod, start.spec, start.attempt)
         files = node_files(context, pod, start.spec, ips)
         given = await context.devices.allocate(pod, start.spec)
@@ -151,7 +158,7 @@ async def create_container(
         config = replace(config, image=image_name)
         if any(mount.recursive_readonly for mount in mounts):
             config = await _with_possible_recursion(context, pod, start.spec, config)
-        if devices := [*container_devices(context, pod, start.spec), *given.devices]:
+        if devices := [*container_devices(context, pod, start.spec), *own_devices, *given.devices]:
             config = replace(config, devices=devices)
         config = await with_cdi_devices(context, pod, config, given, image_user)
         config = await with_ulimits(context, pod, config)

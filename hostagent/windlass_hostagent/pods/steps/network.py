@@ -3,11 +3,12 @@
 from collections.abc import Sequence
 
 from windlass import NetworkDriverError, Obj
-from windlass.apimachinery.meta import annotations_of, is_sidecar
+from windlass.apimachinery.meta import annotations_of, is_sidecar, labels_of
 from windlass.plugin.interfaces.network import Attachment, NetworkDriver, NetworkPod, PodAttaching, PortMapping
 from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass_hostagent.driver_calls import call_network
 from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.steps.dns_address import add_dns_address
 
 
 def network_pod(pod: Obj) -> NetworkPod:
@@ -47,6 +48,9 @@ async def attach(context: AgentContext, pod: Obj, sandbox: SandboxStatus) -> Seq
     except NetworkDriverError as error:
         context.event(pod, "Warning", "FailedCreatePodSandBox", f"Failed to set up pod network: {error}")
         raise
+    # A container may query at once, before any EndpointSlice has its address.
+    context.attached |= dict.fromkeys(ips, (pod["metadata"]["namespace"], list(labels_of(pod))))
+    await add_dns_address(context, pod, sandbox.netns_path, ips)
     return tuple(ips)
 
 

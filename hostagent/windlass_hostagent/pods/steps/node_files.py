@@ -61,7 +61,7 @@ def node_files(context: AgentContext, pod: Obj, container: Obj, ips: Sequence[st
     node_hosts = read_or_empty(context.options.hosts) if host_network else ""
     domain = context.options.dns.domain
     texts = {
-        HOSTS: hosts_file(pod, ips, domain, node_hosts),
+        HOSTS: hosts_file(pod, ips, domain, node_hosts, context.host_ips),
         HOSTNAME: f"{socket.gethostname() if host_network else kernel_name(pod, domain)}\n",
         RESOLV_CONF: resolver(context, pod)[0],
     }

@@ -19,6 +19,7 @@ from windlass_admission.pod_security.standards import LATEST, containers, violat
 
 PREFIX = "pod-security.kubernetes.io/"
 HOST_ADDRESS = "windlass.dev/host-address"
+HOST_DEVICES = "windlass.dev/host-devices"
 TEMPLATES = {
     ("", "replicationcontrollers"), ("", "podtemplates"), ("apps", "replicasets"), ("apps", "deployments"),
     ("apps", "statefulsets"), ("apps", "daemonsets"), ("batch", "jobs"), ("batch", "cronjobs"),
@@ -169,10 +170,14 @@ def _warnings_of(namespace: str, enforced: Policy, pods: Sequence[Mapping[str, A
 
 
 def _needs_check(request: AdmissionRequest) -> bool:
-    """Return whether a write must be checked: it creates a pod, adds a container or changes an image, as in Kubernetes."""
+    """Return whether a write must be checked: it creates a pod, adds a container or changes an image, as in Kubernetes.
+
+    So must one that turns a pod's hostPath volumes into devices.
+    """
     if request.subresource:
         return request.subresource == "ephemeralcontainers"
-    return request.operation == "CREATE" or _images(request.obj) != _images(request.old)
+    devices, earlier = (annotations_of(pod or {}).get(HOST_DEVICES) for pod in (request.obj, request.old))
+    return request.operation == "CREATE" or devices != earlier or _images(request.obj) != _images(request.old)
 
 
 def _images(pod: Mapping[str, Any] | None) -> list[str]:

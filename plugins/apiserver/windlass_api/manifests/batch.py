@@ -38,7 +38,7 @@ from windlass.errors import (
 )
 from windlass.objects import labels_of
 from windlass.registry.kind_sources import KindSources
-from windlass_api.manifests import dry_run
+from windlass_api.manifests import dry_run, namespaces
 from windlass_api.manifests.applyset import CREATED, PART_OF, RECORDS, Identity, is_configured
 from windlass_api.manifests.conflicts import takeover_warnings
 from windlass_api.manifests.creation import creation_record
@@ -142,8 +142,9 @@ class Batch:
             membership = self._membership(result, before)
             response = await self._write_member(path, result, before, membership)
         except ApiError as error:
-            if isinstance(error, ForbiddenError) and before and _only_names_a_namespace(manifest):
+            if isinstance(error, ForbiddenError) and before and namespaces.is_optional(manifest.obj):
                 result.action = "unchanged"  # a namespace's own administrator may read it, but not write it
+                result.warnings += namespaces.missing_label_warnings(manifest.obj, before)
                 result.applied = before if self._options.include_object else None
                 return
             if not (self._options.dry_run and await self._is_dry_run_artifact(result, error)):
@@ -206,7 +207,8 @@ class Batch:
             result.membership = labels
             await self._write(path, result, is_new=True)
             return created
-        result.membership = labels
+        earlier = namespaces.earlier_labels(result.manifest.obj, before, self._options.field_manager) if before else {}
+        result.membership = earlier | labels
         return await self._write(path, result, is_new=before == {})
 
     async def _write(self, path: str, result: Result, *, is_new: bool) -> HttpResponse:
@@ -379,10 +381,6 @@ def _inherits_labels(manifest: Manifest) -> bool:
     """Return whether an object gets the labels of its pod template, which it does only if it is created without any."""
     is_inheriting_kind = (manifest.api_version, manifest.kind) in (("batch/v1", "Job"), ("v1", "ReplicationController"))
     return is_inheriting_kind and not labels_of(manifest.obj)
-
-
-def _only_names_a_namespace(manifest: Manifest) -> bool:
-    return manifest.obj == {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": manifest.name}}
 
 
 def _placed_object(result: Result, *, is_new: bool) -> Obj:

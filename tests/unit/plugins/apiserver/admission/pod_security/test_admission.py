@@ -200,3 +200,11 @@ def test_a_service_gets_host_ports_only_where_a_pod_could(level, is_kept):
     request = AdmissionRequest(*about, service, None, UserInfo("u", ()), False, Reader(labels(enforce=level)), [])
     PodSecurity().admit(request)
     assert (bool(service["metadata"]["annotations"]), not request.warnings) == (is_kept, is_kept)
+
+
+def test_an_annotation_cannot_turn_an_admitted_host_path_into_a_device():
+    before = {"spec": {"containers": [{"name": "main"}], "volumes": [{"name": "a", "hostPath": {"path": "/dev"}}]}}
+    after = before | {"metadata": {"annotations": {"windlass.dev/host-devices": "main=/dev:rw"}}}
+    validate(after, labels(enforce="baseline"), operation="UPDATE", old=after)
+    with pytest.raises(ForbiddenError, match="hostPath"):
+        validate(after, labels(enforce="baseline"), operation="UPDATE", old=before)

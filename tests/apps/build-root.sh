@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Build a root file system that replaces the images `python` and `postgres` where there is no registry, from this system's
-# Debian or Ubuntu packages. /wheels has the wheels of a requirements file, so that `docker build` needs no network.
+# Build a root file system that replaces the images `python`, `postgres`, `redis` and `nginx` where there is no registry,
+# from this system's Debian or Ubuntu packages. /wheels has the wheels of a requirements file, so that `docker build` needs no network.
 #   build-root.sh PYTHON REQUIREMENTS FILE.tar
 set -euo pipefail
 python=$1 requirements=$2 archive=$3
-packages=(dash coreutils util-linux libc-bin python3-pip postgresql)
+packages=(dash coreutils util-linux libc-bin python3-pip python3-django python3-psycopg2 python3-redis postgresql redis-server nginx)
 # Dependencies that only package scripts, Debian's cluster tools and PostgreSQL's JIT compiler use.
 unused='libllvm.*|libz3.*|.*perl.*|locales.*|dpkg|debconf|adduser|passwd|openssl|ssl-cert|postgresql(-client)?-common'
 work=$(mktemp -d)

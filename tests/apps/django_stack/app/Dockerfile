@@ -1,0 +1,3 @@
+FROM debian-packages:local
+WORKDIR /app
+COPY shop.py .

@@ -1,4 +1,4 @@
-"""Convert Compose files: load the project, build its images, and translate it."""
+"""Convert Compose files: load the project, build and inspect its images, and translate it."""
 
 import json
 import re
@@ -16,6 +16,7 @@ from windlass_compose.markers import VOLUME_LABEL
 from windlass_compose.origin import origin_of
 from windlass_compose.survey.deployed import read_deployed
 from windlass_compose.survey.docker import survey_docker
+from windlass_compose.survey.images import pull_images, resolve_images, services_in
 from windlass_compose.survey.machine import find_node
 from windlass_compose.translation import (
     SERVICE_LABEL,
@@ -56,27 +57,73 @@ async def convert_project(
     apply_set = f"compose-{namespace_of(project.model)}"
     if request.is_deletion:
         return Conversion((), namespace=namespace, apply_set=apply_set, origin=origin_of(project, request))
-    survey = await _survey(project, request, namespace)
+    survey = replace(await _survey(project, request, namespace), is_preliminary=True)
     # A key that is rejected should not cost a build, or leave an image in the cluster.
     built = [name for name, service in project.model["services"].items() if service.get("build")]
-    translation = _translate(project, request, survey, dict.fromkeys(built, UNBUILT_IMAGE))
+    images = dict.fromkeys(built, UNBUILT_IMAGE)
+    translation = _translate(project, request, survey, images)
     # Projects with equal files may still build different code.
     origin = origin_of(project, request, () if built else translation.manifests)
+    if built and find_spec("windlass_images") is None:
+        raise ComposeError(_located(project, f"services.{built[0]}.build: {NEEDS_IMAGES}"))
+    conversion = Conversion(translation.manifests, (), namespace, apply_set, _enabled_services(project), origin)
+    if built or not survey.deployed.workloads:
+        await _prepare_namespace(request, conversion)
     if built:
-        if find_spec("windlass_images") is None:
-            raise ComposeError(_located(project, f"services.{built[0]}.build: {NEEDS_IMAGES}"))
         from windlass_compose.builds import build_images  # noqa: PLC0415 - the API server never builds
 
-        selector = _enabled_services(project)
-        await _prepare_push(request, Conversion(translation.manifests, (), namespace, apply_set, selector, origin))
         skipped = {name: UNBUILT_IMAGE for name in built if only and name not in only} | dict(reused or {})
         images = await build_images(
             project, request.client, namespace, push=request.may_write, report=request.report, skipped=skipped
         )
         translation = _translate(project, request, survey, images)
-    warnings = [*project.warnings, *(_located(project, warning) for warning in translation.warnings)]
-    conversion = Conversion(translation.manifests, warnings, namespace, apply_set, _enabled_services(project), origin)
+    survey, unknown = await _with_images(project, request, survey, translation, only)
+    translation = _translate(project, request, survey, images)
+    warnings = [*project.warnings, *(_located(project, warning) for warning in (*unknown, *translation.warnings))]
+    conversion = replace(conversion, objects=translation.manifests, warnings=warnings)
     return await _upload(request, conversion, translation) if translation.uploads else conversion
+
+
+async def pull(request: FormatRequest, services: Collection[str] = ()) -> None:
+    """Pull the images of some services, or of all, on their nodes. Those with `build` are skipped. Raises WindlassError."""
+    project = load(request, services)
+    namespace = request.namespace or namespace_of(project.model)
+    survey = replace(await _survey(project, request, namespace), is_preliminary=True)
+    built = [name for name, service in project.model["services"].items() if service.get("build")]
+    manifests = _translate(project, request, survey, dict.fromkeys(built, UNBUILT_IMAGE)).manifests
+    origin = origin_of(project, request, () if built else manifests)
+    apply_set = f"compose-{namespace_of(project.model)}"
+    await _prepare_namespace(request, Conversion(manifests, (), namespace, apply_set, origin=origin))
+    names = [name for name in services or project.model["services"] if name not in built]
+    wanted = [
+        one for one in services_in(manifests, names, survey.deployed) if one.container["imagePullPolicy"] != "Never"
+    ]
+    await pull_images(request, namespace, wanted, survey.deployed, "always")
+    for service in wanted:
+        for result in service.inspections:
+            if not result.is_pulled:
+                raise ComposeError(f"services.{service.name}.image: it was not pulled: {result.problem}")
+            request.report(f"service {service.name}: pulled {service.container['image']} on node {result.node}")
+
+
+async def _with_images(
+    project: Project, request: FormatRequest, survey: Survey, preliminary: Translation, only: Collection[str]
+) -> tuple[Survey, list[str]]:
+    """Return the complete survey, and warnings. If the manifests will be applied, their images are pulled."""
+    names = list(project.model["services"])
+    renewed = request.options.get("renew-anon-volumes", ())
+    if unknown := sorted({*renewed} - {"*", *names}):
+        raise ComposeError(
+            f"renew-anon-volumes: the project has no service {unknown[0]}; name one of its services, or *"
+        )
+    services = services_in(preliminary.manifests, names, survey.deployed)
+    applied = [service for service in services if not only or service.name in only]
+    if request.may_write and request.client is not None:
+        namespace = request.namespace or namespace_of(project.model)
+        await pull_images(request, namespace, applied, survey.deployed, request.options.get("pull", [""])[-1])
+    images, warnings = resolve_images(services, applied)
+    renewed = [service.name for service in applied if "*" in renewed or service.name in renewed]
+    return replace(survey, images=images, renewed=renewed, is_preliminary=False), warnings
 
 
 def load(request: FormatRequest, services: Collection[str] = ()) -> Project:
@@ -119,7 +166,7 @@ def _located(project: Project, message: str) -> str:
     return f"{project.locate(*keys)}: {message}"
 
 
-async def _prepare_push(request: FormatRequest, unbuilt: Conversion) -> None:
+async def _prepare_namespace(request: FormatRequest, unbuilt: Conversion) -> None:
     """Raise ApiError if the project would be rejected as a whole. Otherwise create the namespace for its images.
 
     The namespace becomes a member of the project, so that `delete --delete-data` deletes it. The failure of an object
@@ -141,7 +188,7 @@ async def _prepare_push(request: FormatRequest, unbuilt: Conversion) -> None:
 async def _upload(request: FormatRequest, conversion: Conversion, translation: Translation) -> Conversion:
     if not request.may_write or request.client is None:
         return replace(conversion, warnings=[*conversion.warnings, NOT_UPLOADED])
-    await _prepare_push(request, conversion)
+    await _prepare_namespace(request, conversion)
     requested = request.apply_set or ApplySet("")
     apply_set = replace(requested, name=requested.name or conversion.apply_set, prune=False, delete_data=False)
     await upload(request.client, translation, conversion.namespace, replace(apply_set, origin=conversion.origin))

@@ -12,6 +12,10 @@ GUEST_PREFIX = "guest.compose.windlass.dev/"
 NETWORK_PREFIX = "network.compose.windlass.dev/"
 EXPOSED_PREFIX = "exposed.compose.windlass.dev/"
 ALIAS_PREFIX = "alias.compose.windlass.dev/"
+INSPECTION_LABEL = "compose.windlass.dev/inspection"
+
+# Read by the next apply.
+IMAGE_PREFIX = "image.compose.windlass.dev/"
 
 # Read by this plugin's controller.
 REVISION = "compose.windlass.dev/revision"
@@ -39,6 +43,7 @@ OWN_NAMES = "windlass.dev/own-names"
 USERS = "windlass.dev/users"
 STOP_SIGNAL = "windlass.dev/stop-signal"
 ULIMITS = "windlass.dev/ulimits"
+IMAGE_IDS = "windlass.dev/image-ids"
 FILL_VOLUMES = "windlass.dev/fill-volumes"
 HOST_ADDRESS = "windlass.dev/host-address"
 UNPACK_VOLUMES = "windlass.dev/unpack-volumes"

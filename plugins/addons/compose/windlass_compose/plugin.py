@@ -9,6 +9,7 @@ import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and no
 from windlass import CommandRegistration, DriverRegistration, hookimpl
 from windlass.plugin.formats import Conversion, FormatRequest
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
+from windlass_compose.admission import ImageVolumeAdmission
 from windlass_compose.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
@@ -17,6 +18,8 @@ OPTIONS = {
     "project-directory": "the directory that relative paths start from, instead of that of the first file",
     "profile": "a profile to enable, instead of COMPOSE_PROFILES; repeatable",
     "env-file": "a file of variables, instead of COMPOSE_ENV_FILES or .env; repeatable",
+    "pull": "when to pull images before deploying, instead of `pull_policy`: always, missing or never",
+    "renew-anon-volumes": "a service whose anonymous volumes are replaced by empty ones, or * for all; repeatable",
 }
 _FILE_NAME = re.compile(r"(docker-)?compose\.ya?ml")
 _BLOCK_KEY = re.compile(rb"""^["']?(services|include)["']? *:""", re.MULTILINE)
@@ -58,6 +61,13 @@ def register_manifest_formats() -> Sequence[DriverRegistration]:
 def register_commands() -> Sequence[CommandRegistration]:
     """Register `windlass compose`."""
     return COMMANDS
+
+
+@hookimpl
+def register_admission_plugins() -> Sequence[DriverRegistration]:
+    """Register the protection of the volumes that images declare."""
+    description = "keeps the VOLUME of a Compose service mounted"
+    return [DriverRegistration(ImageVolumeAdmission.name, lambda _context: ImageVolumeAdmission(), description)]
 
 
 @hookimpl

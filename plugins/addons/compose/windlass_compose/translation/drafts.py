@@ -6,7 +6,7 @@ from functools import cached_property
 
 from windlass import Obj
 from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
-from windlass_compose.translation.inputs import LocalReader, Storage, Survey, TranslationError
+from windlass_compose.translation.inputs import ImageFacts, LocalReader, Storage, Survey, TranslationError
 from windlass_compose.translation.names import object_name
 
 MAX_VALUES = 200_000
@@ -140,6 +140,12 @@ class Draft:
     def is_global(self) -> bool:
         """Whether it runs on every node."""
         return self.section("deploy").get("mode") == "global" and not self.is_one_off
+
+    @property
+    def image(self) -> ImageFacts | None:
+        """What its image declares. None if that is unknown, or if obeying it would discard a container's data."""
+        image = self.project.survey.images.get(self.name)
+        return None if image and image.unsaved and self.name not in self.project.survey.renewed else image
 
     def section(self, *keys: str) -> Obj:
         """Return a nested mapping of the service, or an empty one."""

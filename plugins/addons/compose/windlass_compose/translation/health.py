@@ -19,7 +19,7 @@ def health_command(draft: Draft) -> list[str]:
         case ["CMD", *command]:
             return list(command)
         case ["CMD-SHELL", *script]:
-            return ["/bin/sh", "-c", *script]
+            return [*((draft.image and draft.image.shell) or ("/bin/sh", "-c")), *script]
     return []
 
 
@@ -35,7 +35,8 @@ def add_readiness(draft: Draft) -> None:
         return
     is_awaited = any(draft.dependents("service_healthy"))
     if not _is_disabled(draft) and (is_awaited or draft.section("healthcheck")):
-        draft.warn("healthcheck", "the image's HEALTHCHECK is not run, so an open port counts instead; set `test`")
+        reason = "the image has no HEALTHCHECK" if draft.image else "the image's HEALTHCHECK is not known"
+        draft.warn("healthcheck", f"{reason}, so an open port counts instead; set `test`")
     if _is_disabled(draft) or draft.is_one_off:
         return
     if port := ingress_port(draft):

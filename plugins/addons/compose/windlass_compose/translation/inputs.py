@@ -1,10 +1,11 @@
 """What the translation needs besides the model, and what it returns."""
 
+import json
 import stat
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from enum import Enum, StrEnum, auto
-from typing import Protocol
+from typing import Protocol, Self
 
 from windlass import Obj, WindlassError
 from windlass.objects import annotations_of
@@ -105,10 +106,49 @@ class Deployed:
 
 
 @dataclass(frozen=True, slots=True)
+class ImageFacts:
+    """What the `image` of a service is and declares. `healthcheck` has Compose's keys, and `ports` are those for TCP.
+
+    - `other_ids`: the images that other nodes have under the same name.
+    - `is_pinned`: the pods name the `id`, so that another one replaces them.
+    - `unsaved`: the `volumes` whose data only a running container has.
+    """
+
+    image: str
+    id: str = ""
+    volumes: Sequence[str] = ()
+    healthcheck: Obj = field(default_factory=dict)
+    ports: Sequence[int] = ()
+    command: Sequence[str] = ()
+    shell: Sequence[str] = ()
+    other_ids: Sequence[str] = ()
+    is_pinned: bool = False
+    unsaved: Sequence[str] = ()
+
+    def to_record(self) -> str:
+        """Return the value of the workload's annotation."""
+        return json.dumps({key: value for key, value in asdict(self).items() if value and key != "unsaved"})
+
+    @classmethod
+    def from_record(cls, text: str) -> Self | None:
+        """Read that value, or return None if it is damaged. A later release may have added keys."""
+        try:
+            return cls(**{key: value for key, value in json.loads(text).items() if key in cls.__annotations__})
+        except (ValueError, TypeError, AttributeError):
+            return None
+
+
+@dataclass(frozen=True, slots=True)
 class Survey:
     """What is known about the cluster. Without a client, as in the API server, nothing is."""
 
     deployed: Deployed = field(default_factory=Deployed)
+    images: Mapping[str, ImageFacts] = field(default_factory=dict)
+    """By service, as far as they are known."""
+    is_preliminary: bool = False
+    """The images are yet to be inspected, so nothing is rejected for want of their facts."""
+    renewed: Collection[str] = ()
+    """The services that get empty anonymous volumes."""
     node: str = ""
     """The node that has this machine's files, if the project may mount them."""
     is_take_over: bool = False

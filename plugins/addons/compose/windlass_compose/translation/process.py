@@ -62,8 +62,8 @@ def _set_command(draft: Draft) -> None:
     entrypoint, command = draft.source.get("entrypoint"), draft.source.get("command") or []
     if entrypoint in ([], [""]):
         # Only a `command` replaces the image's entrypoint.
-        entrypoint, command = command, []
-        if not entrypoint:
+        entrypoint, command = command or (draft.image and draft.image.command), []
+        if not (entrypoint or draft.project.survey.is_preliminary):
             draft.reject("entrypoint", "an empty entrypoint needs a `command`; copy the image's CMD there")
     if entrypoint:
         draft.container["command"] = literal(entrypoint)

@@ -7,6 +7,7 @@ from windlass import Obj
 from windlass_compose.translation.checking import check_keys
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.health import add_readiness
+from windlass_compose.translation.images import apply_images, record_images
 from windlass_compose.translation.inputs import LocalReader, Survey, Translation, TranslationError
 from windlass_compose.translation.names import namespace_of
 from windlass_compose.translation.network.discovery import add_names
@@ -49,6 +50,7 @@ def translate(
     _raise_errors(project)
     project.drafts.update({name: Draft(project, name, source) for name, source in services.items()})
     choose_storage(project)
+    apply_images(project)
     for draft in project.drafts.values():
         _assemble(draft, (images or {}).get(draft.name, ""))
     persistent_volumes = take_over(project)
@@ -57,6 +59,7 @@ def translate(
     colocate(project)
     revisions: dict[str, str] = {}
     workloads = [build_workload(draft, revisions) for draft in _in_start_order(project)]
+    record_images(project, workloads)
     _raise_errors(project)
     manifests = [
         {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": project.namespace}},

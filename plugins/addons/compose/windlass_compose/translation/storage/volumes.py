@@ -47,8 +47,11 @@ def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
 
 
 def anonymous_claim_name(owner: Draft, target: str) -> str:
-    """Return the name of the claim for a service's anonymous volume."""
-    return f"{owner.object_name}--{digest_of(posixpath.normpath(target))}"
+    """Return the claim of an anonymous volume. Each renewal adds a claim with a higher number, and keeps the earlier one."""
+    survey, first = owner.project.survey, f"{owner.object_name}--{digest_of(posixpath.normpath(target))}"
+    matches = (re.fullmatch(rf"{first}(?:-(\d+))?", name) for name in survey.deployed.claims)
+    number = max((int(match[1] or 0) for match in matches if match), default=0) + (owner.name in survey.renewed)
+    return f"{first}-{number}" if number else first
 
 
 def _named(draft: Draft, key: str) -> Obj:

@@ -20,6 +20,7 @@ nav:  # the same groups as in the table of README.md
       - concepts.md
   - Run applications:
       - web_application.md
+      - move_from_compose.md
       - compose.md
       - manifests.md
       - everyday_commands.md

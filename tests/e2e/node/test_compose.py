@@ -2,6 +2,8 @@
 
 import pytest
 
+from windlass.testing.ports import free_port
+
 PROJECT = """
 services:
   My_DB:
@@ -18,23 +20,34 @@ services:
     command: sh -c 'sleep 1; echo $VERSION > /tmp/index.html; exec busybox httpd -f -p 7000 -h /tmp'
     depends_on: {My_DB: {condition: service_healthy}}
     networks: [back, default]
+  writer:
+    image: busybox:local
+    init: true
+    command: sh -c 'sleep 1; echo $VERSION > /tmp/index.html; exec busybox httpd -f -p 7000 -h /tmp'
+    volumes: [pages:/tmp]
+    ports: ["$PORT:7000"]
   client: {image: "busybox:local", init: true, command: sleep 100000}
 networks: {back: {internal: true}}
-volumes: {data: {}}
+volumes: {data: {}, pages: {}}
 """
-# The address is resolved once, as nginx does.
+# The address is of `web` is resolved once, as nginx does. `writer` stops first, so its connections must wait.
 LOAD = """
-address=$(busybox ping -c 1 web | busybox awk -F '[()]' '{print $2; exit}')
-until wget -q -O /dev/null http://$address:7000/ 2>/dev/null; do sleep 0.05; done
+web=$(busybox ping -c 1 web | busybox awk -F '[()]' '{print $2; exit}')
+urls="http://$web:7000/ http://writer:7000/ http://$GATEWAY:$PORT/"
+for url in $urls; do until wget -q -O /dev/null $url 2>/dev/null; do sleep 0.05; done; done
 echo started
-until [ "$(wget -q -O - http://$address:7000/)" = 2 ]; do sleep 0.05; done
+for url in $urls; do until [ "$(wget -q -O - $url 2>&1 || echo failed $url >&3)" = 2 ]; do sleep 0.05; done & done 3>&1
+wait
 """
 
 
 @pytest.mark.long
 def test_a_project_is_redeployed_without_a_failed_request(cluster, namespace, tmp_path):
+    port = str(free_port())
+    requests = LOAD.replace("$GATEWAY", cluster.gateway).replace("$PORT", port)
+
     def deploy(version):
-        (tmp_path / "compose.yaml").write_text(PROJECT.replace("$VERSION", version))
+        (tmp_path / "compose.yaml").write_text(PROJECT.replace("$VERSION", version).replace("$PORT", port))
         cluster.windlass("apply", "-f", str(tmp_path / "compose.yaml"), "-n", namespace, "--wait")
 
     def execute(service, script):
@@ -44,7 +57,7 @@ def test_a_project_is_redeployed_without_a_failed_request(cluster, namespace, tm
     assert "root" in cluster.kubectl(*execute("web", "wget -q -O - http://db.internal:5432/passwd"))
     isolated = "busybox timeout 1 wget -q -O - http://my_db:5432/passwd || echo isolated"
     assert cluster.kubectl(*execute("client", isolated)).strip() == "isolated"
-    with cluster.background(*execute("client", LOAD)) as load:
+    with cluster.background(*execute("client", requests)) as load:
         assert load.stdout.readline() == b"started\n"
         deploy("2")
         assert load.stdout.read() == b""

@@ -192,3 +192,17 @@ async def test_any_driver_is_spared_the_endpoints_of_an_unreachable_node(tmp_pat
         await eventually(lambda: has_endpoints(2))
 
     assert await first(monitor.run(), proxier.run(), fail_and_recover()) == {2}
+
+
+@pytest.mark.parametrize("labelled", ["services", "slices"])
+async def test_a_hold_ends_in_time_without_its_controller(setup, labelled):
+    informer, web = getattr(setup, labelled), service("web", "10.96.0.20")
+    web["metadata"]["annotations"] = {"windlass.dev/wait-seconds": "5"}
+    setup.services.put(web)
+    (obj,) = informer.list()
+    labels = {**obj["metadata"].get("labels", {}), "windlass.dev/waiting": "true"}
+    informer.put({**obj, "metadata": {**obj["metadata"], "labels": labels}})
+    await setup.until(lambda: setup.proxy.services[WEB].is_held)
+    began = setup.clock.monotonic()
+    await setup.until(lambda: not setup.proxy.services[WEB].is_held)
+    assert 4 < setup.clock.monotonic() - began < CHECK_SECONDS - 5

@@ -1,6 +1,8 @@
-"""All ports, host addresses and unready endpoints."""
+"""All ports, host addresses, unready endpoints and waiting connections."""
 
+import asyncio
 import socket
+from dataclasses import replace
 
 import pytest
 from pyroute2.netlink.nfnetlink.nfctsocket import IPS_DST_NAT
@@ -9,9 +11,11 @@ from windlass.plugin.interfaces.proxy import NodeProxyConfig
 from windlass.testing.conformance.proxy import NODE, ONE, POD_CIDR, SERVICE_CIDR, TWO, endpoint, state
 from windlass_hostlib.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass_network.nftables.flows import Flow, UdpFrontends
+from windlass_network.nftables.ruleset import render
 from windlass_network.services import frontends as planning
-from windlass_network.services.frontends import Endpoint, plan_frontends
-from windlass_network.userspace.claims import places_of
+from windlass_network.services.frontends import WAIT, Endpoint, Frontend, plan_frontends
+from windlass_network.userspace.claims import Balancer, places_of
+from windlass_network.userspace.tcp import TcpListener
 
 CONFIG = NodeProxyConfig(NODE, ["192.0.2.1"], [POD_CIDR], [SERVICE_CIDR])
 
@@ -64,3 +68,28 @@ def test_ports_beyond_the_budget_are_reported_and_not_planned(monkeypatch):
     assert (len(found), {frontend.port for frontend in found}) == (40, {1, 2, 3, 4})
     assert problem.reason == "TooManyTargets"
     assert problem.message.startswith("only the first 4 of 100 ports are served")
+
+
+def test_a_held_service_drops_new_connections_to_every_port():
+    served = replace(state(endpoint(ONE)), is_held=True)
+    served.service["metadata"]["annotations"] = {"windlass.dev/all-ports": "true", "windlass.dev/host-address": "::"}
+    places = render(plan_frontends(served, CONFIG)[0]).places.values()
+    verdicts = {name: verdict for place in places for (name, _), verdict in place.items()}
+    assert verdicts == dict.fromkeys(("unserved4", "unservednode4", "allports4"), "drop")
+
+
+@pytest.mark.parametrize("response", [b"new", b""], ids=["replaced", "not replaced"])
+async def test_the_userspace_proxy_keeps_a_connection_until_the_hold_ends(response, monkeypatch):
+    held, accepted = Frontend(4, "", "tcp", 80, (), no_endpoints_action=WAIT), asyncio.Event()
+    balancer = Balancer(held)
+    monkeypatch.setattr(balancer, "allows", lambda _client: accepted.set() or True)
+    listener = TcpListener(opened := socket.create_server(("127.0.0.1", 0)), balancer)
+    await listener.start()
+    reader, writer = await asyncio.open_connection(*opened.getsockname())
+    await accepted.wait()
+    async with await asyncio.start_server(lambda _, out: (out.write(b"new"), out.close()), "127.0.0.1") as pod:
+        if response:
+            listener.follow(Frontend(4, "", "tcp", 80, (Endpoint(*pod.sockets[0].getsockname()),)))
+        listener.close()
+        assert await reader.read() == response
+    writer.close()

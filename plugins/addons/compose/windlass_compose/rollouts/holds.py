@@ -5,6 +5,7 @@ for that time. A hold ends when the new pods listen, and not when they are ready
 is reachable.
 """
 
+import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -87,13 +88,16 @@ class HoldController:
         else:
             self._holds.pop(key, None)
             held = []
-        for service in services:
-            await self._label(service, is_held=service in held)
+        await self._label(services, held)
         return POLL_SECONDS if held else None
 
     def _should_run(self, key: str) -> bool:
         workloads = (workload for informer in self._workloads for workload in _members(informer, key))
-        return any(workload["spec"].get("replicas", 1) and not is_being_deleted(workload) for workload in workloads)
+        return any(
+            workload["spec"].get("replicas", 1)
+            and not (is_being_deleted(workload) or has_condition(workload, "Completed"))
+            for workload in workloads
+        )
 
     async def _begin_if_due(self, key: str, services: Sequence[Obj]) -> None:
         """Begin a hold when the last running pod terminates, or continue that of a previous manager."""
@@ -106,9 +110,10 @@ class HoldController:
                 hold.ports = last.ports
                 return
             with suppress(ApiError, TimeoutError):
-                for service in services:
-                    await self._label(service, is_held=True)
-                hold.ports = await open_ports(self._client, running[0])
+                # The old pod listens only for another moment.
+                _, hold.ports = await asyncio.gather(
+                    self._label(services, services), open_ports(self._client, running[0])
+                )
         elif last is None and any(WAITING in labels_of(service) for service in services):
             self._holds[key] = Hold(self._clock.monotonic(), set())
 
@@ -140,11 +145,14 @@ class HoldController:
             if not all(is_served(service, pod, own, previous, seconds) for pod, own in listening)
         ]
 
-    async def _label(self, service: Obj, *, is_held: bool) -> None:
-        if is_held != (WAITING in labels_of(service)):
-            patch = {"metadata": {"labels": {WAITING: "true" if is_held else None}}}
-            with suppress(NotFoundError):
-                await self._client.patch(SERVICES, service["metadata"]["name"], patch, service["metadata"]["namespace"])
+    async def _label(self, services: Sequence[Obj], held: Sequence[Obj]) -> None:
+        changed = (service for service in services if (service in held) != (WAITING in labels_of(service)))
+        await asyncio.gather(*(self._patch(service, "true" if service in held else None) for service in changed))
+
+    async def _patch(self, service: Obj, value: str | None) -> None:
+        metadata, patch = service["metadata"], {"metadata": {"labels": {WAITING: value}}}
+        with suppress(NotFoundError):
+            await self._client.patch(SERVICES, metadata["name"], patch, metadata["namespace"])
 
 
 def _members(informer: Informer, key: str) -> list[Obj]:

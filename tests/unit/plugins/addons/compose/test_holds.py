@@ -1,0 +1,121 @@
+"""When the connections of a service that stops first wait."""
+
+from collections import defaultdict
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from tests.support.compose import of_kind, translated
+from windlass.testing.clock import FakeClock
+from windlass_compose.markers import HOLD_SECONDS, WAIT_SECONDS, WAITING
+from windlass_compose.rollouts.holds import HoldController
+
+WEB = {"image": "web:1", "ports": ["8080:80"], "x-windlass": {"host": "shop.test"}}
+ALL = {"address", "published", "http"}
+
+
+class Rollout:
+    """A service whose pod listens on the ports 80 and 9000."""
+
+    def __init__(self, monkeypatch):
+        translation = translated({"services": {"web": WEB | {"volumes": ["data:/data"]}}, "volumes": {"data": {}}})
+        self.services, self.deployment = of_kind(translation, "Service"), of_kind(translation, "Deployment")["web"]
+        self.objects = defaultdict(dict, services=self.services, deployments={"web": self.deployment})
+        self.pods, self.clock = self.objects["pods"], FakeClock()
+        monkeypatch.setattr(
+            "windlass_compose.rollouts.holds.open_ports", AsyncMock(side_effect=lambda _, pod: pod["ports"])
+        )
+        self.start_manager()
+        self.pod("old", 80, 9000, is_ready=True)
+
+    def start_manager(self):
+        informers = Mock(informer=lambda resource: Mock(list=lambda _: [*self.objects[resource.plural].values()]))
+        self.controller = HoldController(Mock(clock=self.clock, client=self, informers=informers))
+
+    async def patch(self, _resource, name, patch, _namespace):
+        metadata = self.services[name]["metadata"]
+        metadata["labels"] = {k: v for k, v in (metadata["labels"] | patch["metadata"]["labels"]).items() if v}
+
+    def pod(self, name, *ports, is_ready=False, state="running"):
+        metadata = {"name": name, "uid": name, "namespace": "shop", "labels": self.deployment["metadata"]["labels"]}
+        conditions = [{"type": "Ready", "status": str(is_ready)}]
+        status = {"conditions": conditions, "containerStatuses": [{"state": {state: {"startedAt": "then"}}}]}
+        self.pods[name] = {"metadata": metadata, "status": status, "ports": set(ports)}
+
+    async def held(self):
+        await self.controller.reconcile("shop/shop/web")
+        return {
+            name.removeprefix("web--") for name, one in self.services.items() if WAITING in one["metadata"]["labels"]
+        }
+
+    async def stop(self, name="old"):
+        """Return what is held while a pod terminates."""
+        self.pods[name]["metadata"]["deletionTimestamp"] = "now"
+        held = await self.held()
+        del self.pods[name]
+        return held
+
+
+@pytest.fixture
+def rollout(monkeypatch):
+    return Rollout(monkeypatch)
+
+
+def test_a_service_that_starts_first_never_waits():
+    services = of_kind(translated({"services": {"web": WEB}}), "Service").values()
+    assert not any(WAIT_SECONDS in service["metadata"].get("annotations", {}) for service in services)
+
+
+async def test_each_way_waits_until_it_leads_to_the_new_pod(rollout):
+    assert rollout.deployment["spec"]["template"]["spec"]["containers"][0]["lifecycle"]["preStop"]["sleep"]
+    assert await rollout.held() == set()
+    assert await rollout.stop() == await rollout.held() == ALL
+    for ports, is_ready, held in (
+        ((), True, ALL),
+        ((80,), False, {"address", "http"}),
+        ((80, 9000), False, {"http"}),
+        ((80, 9000), True, set()),
+        ((), False, set()),
+    ):
+        rollout.pod("new", *ports, is_ready=is_ready)
+        assert await rollout.held() == held
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda it: it.clock.move(HOLD_SECONDS),
+        lambda it: it.deployment["spec"].update(replicas=0),
+        lambda it: it.objects["deployments"].clear(),
+        lambda it: it.deployment.update(status={"conditions": [{"type": "Completed", "status": "True"}]}),
+        lambda it: it.pod("new", state="terminated"),
+        lambda it: it.pod("new", 81, is_ready=True),
+    ],
+    ids=["too long", "stopped", "deleted", "finished", "exited", "another port"],
+)
+async def test_a_hold_ends_when_waiting_is_useless(rollout, change):
+    assert await rollout.stop() == ALL
+    change(rollout)
+    assert await rollout.held() == await rollout.held() == set()
+
+
+@pytest.mark.parametrize(
+    "change",
+    [lambda it: it.deployment["spec"].update(replicas=0), lambda it: it.pod("old"), lambda it: it.pod("other", 80)],
+    ids=["stopped", "listens on nothing", "another pod serves"],
+)
+async def test_no_hold_begins_without_need(rollout, change):
+    change(rollout)
+    await rollout.stop()
+    assert await rollout.held() == set()
+
+
+async def test_a_hold_survives_another_redeployment_and_the_manager(rollout):
+    await rollout.stop()
+    rollout.pod("second")
+    assert await rollout.stop("second") == await rollout.held() == ALL
+    rollout.start_manager()
+    rollout.pod("third", is_ready=True)
+    assert await rollout.held() == ALL
+    rollout.pod("third", 80, is_ready=True)
+    assert await rollout.held() == set()

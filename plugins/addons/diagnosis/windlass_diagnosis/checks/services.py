@@ -15,7 +15,7 @@ from windlass_diagnosis.ports import (
     target_port,
 )
 from windlass_diagnosis.problem import Finding, Pending, Problem
-from windlass_diagnosis.reader import ClusterReader
+from windlass_diagnosis.reader import ClusterReader, time_of
 from windlass_diagnosis.related import selects_template
 from windlass_diagnosis.wording import event_line, labels_text, listed
 
@@ -23,9 +23,12 @@ SELECTION_SECONDS = 5.0
 """The workload may come later in the same manifest."""
 ADDRESS_SECONDS = 20.0
 MAX_PODS = 5
+CONFLICT_SECONDS = 300.0
+"""A node reports a port that is in use once, and does not report when it is free again."""
 _GENERATED = re.compile(rf"-(?:[{SUFFIX_ALPHABET}]{{5}}|\d+)$")
 """The end of a pod's name that its controller has added."""
 ALL_PORTS = "windlass.dev/all-ports"
+HOST_ADDRESS = "windlass.dev/host-address"
 UNREADY_FALLBACK = "windlass.dev/unready-fallback"
 SERVICE_NAME = "kubernetes.io/service-name"
 
@@ -37,6 +40,8 @@ async def examine(service: Obj, cluster: ClusterReader) -> AsyncIterator[Finding
     if _lacks_address(service):
         is_new = cluster.age(service) < ADDRESS_SECONDS
         yield Pending("no external address") if is_new else _without_address(await cluster.warnings(service))
+    for problem in await _ports_in_use(service, cluster) if HOST_ADDRESS in annotations_of(service) else ():
+        yield problem
     if service["spec"].get("type") == "ExternalName":
         return
     findings: Sequence[Finding] = []
@@ -125,6 +130,13 @@ async def _selects_nothing(service: Obj, cluster: ClusterReader) -> list[Problem
     cause = f"Its selector {selector} matches no pod in namespace {namespace}."
     fix = "Set `selector` to the labels of the pods, which are under `template.metadata.labels` in their workload."
     return [Problem("SelectsNothing", cause, fix, evidence or ["no workload in the namespace has similar labels"])]
+
+
+async def _ports_in_use(service: Obj, cluster: ClusterReader) -> list[Problem]:
+    events = await cluster.warnings(service, "PortInUse", "AddressInUse", "NotServed")
+    evidence = [event_line(event) for event in events if cluster.seconds_since(time_of(event)) < CONFLICT_SECONDS]
+    cause, fix = "A node has recently failed to serve one of its host ports.", "Free that port, or choose another one."
+    return [Problem("HostPortNotServed", cause, fix, evidence[:3], severity="warning")] if evidence else []
 
 
 def _lacks_address(service: ObjView) -> bool:

@@ -1,0 +1,15 @@
+"""A Service whose host port something else has."""
+
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from windlass_diagnosis.checks.services import examine
+
+
+@pytest.mark.parametrize(("seconds", "reasons"), [(10, ["HostPortNotServed"]), (1000, [])])
+async def test_a_recent_conflict_is_reported(seconds, reasons):
+    service = {"metadata": {"annotations": {"windlass.dev/host-address": "127.0.0.1"}}, "spec": {}}
+    event = {"reason": "PortInUse", "message": "tcp port 80 is not served", "lastTimestamp": "2026-01-01T00:00:00Z"}
+    cluster = Mock(warnings=AsyncMock(return_value=[event]), seconds_since=lambda _: seconds, age=lambda _: 0)
+    assert [problem.reason async for problem in examine(service, cluster)] == reasons

@@ -18,6 +18,7 @@ from windlass_compose.survey.deployed import read_deployed
 from windlass_compose.survey.docker import survey_docker
 from windlass_compose.survey.images import pull_images, resolve_images, services_in
 from windlass_compose.survey.machine import find_node
+from windlass_compose.survey.ports import read_host_ports
 from windlass_compose.translation import (
     SERVICE_LABEL,
     Translation,
@@ -58,6 +59,12 @@ async def convert_project(
     if request.is_deletion:
         return Conversion((), namespace=namespace, apply_set=apply_set, origin=origin_of(project, request))
     survey = replace(await _survey(project, request, namespace), is_preliminary=True)
+    if request.client is not None:
+        prunes = bool(request.apply_set and request.apply_set.prune)
+        ports = await read_host_ports(
+            request.client, namespace, project.model, survey.deployed, only=only, prunes=prunes
+        )
+        survey = replace(survey, ports=ports)
     # A key that is rejected should not cost a build, or leave an image in the cluster.
     built = [name for name, service in project.model["services"].items() if service.get("build")]
     images = dict.fromkeys(built, UNBUILT_IMAGE)
@@ -142,13 +149,17 @@ def load(request: FormatRequest, services: Collection[str] = ()) -> Project:
 
 
 async def _survey(project: Project, request: FormatRequest, namespace: str) -> Survey:
+    option = request.options.get("traefik", [""])[-1]
+    if option not in ("", "true", "false"):
+        raise ComposeError(f"the option traefik must be true or false, not {option!r}")
+    traefik = option == "true" if option else None
     if request.client is None:
-        return Survey()
+        return Survey(traefik=traefik)
     deployed = await read_deployed(request.client, namespace, project.model["name"])
     used = {storage.node for storage in deployed.storage.values()} | set(map(deployed.node_of, deployed.claims))
     node = await find_node(request.client, namespace, used)
     survey = Survey(deployed, node=node, is_take_over=bool(request.apply_set and request.apply_set.take_over))
-    return replace(survey, docker=await survey_docker(request.client, project, survey.node))
+    return replace(survey, traefik=traefik, docker=await survey_docker(request.client, project, survey.node))
 
 
 def _translate(project: Project, request: FormatRequest, survey: Survey, images: dict[str, str]) -> Translation:

@@ -24,6 +24,9 @@ PULLS_FOR = "compose.windlass.dev/pulls-for"
 LISTENING = "compose.windlass.dev/listening"
 MUST_LISTEN = "compose.windlass.dev/must-listen"
 
+TRAEFIK = "compose.windlass.dev/traefik"
+"""On the workloads of a project that was applied with the option `traefik`."""
+
 # Changes with the configuration files that a pod mounts from its node.
 FILES = "compose.windlass.dev/files"
 

@@ -12,6 +12,7 @@ TYPES: dict[str, tuple[tuple[type, ...], str]] = {
     "host": ((str, list), "a DNS name, or a list of them"),
     "port": ((int, str), "a number"),
     "pull_secret": ((str,), "the name of a Secret"),
+    "traefik": ((bool,), "true or false"),
     "host_path": ((bool,), "true or false"),
     "storage": ((str,), "node, claim, copy or writable-copy"),
     "size": ((str,), "a quantity such as 10Gi"),

@@ -6,7 +6,7 @@ from functools import cached_property
 
 from windlass import Obj
 from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
-from windlass_compose.translation.inputs import ImageFacts, LocalReader, Storage, Survey, TranslationError
+from windlass_compose.translation.inputs import HostPort, ImageFacts, LocalReader, Storage, Survey, TranslationError
 from windlass_compose.translation.names import object_name
 
 MAX_VALUES = 200_000
@@ -57,6 +57,7 @@ class Project:
     drafts: dict[str, "Draft"] = field(default_factory=dict)
     claims: dict[str, Obj] = field(default_factory=dict)
     claimed_by: dict[str, str] = field(default_factory=dict)
+    host_ports: dict[tuple[int, str], list[HostPort]] = field(default_factory=dict)
     storage: dict[str, Storage] = field(default_factory=dict)
     archives: dict[str, Obj] = field(default_factory=dict)
     uploads: dict[str, Obj] = field(default_factory=dict)
@@ -104,6 +105,7 @@ class Draft:
     - `is_one_off`: it becomes a Job.
     - `stops_first`: an old pod must have stopped before a new one starts.
     - `writes`: it has a writable volume.
+    - `http_ports`: the ports to which Ingresses lead.
     - `node`: the node that has its data, if it must run there.
     """
 
@@ -115,6 +117,7 @@ class Draft:
     labels: dict[str, str] = field(default_factory=dict)
     annotations: dict[str, str] = field(default_factory=dict)
     objects: list[Obj] = field(default_factory=list)
+    http_ports: list[int] = field(default_factory=list)
     is_one_off: bool = False
     stops_first: bool = False
     writes: bool = False

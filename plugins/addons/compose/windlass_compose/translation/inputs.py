@@ -14,6 +14,8 @@ from windlass_compose.translation.takeover.facts import Docker
 HOST_CLAIM = "host--anchor"
 """Keeps the users of host paths on one node, if the project was not applied on a node."""
 
+EVERY_ADDRESS = "0.0.0.0"  # noqa: S104 - what the user publishes
+
 
 class TranslationError(WindlassError):
     """A project cannot run in a cluster. Each line of the message names a key and what to do."""
@@ -139,6 +141,18 @@ class ImageFacts:
 
 
 @dataclass(frozen=True, slots=True)
+class HostPort:
+    """A claim to a port of the nodes. `owner` says who has it and how to free it, or is '' if the project may use it.
+
+    `service` is the object name of the project's own service that has it.
+    """
+
+    address: str
+    owner: str
+    service: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class Survey:
     """What is known about the cluster. Without a client, as in the API server, nothing is."""
 
@@ -157,6 +171,11 @@ class Survey:
     def is_on(self, storage: Storage) -> bool:
         """Return whether this machine is the node of a real path."""
         return bool(self.node) and self.node == (storage.node or self.deployed.node_of(HOST_CLAIM) or self.node)
+
+    ports: Mapping[tuple[int, str], Sequence[HostPort]] = field(default_factory=dict)
+    """The claims to the ports that the project publishes, by number and protocol, the oldest first."""
+    traefik: bool | None = None
+    """The option `traefik`, if the user has given it."""
 
 
 @dataclass(frozen=True, slots=True)

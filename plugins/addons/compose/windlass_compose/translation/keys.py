@@ -106,6 +106,8 @@ KEYS: dict[str, Rule] = {
     ),
     **_each("services.build", "tags isolation provenance sbom no_cache_filter", REMOVE),
     **_each("services.x-windlass", "host port pull_secret", OBEYED),
+    "x-windlass": OBEYED,
+    **_each("", "x-windlass.traefik services.x-windlass.traefik", _obeyed("serves Traefik's routers")),
     **_each("services.depends_on", "condition required restart", OBEYED),
     **_each("services.healthcheck", "test disable interval timeout retries start_period start_interval", OBEYED),
     **_each("services.ports", "target published host_ip protocol app_protocol mode", OBEYED),

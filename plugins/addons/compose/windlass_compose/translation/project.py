@@ -13,6 +13,7 @@ from windlass_compose.translation.names import namespace_of
 from windlass_compose.translation.network.discovery import add_names
 from windlass_compose.translation.network.networks import add_networks
 from windlass_compose.translation.network.ports import add_waiting
+from windlass_compose.translation.network.traefik.ingresses import add_routers, record_option
 from windlass_compose.translation.placement import add_placement, colocate
 from windlass_compose.translation.process import add_lifecycle, add_process
 from windlass_compose.translation.resources import add_resources
@@ -49,6 +50,7 @@ def translate(
     check_keys(project)
     _raise_errors(project)
     project.drafts.update({name: Draft(project, name, source) for name, source in services.items()})
+    add_routers(project)
     choose_storage(project)
     apply_images(project)
     for draft in project.drafts.values():
@@ -60,6 +62,7 @@ def translate(
     revisions: dict[str, str] = {}
     workloads = [build_workload(draft, revisions) for draft in _in_start_order(project)]
     record_images(project, workloads)
+    record_option(project, workloads)
     _raise_errors(project)
     manifests = [
         {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": project.namespace}},

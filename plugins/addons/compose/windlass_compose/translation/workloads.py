@@ -65,9 +65,9 @@ def _valid_labels(draft: Draft, key: str, labels: Mapping[str, object]) -> dict[
         for name, value in labels.items()
         if _LABEL_VALUE.fullmatch(str(value)) and not validate_qualified_name(name) and "windlass.dev/" not in name
     }
-    if invalid := sorted(labels.keys() - valid.keys()):
+    if invalid := sorted(name for name in labels.keys() - valid.keys() if not name.startswith("traefik.")):
         draft.warn(key, f"these are not valid in Kubernetes, and are left out: {', '.join(invalid)}")
-    if any(name.startswith(("traefik.", "caddy")) for name in labels):
+    if any(name.startswith("caddy") for name in labels):
         draft.warn(key, "no proxy reads them; to serve a host name, set `x-windlass: {host: NAME}`")
     return valid
 

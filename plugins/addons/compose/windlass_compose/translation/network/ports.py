@@ -1,16 +1,19 @@
 """Published ports, and the host name of `x-windlass`."""
 
 from collections import defaultdict
+from collections.abc import Iterable
 from ipaddress import ip_address
+from itertools import chain
 
 from windlass import Obj
 from windlass_compose.markers import EXPOSED_PREFIX, HOLD_SECONDS, HOST_ADDRESS, UNREADY_FALLBACK, WAIT_SECONDS
 from windlass_compose.translation.drafts import Draft, Project
+from windlass_compose.translation.inputs import EVERY_ADDRESS, HostPort
 from windlass_compose.translation.names import SUBDOMAIN, digest_of
 
 MAX_PORTS = 1000
-EVERY_ADDRESS = "0.0.0.0"  # noqa: S104 - what the user publishes
-INGRESS_ANNOTATIONS = {"windlass.dev/tls-acme": "true", "nginx.ingress.kubernetes.io/proxy-body-size": "100m"}
+ACME, NGINX = "windlass.dev/tls-acme", "nginx.ingress.kubernetes.io/"
+INGRESS_ANNOTATIONS = {ACME: "true", f"{NGINX}proxy-body-size": "100m"}
 Port = tuple[int, str]
 """A number, and a protocol in capitals."""
 
@@ -54,7 +57,8 @@ def publish(draft: Draft) -> list[Port]:
     by_address: dict[str | None, dict[Port, Obj]] = defaultdict(dict)
     public = []
     for entry in entries:
-        target, address, published = _target(entry), _address(draft, entry), _published_number(draft, entry)
+        target, address = _target(entry), _address(draft, entry)
+        published = _take_port(draft, entry, address)
         if not (published or address == EVERY_ADDRESS):
             draft.warn("ports", f"port {target[0]} is not published on {address}; give the host's port too")
             continue
@@ -63,12 +67,14 @@ def publish(draft: Draft) -> list[Port]:
         else:
             port = (published or target[0], target[1])
             application = {"appProtocol": entry["app_protocol"]} if entry.get("app_protocol") else {}
-            by_address[address if published else None][port] = service_port(port, target[0]) | application
+            ports = by_address[address if published else None]
+            if ports.setdefault(port, service_port(port, target[0]) | application)["targetPort"] != target[0]:
+                draft.reject("ports", f"port {published} is published twice; remove one of them")
         if not ip_address(address).is_loopback:
             public.append(target)
     first = min(filter(None, by_address), default="")
-    for host_address, ports in by_address.items():
-        _add_service(draft, host_address, list(ports.values()), is_first=host_address == first)
+    for host_address, served in by_address.items():
+        _add_service(draft, host_address, list(served.values()), is_first=host_address == first)
     return public
 
 
@@ -91,14 +97,43 @@ def _target(entry: Obj) -> Port:
     return int(entry["target"]), (entry.get("protocol") or "tcp").upper()
 
 
-def _published_number(draft: Draft, entry: Obj) -> int:
-    first, is_range, _ = str(entry.get("published") or "0").partition("-")
-    if not first.isdecimal():
+def published_range(entry: Obj) -> range:
+    """Return the host's ports of which an entry of `ports` needs one. It is empty if they are not numbers."""
+    first, _, last = str(entry.get("published") or "0").partition("-")
+    return range(int(first), min(int(last or first), 65535) + 1) if (first + last).isdecimal() and first else range(0)
+
+
+def _take_port(draft: Draft, entry: Obj, address: str) -> int:
+    """Return the host's port for an entry, or 0 for any. Of a range, that is the present one, or else a free one."""
+    numbers, protocol, taken = published_range(entry), _target(entry)[1], draft.project.host_ports
+    if not numbers:
         draft.reject("ports", f"{entry['published']} is not a port; use a number")
+    if not numbers or not numbers[0]:
         return 0
-    if is_range:
-        draft.warn("ports", f"of the range {entry['published']}, only {first} is published, for all replicas")
-    return int(first)
+    if len(numbers) > 1 and draft.replicas > 1:
+        draft.warn("ports", f"of the range {entry['published']}, all replicas share one port")
+    known = draft.project.survey.ports
+    own = (number for (number, _), claims in known.items() if claims[0].service == draft.object_name)
+    present = [number for number in own if number in numbers] if len(numbers) > 1 else []
+    owner = ""
+    for number in chain(present, numbers):
+        port = number, protocol
+        others = [claim for claim in taken.get(port, ()) if claim.service != draft.object_name or len(numbers) > 1]
+        owner = _owner(others, address) or _owner(known.get(port, ()), address)
+        if not owner:
+            claim = HostPort(address, f"the service {draft.name}; remove it there", draft.object_name)
+            taken.setdefault(port, []).append(claim)
+            return number
+        draft.charge(number)
+    draft.reject("ports", f"port {entry['published']}/{protocol.lower()} is in use by {owner}, or publish another port")
+    return numbers[0]
+
+
+def _owner(claims: Iterable[HostPort], address: str) -> str:
+    """Return who has a port on an address, or ''. The first claim wins."""
+    return next(
+        (claim.owner for claim in claims if EVERY_ADDRESS in (claim.address, address) or claim.address == address), ""
+    )
 
 
 def _add_host_port(draft: Draft, target: Port, address: str, published: int) -> None:
@@ -133,25 +168,31 @@ def _add_service(draft: Draft, address: str | None, ports: list[Obj], *, is_firs
     draft.objects.append(service)
 
 
+def add_backend(draft: Draft, name: str, way: str, port: int) -> Obj:
+    """Add the Service behind an Ingress. Return the part of a path that leads to it."""
+    spec = {"clusterIP": "None", "selector": _exposed_pods(draft, way), "ports": [service_port((port, "TCP"))]}
+    draft.objects.append(draft.manifest("v1", "Service", name, spec=spec))
+    draft.http_ports.append(port)
+    return {"backend": {"service": {"name": name, "port": {"number": port}}}}
+
+
 def add_ingress(draft: Draft) -> list[Port]:
-    """Serve the host names of `x-windlass` over HTTPS. Return the port that they lead to."""
+    """Serve the host names of `x-windlass` over HTTPS. Return their port, and those of Traefik's routers."""
     settings = draft.section("x-windlass")
     given = settings.get("host") or []
     hosts = list(dict.fromkeys(str(host).lower() for host in ([given] if isinstance(given, str) else given)))
+    routed = [(port, "TCP") for port in draft.http_ports]
     if not hosts:
         if "port" in settings:
             draft.reject("x-windlass.port", "it has no effect without `host`; add that")
-        return []
+        return routed
     for host in hosts:
         if not SUBDOMAIN.fullmatch(host) or host.rpartition(".")[2].isdecimal():
             draft.reject("x-windlass.host", f"{host!r} is not a DNS name; use one such as app.example.com")
     port = ingress_port(draft)
     if not 0 < port < 65536:
         draft.reject("x-windlass.port", "set it to the port on which the container serves HTTP")
-    backend = f"{draft.object_name}--http"
-    service = {"clusterIP": "None", "selector": _exposed_pods(draft, "http"), "ports": [service_port((port, "TCP"))]}
-    draft.objects.append(draft.manifest("v1", "Service", backend, spec=service))
-    path = {"path": "/", "pathType": "Prefix", "backend": {"service": {"name": backend, "port": {"number": port}}}}
+    path = {"path": "/", "pathType": "Prefix", **add_backend(draft, f"{draft.object_name}--http", "http", port)}
     spec = {
         "rules": [{"host": host, "http": {"paths": [path]}} for host in hosts],
         "tls": [{"hosts": hosts, "secretName": f"{draft.object_name}--tls"}],
@@ -159,14 +200,17 @@ def add_ingress(draft: Draft) -> list[Port]:
     ingress = draft.manifest("networking.k8s.io/v1", "Ingress", draft.object_name, spec=spec)
     ingress["metadata"]["annotations"] = dict(INGRESS_ANNOTATIONS)
     draft.objects.append(ingress)
-    return [(port, "TCP")]
+    return [*routed, (port, "TCP")]
 
 
 def add_waiting(project: Project) -> None:
     """Let connections wait while a service that stops first is replaced. Call it once all Services exist."""
     for draft in project.drafts.values():
         for manifest in draft.objects if draft.stops_first and not draft.is_one_off else ():
-            metadata = manifest["metadata"]
-            is_backend = metadata["name"] == f"{draft.object_name}--http"
-            if manifest["kind"] == "Service" and (is_backend or manifest["spec"].get("clusterIP") != "None"):
-                metadata.setdefault("annotations", {})[WAIT_SECONDS] = str(HOLD_SECONDS)
+            if manifest["kind"] == "Service" and _is_proxied(manifest["spec"]):
+                manifest["metadata"].setdefault("annotations", {})[WAIT_SECONDS] = str(HOLD_SECONDS)
+
+
+def _is_proxied(spec: Obj) -> bool:
+    """Return whether a Service's connections pass the Service proxy or the ingress."""
+    return spec.get("clusterIP") != "None" or any(key.startswith(EXPOSED_PREFIX) for key in spec.get("selector") or ())

@@ -20,6 +20,7 @@ IMAGE_PREFIX = "image.compose.windlass.dev/"
 # Read by this plugin's controller.
 REVISION = "compose.windlass.dev/revision"
 DEPENDS_ON = "compose.windlass.dev/depends-on"
+REPLACES = "compose.windlass.dev/replaces"
 PULLS_FOR = "compose.windlass.dev/pulls-for"
 LISTENING = "compose.windlass.dev/listening"
 MUST_LISTEN = "compose.windlass.dev/must-listen"
@@ -36,8 +37,9 @@ GATE_OPENED = "windlass.dev/gate-opened"
 GATE_WAITING = "windlass.dev/gate-waiting"
 GATE_FAILED = "windlass.dev/gate-failed"
 
-# Read by the API server when it prunes.
+# Read by the API server when it applies and prunes.
 HOLDS_DATA = "windlass.dev/holds-data"
+ADDS_LABELS = "windlass.dev/adds-labels"
 
 # Read by the host agent.
 RETAINED = "windlass.dev/retained"
@@ -47,6 +49,12 @@ USERS = "windlass.dev/users"
 STOP_SIGNAL = "windlass.dev/stop-signal"
 ULIMITS = "windlass.dev/ulimits"
 IMAGE_IDS = "windlass.dev/image-ids"
+START_AFTER = "windlass.dev/start-after"
+NODE_NAMES = "windlass.dev/node-names"
+PEER_NAMES = "windlass.dev/peer-names"
+DNS_ADDRESS = "windlass.dev/dns-address"
+NAMESPACED_SYSCTLS = "windlass.dev/namespaced-sysctls"
+HOST_DEVICES = "windlass.dev/host-devices"
 FILL_VOLUMES = "windlass.dev/fill-volumes"
 HOST_ADDRESS = "windlass.dev/host-address"
 UNPACK_VOLUMES = "windlass.dev/unpack-volumes"

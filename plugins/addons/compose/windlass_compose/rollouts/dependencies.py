@@ -36,7 +36,7 @@ class Obstacle(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Dependency:
-    """An entry of the annotation `DEPENDS_ON`."""
+    """An entry of the annotation `DEPENDS_ON`. `container` is the service's, if it shares its pods with others."""
 
     service: str
     workload: tuple[str, str]
@@ -44,6 +44,7 @@ class Dependency:
     goal: str
     required: bool
     unhealthy_after_seconds: float
+    container: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,7 +82,7 @@ def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
 def _parse_all(text: str) -> list[Dependency]:
     """Parse the annotation. Raises ValueError for a repeated workload, whose pods would be checked each time."""
     dependencies = [_parse(entry) for entry in json.loads(text)]
-    if len({dependency.workload for dependency in dependencies}) < len(dependencies):
+    if len({(dependency.workload, dependency.container) for dependency in dependencies}) < len(dependencies):
         raise ValueError("a workload is listed twice")
     return dependencies
 
@@ -94,13 +95,24 @@ def _parse(entry: Obj) -> Dependency:
         goal=GOALS[entry["condition"]],
         required=bool(entry["required"]),
         unhealthy_after_seconds=float(entry.get("unhealthyAfterSeconds", "inf")),
+        container=str(entry.get("container", "")),
     )
 
 
 def _current_pods(dependency: Dependency, target: Obj, observed: Observed) -> list[Obj]:
     """Return the pods of the awaited revision. Those of an earlier one prove nothing, however late the cache is."""
     pods = observed.pods_of(target)
-    return [pod for pod in pods if is_live(pod) and annotations_of(pod).get(REVISION) == dependency.revision]
+    current = [pod for pod in pods if is_live(pod) and annotations_of(pod).get(REVISION) == dependency.revision]
+    return [_only(pod, dependency.container) for pod in current] if dependency.container else current
+
+
+def _only(pod: Obj, container: str) -> Obj:
+    """Return a pod as if it had only one of its containers."""
+    status = pod.get("status") or {}
+    statuses = [found for found in statuses_of(pod) if found["name"] == container]
+    ready = {"type": "Ready", "status": str(any(found.get("ready") for found in statuses))}
+    conditions = [ready, *(found for found in status.get("conditions") or () if found["type"] != "Ready")]
+    return pod | {"status": status | {"containerStatuses": statuses, "conditions": conditions}}
 
 
 def _is_met(dependency: Dependency, target: Obj, observed: Observed) -> bool:
@@ -109,7 +121,9 @@ def _is_met(dependency: Dependency, target: Obj, observed: Observed) -> bool:
     if has_condition(target, "Complete"):
         return True
     if dependency.goal == "complete":
-        return False
+        pods = _current_pods(dependency, target, observed) if dependency.container else []
+        exits = [state_of(status, "terminated").get("exitCode") for pod in pods for status in statuses_of(pod)]
+        return exits.count(0) >= max(_wanted_pods(target), 1)
     if dependency.goal == "start" and (target.get("status") or {}).get("failed"):
         return True
     pods = _current_pods(dependency, target, observed)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from windlass import Obj
 from windlass.objects import annotations_of, get_controller_of, is_being_deleted
-from windlass_compose.markers import GATE, GATE_FAILED, GATE_OPENED, GATE_WAITING
+from windlass_compose.markers import GATE, GATE_FAILED, GATE_OPENED, GATE_WAITING, REPLACES
 from windlass_compose.rollouts.dependencies import Observed, Obstacle, unmet_dependencies
 from windlass_compose.rollouts.pods import is_finished, service_of
 from windlass_compose.rollouts.pulls import pulling_pods, unfinished_pull
@@ -28,10 +28,12 @@ def plan_gates(observed: Observed, pulling: Mapping[str, Obj], rejected: Collect
     """Return the next step. `pulling` has the pods that pull images by name, and `rejected` those that cannot be created."""
     plan = Plan()
     needed: set[str] = set()
+    replaced = {uid for found in observed.workloads.values() for uid in annotations_of(found).get(REPLACES, "").split()}
     for workload in observed.workloads.values():
-        if is_being_deleted(workload) or GATE not in annotations_of(workload):
+        is_replaced = workload["metadata"]["uid"] in replaced
+        if is_being_deleted(workload) or not (is_replaced or GATE in annotations_of(workload)):
             continue
-        if _is_superseded(workload, observed):
+        if is_replaced or _is_superseded(workload, observed):
             plan.delete.append(workload)
         elif is_gated(workload):
             pulls = [pod for pod in pulling_pods(workload, observed.pods_of(workload)) if _name(pod) not in rejected]

@@ -12,6 +12,9 @@ from windlass_compose.translation.names import object_name
 MAX_VALUES = 200_000
 """A usual service needs about 500, and each port about 15 more."""
 CHARACTERS_PER_VALUE = 32
+MAX_NAMED_REPLICAS = 100
+SHARING = ("service:", "container:")
+"""The values of `network_mode`, `pid` and `ipc` that refer to another service start with these."""
 
 
 @dataclass(slots=True)
@@ -106,6 +109,7 @@ class Draft:
     - `stops_first`: an old pod must have stopped before a new one starts.
     - `writes`: it has a writable volume.
     - `http_ports`: the ports to which Ingresses lead.
+    - `host`, `guests`: the service in whose pod it runs, or the services that run in its pod.
     - `node`: the node that has its data, if it must run there.
     """
 
@@ -121,6 +125,8 @@ class Draft:
     is_one_off: bool = False
     stops_first: bool = False
     writes: bool = False
+    host: "Draft | None" = field(default=None, compare=False)
+    guests: list["Draft"] = field(default_factory=list, compare=False)
     node: str = ""
 
     @cached_property
@@ -149,6 +155,19 @@ class Draft:
         """What its image declares. None if that is unknown, or if obeying it would discard a container's data."""
         image = self.project.survey.images.get(self.name)
         return None if image and image.unsaved and self.name not in self.project.survey.renewed else image
+
+    @property
+    def container_names(self) -> list[str]:
+        """The names that Docker would give to its containers."""
+        if name := self.source.get("container_name"):
+            return [name]
+        numbers = range(1, min(self.replicas, MAX_NAMED_REPLICAS) + 1)
+        return [f"{self.project.model['name']}-{self.name}-{number}" for number in numbers]
+
+    @property
+    def borrows_network(self) -> bool:
+        """Whether it uses the network stack of another service, and so has no address or name of its own."""
+        return str(self.source.get("network_mode")).startswith(SHARING)
 
     def section(self, *keys: str) -> Obj:
         """Return a nested mapping of the service, or an empty one."""

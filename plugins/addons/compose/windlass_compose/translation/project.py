@@ -11,7 +11,8 @@ from windlass_compose.translation.images import apply_images, record_images
 from windlass_compose.translation.inputs import LocalReader, Survey, Translation, TranslationError
 from windlass_compose.translation.names import namespace_of
 from windlass_compose.translation.network.discovery import add_names
-from windlass_compose.translation.network.networks import add_networks
+from windlass_compose.translation.network.groups import find_groups, merge_groups, record_guests
+from windlass_compose.translation.network.networks import add_networks, namespace_manifest
 from windlass_compose.translation.network.ports import add_waiting
 from windlass_compose.translation.network.traefik.ingresses import add_routers, record_option
 from windlass_compose.translation.placement import add_placement, colocate
@@ -53,19 +54,22 @@ def translate(
     add_routers(project)
     choose_storage(project)
     apply_images(project)
+    find_groups(project)
     for draft in project.drafts.values():
         _assemble(draft, (images or {}).get(draft.name, ""))
     persistent_volumes = take_over(project)
     shared_names = add_names(project)
     add_waiting(project)
+    merge_groups(project, _in_start_order(project))
     colocate(project)
     revisions: dict[str, str] = {}
-    workloads = [build_workload(draft, revisions) for draft in _in_start_order(project)]
+    workloads = [build_workload(draft, revisions) for draft in _in_start_order(project) if not draft.host]
+    record_guests(project, workloads)
     record_images(project, workloads)
     record_option(project, workloads)
     _raise_errors(project)
     manifests = [
-        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": project.namespace}},
+        namespace_manifest(project),
         *record_manifests(project),
         *persistent_volumes,
         *project.claims.values(),

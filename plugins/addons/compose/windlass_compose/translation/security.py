@@ -1,16 +1,18 @@
-"""A container's user, privileges and kernel namespaces."""
+"""A container's user, privileges, devices and kernel namespaces."""
 
+import posixpath
 import re
 
 from windlass import Obj
-from windlass_compose.markers import USERS
-from windlass_compose.translation.drafts import Draft
+from windlass_compose.markers import HOST_DEVICES, NAMESPACED_SYSCTLS, USERS
+from windlass_compose.translation.drafts import SHARING, Draft
 from windlass_kinds.objects.pods import validate_user
 
 SAFE_SYSCTLS = re.compile(
     r"kernel\.shm_rmid_forced|net\.ipv4\.(ip_local_(port_range|reserved_ports)|ip_unprivileged_port_start"
     r"|ping_group_range|tcp_(syncookies|keepalive_(time|intvl|probes)|fin_timeout|rmem|wmem))"
 )
+SYSCTL_NAMESPACES = {"network_mode": ("net.",), "ipc": ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")}
 IMAGE_USER = "*"
 """Keeps the group in the image's `USER`, which Kubernetes drops."""
 _USER = re.compile(r"[\w.@$-]{1,64}(:[\w.@$-]{1,64})?", re.ASCII)
@@ -82,8 +84,26 @@ def _add_sysctls(draft: Draft) -> None:
     for name, value in draft.section("sysctls").items():
         sysctl = {"name": name, "value": str(value)}
         draft.pod.setdefault("securityContext", {}).setdefault("sysctls", []).append(sysctl)
-        if not SAFE_SYSCTLS.fullmatch(name):
-            draft.warn("sysctls", f"a node rejects the pod unless its agent has `--allowed-unsafe-sysctls {name}`")
+        key = next((key for key, prefixes in SYSCTL_NAMESPACES.items() if name.startswith(prefixes)), "")
+        if not key or (draft.host or draft).source.get(key) == "host":
+            draft.reject("sysctls", f"as in Docker, {name} cannot be set for this container alone; set it on the node")
+        elif not SAFE_SYSCTLS.fullmatch(name):
+            draft.annotations[NAMESPACED_SYSCTLS] = "true"
+
+
+def add_device(draft: Draft, device: Obj) -> None:
+    """Give a container a device of its node, or those in a directory. The volume keeps Pod Security in charge."""
+    path, permissions = device["source"], device.get("permissions") or "rwm"
+    target = posixpath.normpath(device.get("target") or path)
+    if not path.startswith("/"):
+        draft.reject("devices", f"{path} is not a path; request a GPU with `gpus`")
+    elif not re.fullmatch(r"/\S*:[rwm]{1,3}", f"{target}:{permissions}"):
+        draft.reject("devices", f"give {path} an absolute target without spaces, and permissions out of r, w and m")
+    draft.mount({"hostPath": {"path": path}}, target)
+    draft.stops_first = True  # many devices can be opened only once
+    if not draft.source.get("privileged"):
+        entry = f"{draft.object_name}={target}:{permissions}"
+        draft.annotations[HOST_DEVICES] = f"{draft.annotations.get(HOST_DEVICES, '')} {entry}".lstrip()
 
 
 def _share_namespaces(draft: Draft) -> None:
@@ -91,8 +111,8 @@ def _share_namespaces(draft: Draft) -> None:
         mode = draft.source.get(key)
         if mode == "host":
             draft.pod[field] = True
-        elif mode and mode not in ("private", "shareable"):
-            draft.reject(key, "services cannot share this namespace; use `host`, or run both programs in one service")
+        elif mode and mode not in ("private", "shareable") and not mode.startswith(SHARING):
+            draft.reject(key, "use `host` or `service:NAME`, or remove it")
     if draft.source.get("init") and not draft.pod.get("hostPID"):
         # The sandbox's process becomes PID 1 and reaps orphans.
         draft.pod["shareProcessNamespace"] = True

@@ -29,13 +29,15 @@ def choose_kind(draft: Draft) -> None:
     is_server = is_server or "host" in draft.section("x-windlass") or any(draft.dependents("service_healthy"))
     is_awaited = any(draft.dependents(COMPLETED))
     draft.is_one_off = is_awaited or deploy.get("mode") == "replicated-job" or (policy == "no" and not is_server)
+    shares_pod = bool(draft.host or draft.guests)
+    draft.is_one_off &= not shares_pod
     if draft.is_one_off and policy in ("always", "unless-stopped"):
         draft.warn(key, "the service runs to completion, so it is not restarted")
     elif not draft.is_one_off and policy.startswith(("no", "on-failure")):
         draft.warn(key, "the service is restarted after every exit; if it is a task, set `deploy.mode: replicated-job`")
     if deploy.get("mode") not in (None, "replicated", "replicated-job", "global"):
         draft.reject("deploy.mode", "use replicated, replicated-job or global")
-    draft.stops_first = draft.section("deploy", "update_config").get("order") == "stop-first"
+    draft.stops_first = shares_pod or draft.section("deploy", "update_config").get("order") == "stop-first"
 
 
 def _restart_policy(draft: Draft) -> tuple[str, str]:
@@ -82,6 +84,7 @@ def build_workload(draft: Draft, revisions: dict[str, str]) -> Obj:
     # A Job's spec is immutable, so all of it is in the revision that names the Job.
     job_spec = _job_spec(draft) if draft.is_one_off else {}
     revision = revisions[draft.name] = digest_of([template, restarts_with, job_spec])
+    revisions |= {guest.name: revision for guest in draft.guests}
     metadata["annotations"][REVISION] = revision
     if draft.is_one_off:
         template["spec"]["restartPolicy"] = "Never"
@@ -108,15 +111,18 @@ def _workload_name(draft: Draft, revision: str) -> str:
 
 def _dependency(target: Draft, use: Obj, revision: str) -> Obj:
     """Describe what the controller waits for. With the revision, no pod of an earlier deployment satisfies it."""
-    kind = "DaemonSet" if target.is_global else "Deployment"
+    host = target.host or target
+    kind = "DaemonSet" if host.is_global else "Deployment"
     dependency = {
         "service": target.name,
         "kind": "Job" if target.is_one_off else kind,
-        "name": _workload_name(target, revision),
+        "name": _workload_name(host, revision),
         "revision": revision,
         "condition": use.get("condition") or "service_started",
         "required": use.get("required", True),
     }
+    if host.guests:
+        dependency["container"] = target.object_name
     if dependency["condition"] == "service_healthy":
         dependency["unhealthyAfterSeconds"] = unhealthy_after_seconds(target)
     return dependency

@@ -32,6 +32,8 @@ services:
     container_name: front
     hostname: www
     links: ["db:database"]
+    external_links: ["other-db-1:legacy"]
+    devices: ["/dev/fuse:/dev/fuse:r"]
     dns_opt: [rotate]
     dns_search: [example.com]
     extra_hosts: ["mail=192.0.2.1"]

@@ -3,22 +3,39 @@
 Each name is a headless Service, which works on any port and on any cluster. Clients such as nginx resolve a name only
 once, though, and would lose a redeployed service. So a service also has a cluster IP that forwards all ports, and the
 cluster DNS returns that instead of the pods' addresses.
+
+One Service of each service also lists its names on each network, for the other projects there. It is written by every
+apply, so a name that has left the file stops resolving for them even if its own Service is not pruned.
 """
 
 import ipaddress
 import re
 from collections import defaultdict
+from collections.abc import Collection
 
 from windlass import Obj
-from windlass_compose.markers import ADDRESS_FROM, ALIAS_PREFIX, ALL_PORTS, OWN_NAMES, UNREADY_FALLBACK
+from windlass_compose.markers import (
+    ADDRESS_FROM,
+    ALIAS_PREFIX,
+    ALL_PORTS,
+    DNS_ADDRESS,
+    NODE_NAMES,
+    OWN_NAMES,
+    PEER_NAMES,
+    PROJECT_LABEL,
+    UNREADY_FALLBACK,
+)
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.names import LABEL, SUBDOMAIN
+from windlass_compose.translation.network.networks import networks_of
 from windlass_compose.translation.network.ports import Port, declared_ports, service_port
 from windlass_kinds.objects.access import service_name_for
 
 PLACEHOLDER_PORT = {"name": "all", "port": 9, "protocol": "TCP", "targetPort": 9}
 """A Service with a cluster IP must have a port. This one is for `discard`."""
 CLUSTER_NDOTS = 5
+DOCKER_DNS = "127.0.0.11"
+HOST_GATEWAY = "host-gateway"
 _HOST = re.compile(r"(?=.{1,200}$)[\w-]{1,63}(\.[\w-]{1,63})*", re.ASCII)
 
 
@@ -27,7 +44,8 @@ def add_names(project: Project) -> list[Obj]:
     owners: dict[str, dict[str, Draft]] = defaultdict(dict)
     spellings: dict[str, set[str]] = defaultdict(set)
     links = _link_aliases(project)
-    for draft in project.drafts.values():
+    drafts = [draft for draft in project.drafts.values() if not draft.borrows_network]
+    for draft in drafts:
         for key, host in _hosts_of(draft, links[draft.name]):
             if _HOST.fullmatch(host):
                 owners[host.lower()][draft.name] = draft
@@ -42,13 +60,16 @@ def add_names(project: Project) -> list[Obj]:
         if others:
             shared.append(_shared_name(project, host, [first, *others]))
         else:
-            first.objects.append(_name(first, service_name_for(host), ports[first.name]))
+            peer_names = "" if own_names[first.name] else _peer_names(first, links[first.name])
+            first.objects.append(_name(first, service_name_for(host), ports[first.name], peer_names))
             own_names[first.name] |= spellings[host]
     dots = max((host.count(".") for host in owners), default=0)
-    for draft in project.drafts.values():
+    for draft in drafts:
         _add_address(draft)
         _configure_resolver(draft, own_names[draft.name], dots)
-    return shared
+        for entry in draft.source.get("extra_hosts") or ():
+            _add_extra_host(draft, entry)
+    return shared + _external_links(project, owners.keys())
 
 
 def _link_aliases(project: Project) -> dict[str, list[str]]:
@@ -71,31 +92,55 @@ def _hosts_of(draft: Draft, link_aliases: list[str]) -> list[tuple[str, str]]:
     return hosts + [("links", alias) for alias in link_aliases if alias]
 
 
+def _peer_names(draft: Draft, link_aliases: list[str]) -> str:
+    """Return a service's names, each with the label of the pods that resolve it. Only its own project sees `links`."""
+    everywhere = [draft.name, *draft.container_names, draft.source.get("hostname") or ""]
+    hosts = [(PROJECT_LABEL, alias) for alias in link_aliases]
+    for network in networks_of(draft):
+        aliases = draft.section("networks", network.key).get("aliases") or ()
+        draft.charge(everywhere)
+        hosts += [(network.label, host) for host in (*everywhere, *aliases)]
+    return " ".join(sorted({f"{label}={service_name_for(host)}" for label, host in hosts if _HOST.fullmatch(host)}))
+
+
+def _external_links(project: Project, own_hosts: Collection[str]) -> list[Obj]:
+    """Return the Services for the aliases of other projects' containers. Their own names resolve on a shared network."""
+    targets: dict[str, str] = {}
+    for draft in project.drafts.values():
+        for link in draft.source.get("external_links") or ():
+            target, _, alias = link.lower().partition(":")
+            if alias in ("", target):
+                continue
+            if alias in own_hosts or not _HOST.fullmatch(alias) or targets.setdefault(alias, target) != target:
+                draft.warn("external_links", f"{alias} does not lead to {target}; use a host name that is not taken")
+    specs = {alias: {"type": "ExternalName", "externalName": service_name_for(host)} for alias, host in targets.items()}
+    return [project.manifest("v1", "Service", service_name_for(alias), spec=spec) for alias, spec in specs.items()]
+
+
 def _has_address(draft: Draft) -> bool:
     is_round_robin = draft.section("deploy").get("endpoint_mode") == "dnsrr"
     return not (is_round_robin or draft.is_one_off or draft.source.get("network_mode") in ("host", "none"))
 
 
-def _name(draft: Draft, name: str, ports: list[Port]) -> Obj:
+def _name(draft: Draft, name: str, ports: list[Port], peer_names: str) -> Obj:
     spec: Obj = {"clusterIP": "None", "selector": draft.selector}
     if ports:
         spec["ports"] = [service_port(port) for port in ports]
     service = draft.manifest("v1", "Service", name, spec=spec)
     address = {ADDRESS_FROM: f"{draft.object_name}--address"} if _has_address(draft) else {}
-    service["metadata"]["annotations"] = {UNREADY_FALLBACK: "true", **address}
+    draft.charge(peer_names)
+    service["metadata"]["annotations"] = {UNREADY_FALLBACK: "true", PEER_NAMES: peer_names, **address}
     return service
 
 
 def _shared_name(project: Project, host: str, drafts: list[Draft]) -> Obj:
-    """Return a Service for all pods with that name. A project has one DNS zone, whatever its networks are."""
+    """Return a Service for all pods with that name. A client on one of their networks gets only those that are on it."""
     label = {ALIAS_PREFIX + service_name_for(host): "true"}
     for draft in drafts:
         draft.labels.update(label)
-    names = " and ".join(draft.name for draft in drafts)
-    project.warn(f"services.{drafts[-1].name}.networks", f"{host} resolves to the pods of {names}, on every network")
     spec = {"clusterIP": "None", "selector": label}
     service = project.manifest("v1", "Service", service_name_for(host), spec=spec)
-    service["metadata"]["annotations"] = {UNREADY_FALLBACK: "true"}
+    service["metadata"]["annotations"] = {UNREADY_FALLBACK: "true", PEER_NAMES: ""}
     return service
 
 
@@ -111,6 +156,8 @@ def _configure_resolver(draft: Draft, own_names: set[str], dots: int) -> None:
     """Resolve a pod's own names to its own address, so that it can listen on them and check its health through them."""
     if own_names and draft.source.get("network_mode") != "host":
         draft.annotations[OWN_NAMES] = " ".join(sorted(own_names))
+    if networks_of(draft):
+        draft.annotations[DNS_ADDRESS] = DOCKER_DNS
     if hostname := draft.source.get("hostname"):
         short = hostname.lower().replace("_", "-").partition(".")[0]
         if LABEL.fullmatch(short):
@@ -127,16 +174,17 @@ def _configure_resolver(draft: Draft, own_names: set[str], dots: int) -> None:
         draft.pod.setdefault("dnsConfig", {}).setdefault("options", []).append(option)
     if searches := [domain.lower() for domain in draft.source.get("dns_search") or () if domain != "."]:
         draft.pod.setdefault("dnsConfig", {})["searches"] = searches
-    for entry in draft.source.get("extra_hosts") or ():
-        _add_extra_host(draft, entry)
 
 
 def _add_extra_host(draft: Draft, entry: str) -> None:
     host, _, address = entry.partition("=" if "=" in entry else ":")
+    if address == HOST_GATEWAY and _HOST.fullmatch(host):
+        draft.annotations[NODE_NAMES] = f"{draft.annotations.get(NODE_NAMES, '')} {host}".lstrip()
+        return
     try:
         address = str(ipaddress.ip_address(address.strip("[]")))
     except ValueError:
-        draft.warn("extra_hosts", f"{host} does not resolve, because a cluster has no single host; give an IP address")
+        draft.warn("extra_hosts", f"{host} does not resolve; give a host name, and an IP address or {HOST_GATEWAY}")
         return
     if SUBDOMAIN.fullmatch(host.lower()):
         draft.pod.setdefault("hostAliases", []).append({"ip": address, "hostnames": [host.lower()]})

@@ -1,15 +1,63 @@
-"""Networks, as labels of pods and one NetworkPolicy for each service."""
+"""Networks, as labels of pods and one NetworkPolicy for each service.
+
+As in Docker, any project can join a network by its name, such as `shop_default`. A tenant can put any label on a pod,
+though, so a network admits the pods of another namespace only if that Namespace has the network's label too. An external
+network has no owner that could decide this. It admits every pod with its label, but its names need the Namespaces' labels.
+"""
+
+from typing import NamedTuple
 
 from windlass import Obj
-from windlass_compose.markers import NETWORK_PREFIX
-from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.names import object_name
+from windlass_compose.markers import ADDS_LABELS, NETWORK_PREFIX
+from windlass_compose.translation.drafts import Draft, Project
+from windlass_compose.translation.names import namespace_of, object_name
 from windlass_compose.translation.network.ports import Port, add_ingress, publish
 
 CLUSTER_DNS = {
     "to": [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}}}],
     "ports": [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}],
 }
+BRIDGE = "bridge"
+"""Docker's default network, which all projects have in common."""
+
+
+class Network(NamedTuple):
+    """`label` is the key on its members in all projects. With `is_named`, the file gives its name, in order to share it."""
+
+    key: str
+    label: str
+    is_external: bool
+    is_internal: bool
+    is_named: bool
+    leaves_namespace: bool
+
+
+def networks_of(draft: Draft) -> list[Network]:
+    """Return the networks that a service joins."""
+    project = draft.project
+    if draft.source.get("network_mode") in (BRIDGE, "default"):
+        return [_network(project, BRIDGE, {"name": BRIDGE})]
+    return [_network(project, key, project.definition("networks", key)) for key in draft.section("networks")]
+
+
+def _network(project: Project, key: str, definition: Obj) -> Network:
+    name, is_external = definition.get("name") or key, bool(definition.get("external"))
+    is_named = is_external or name != f"{project.model['name']}_{key}"
+    # A copy of a project in another namespace has the same implicit names, and must not meet the original.
+    leaves_namespace = is_named or project.namespace == namespace_of(project.model)
+    label = f"external.{NETWORK_PREFIX}{object_name(name)}"
+    return Network(key, label, is_external, bool(definition.get("internal")), is_named, leaves_namespace)
+
+
+def namespace_manifest(project: Project) -> Obj:
+    """Return the Namespace, with the labels that let it join its networks. A user who may not set them can still deploy."""
+    networks = {found for draft in project.drafts.values() for found in networks_of(draft) if found.leaves_namespace}
+    metadata = {
+        "name": project.namespace,
+        "labels": dict.fromkeys(sorted(network.label for network in networks), "true"),
+        "annotations": {ADDS_LABELS: " ".join(sorted({network.label for network in networks if network.is_named}))},
+    }
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}
 
 
 def add_networks(draft: Draft) -> None:
@@ -18,16 +66,19 @@ def add_networks(draft: Draft) -> None:
     if mode == "host":
         _use_host_network(draft)
         return
-    if mode not in ("", "none", "bridge", "default"):
-        draft.reject("network_mode", "services cannot share a network stack; remove it, and connect by service name")
-    networks = list(draft.section("networks"))
-    definitions = [draft.project.definition("networks", network) for network in networks]
-    is_internal = mode == "none" or (bool(networks) and all(found.get("internal") for found in definitions))
+    if draft.host and draft.borrows_network:
+        if public := add_ingress(draft):
+            _add_policy(draft, [], public, is_internal=False)
+        return
+    if mode not in ("", "none", BRIDGE, "default") and not draft.borrows_network:
+        draft.reject("network_mode", f"to join the network {mode}, list it in `networks` and declare it `external`")
+    networks = networks_of(draft)
+    is_internal = bool(mode or networks) and all(network.is_internal for network in networks)
     if is_internal and draft.source.get("ports"):
         draft.warn("ports", "as in Docker, they are not published, because the service has no network with a way out")
     public = [] if is_internal else publish(draft)
     public += add_ingress(draft)
-    peers = [_join(draft, network) for network in networks]
+    peers = [peer for network in networks for peer in _join(draft, network)]
     _add_policy(draft, peers, public, is_internal=is_internal)
 
 
@@ -39,18 +90,17 @@ def _use_host_network(draft: Draft) -> None:
         draft.warn("ports", "as in Docker, they have no effect with `network_mode: host`")
 
 
-def _join(draft: Draft, network: str) -> Obj:
-    """Label the pod as a member of a network, and return the peer that selects all members."""
-    definition = draft.project.definition("networks", network)
-    if not definition.get("external"):
-        label = {NETWORK_PREFIX + object_name(network): "true"}
-        draft.labels.update(label)
-        return {"podSelector": {"matchLabels": label}}
-    label = {f"external.{NETWORK_PREFIX}{object_name(definition.get('name') or network)}": "true"}
+def _join(draft: Draft, network: Network) -> list[Obj]:
+    """Label the pod as a member of a network, and return the peers that select all members."""
+    label = {network.label: "true"}
+    members = {"podSelector": {"matchLabels": label}}
     draft.labels.update(label)
-    text = "it admits every project that declares it as external; their services are named SERVICE.NAMESPACE"
-    draft.project.warn(f"networks.{network}.external", text)
-    return {"namespaceSelector": {}, "podSelector": {"matchLabels": label}}
+    if network.is_external:
+        return [{"namespaceSelector": {}, **members}]
+    by_key = {NETWORK_PREFIX + object_name(network.key): "true"}  # the pods of 0.3.0 have only this one
+    draft.labels.update(by_key)
+    elsewhere = [{"namespaceSelector": {"matchLabels": label}, **members}] if network.leaves_namespace else []
+    return [{"podSelector": {"matchLabels": by_key}}, members, *elsewhere]
 
 
 def _add_policy(draft: Draft, peers: list[Obj], public: list[Port], *, is_internal: bool) -> None:

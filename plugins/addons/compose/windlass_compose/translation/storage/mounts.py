@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from windlass import Obj
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.inputs import TranslationError
+from windlass_compose.translation.security import add_device
 from windlass_compose.translation.storage.binds import add_secrets_and_configs, mount_bind
 from windlass_compose.translation.storage.choice import pin_bound_volumes
 from windlass_compose.translation.storage.volumes import add_tmpfs, memory, mount_volume
@@ -34,7 +35,7 @@ def add_mounts(draft: Draft) -> None:
     add_tmpfs(draft)
     add_secrets_and_configs(draft)
     for device in draft.source.get("devices") or ():
-        _mount_device(draft, device)
+        add_device(draft, device)
     draft.stops_first |= draft.writes
 
 
@@ -52,14 +53,3 @@ def _uses(draft: Draft, visited: set[str]) -> Iterator[tuple[Obj, Draft]]:
                 yield {**use, "read_only": use.get("read_only") or mode == "ro"}, owner
     for use in draft.source.get("volumes") or ():
         yield use, draft
-
-
-def _mount_device(draft: Draft, device: Obj) -> None:
-    path = device["source"]
-    if not path.startswith("/"):
-        draft.reject("devices", f"{path} is not a path; request a GPU with `gpus`")
-        return
-    draft.mount({"hostPath": {"path": path}}, device.get("target") or path)
-    draft.stops_first = True  # many devices can be opened only once
-    if not draft.source.get("privileged"):
-        draft.warn("devices", f"{path} is mounted, but the container can open it only with `privileged: true`")

@@ -2,6 +2,7 @@
 
 import os
 
+from tests.support.saved_images import Saved, docker_archive, folder, layer
 from windlass.plugin.interfaces.runtime import ContainerState, Mount
 from windlass.testing.conformance.runtime_subject import WAIT_SECONDS
 
@@ -21,6 +22,19 @@ class ComposeFeatures:
         assert "root" in (empty / "passwd").read_text()
         assert empty.stat().st_uid == 0
         assert not (used / "passwd").exists()
+
+    async def test_an_image_is_inspected_and_can_be_found_by_its_id(self, driver, tmp_path):
+        check = {"Test": ["CMD", "check"], "Interval": 10**9}
+        config = {"Cmd": ["serve"], "Volumes": {"/data": {}}, "ExposedPorts": {"80/tcp": {}}, "Healthcheck": check}
+        (tmp_path / "image.tar").write_bytes(docker_archive(Saved([layer(folder("data"))], ["declaring:1"], config)))
+        await driver.import_images(str(tmp_path / "image.tar"))
+        try:
+            image = await driver.image_status("declaring:1")
+            assert (await driver.image_status(image.id)).id == image.id
+            assert config.items() <= (await driver.inspect_image("declaring:1"))["Config"].items()
+        finally:
+            await driver.remove_image("declaring:1")
+        assert await driver.inspect_image("declaring:1") is None
 
     async def test_a_containers_stop_signal_replaces_sigterm(self, driver):
         async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:

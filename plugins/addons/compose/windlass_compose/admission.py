@@ -12,7 +12,7 @@ from windlass_compose.markers import IMAGE_PREFIX
 class ImageVolumeAdmission:
     """Rejects an update that removes both the record of an image and a mount that came from it."""
 
-    name = "windlass-compose-image-volumes"
+    name = "ComposeImageVolumes"
     only_listed = True
     admits = ()
     validates = ("deployments.apps",)

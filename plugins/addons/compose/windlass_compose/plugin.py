@@ -4,13 +4,15 @@ import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path, PurePath
 from types import MappingProxyType
+from typing import Any
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
-from windlass import CommandRegistration, DriverRegistration, hookimpl
+from windlass import CommandRegistration, DriverRegistration, HttpContext, hookimpl
 from windlass.plugin.formats import Conversion, FormatRequest
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
 from windlass_compose.admission import ImageVolumeAdmission
 from windlass_compose.command_table import COMMANDS
+from windlass_compose.dashboard.route import PATH, ProjectsAuthorizer, ProjectsRoute
 
 windlass_hookspec_versions = (1,)
 OPTIONS = {
@@ -94,3 +96,28 @@ def register_controllers() -> Sequence[ControllerRegistration]:
         ControllerRegistration("windlass-compose-readiness", build_readiness),
         ControllerRegistration("windlass-compose-holds", build_holds),
     ]
+
+
+@hookimpl(optionalhook=True)
+def register_dashboard_pages() -> Sequence[Any]:
+    """Register the page of projects."""
+    from windlass_dashboard import Page  # noqa: PLC0415
+
+    return [Page("windlass-compose", "Compose projects", Path(__file__).parent / "dashboard" / "page")]
+
+
+@hookimpl
+def register_routes() -> Sequence[DriverRegistration]:
+    """Register the route that the page reads."""
+
+    def build(context: HttpContext) -> Mapping[str, ProjectsRoute]:
+        return {PATH: ProjectsRoute(context.clock)}
+
+    return [DriverRegistration("windlass-compose", build, "describes Compose projects for the dashboard")]
+
+
+@hookimpl(trylast=True)
+def register_authorizers() -> Sequence[DriverRegistration]:
+    """Register the permission to call the route. It runs last, so only for requests that would be denied."""
+    description = "lets users list their Compose projects"
+    return [DriverRegistration("windlass-compose", lambda _context: ProjectsAuthorizer(), description)]

@@ -1,8 +1,11 @@
 // The names that other plugins' pages may import. They stay compatible between releases; see docs/dashboard.md.
 
 export { objectHref } from "./app/router.js";
+export { webUrl } from "./cluster/addresses.js";
 export { request } from "./cluster/api.js";
+export { poll } from "./cluster/polling.js";
 export { h } from "./lib/dom.js";
 export { confirmAction } from "./widgets/dialog.js";
-export { age, badge, card, facts, heading } from "./widgets/parts.js";
+export { logsPanel } from "./widgets/logs.js";
+export { age, badge, card, facts, grid, heading } from "./widgets/parts.js";
 export { table } from "./widgets/table.js";

@@ -62,7 +62,8 @@ def test_authenticated_users_may_read_the_archive_and_nothing_else(attributes, a
 def test_requests_that_rbac_allows_never_reach_the_authorizer():
     plugins = PluginManager(probes_imports=False)
     plugins.load()
-    assert list(plugins.drivers(hookspecs.register_authorizers))[-1] == "dashboard"
+    order = list(plugins.drivers(hookspecs.register_authorizers))
+    assert order.index("rbac") < min(order.index("dashboard"), order.index("windlass-compose"))
 
 
 @pytest.mark.parametrize(

@@ -8,12 +8,13 @@ from windlass.config import PluginsConfig
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import PluginManager
 
+ADD_ONS = ["VolumeTaskRestriction", "VolumeBackupAdmission", "VolumeMove", "ComposeImageVolumes", "DeviceShares"]
 DEFAULT_ORDER = [
     "NamespaceLifecycle", "NodeRestriction", "TaintNodesByCondition", "ServiceAccount", "Priority", "RuntimeClass",
     "DefaultTolerationSeconds",
     "CertificateSubjectRestriction", "LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize",
     "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ResourceClaimAdminAccess",
-    "VolumeTaskRestriction", "VolumeBackupAdmission", "VolumeMove", "DeviceShares", "ValidatingAdmissionPolicy", "PodSecurity",
+    *ADD_ONS, "ValidatingAdmissionPolicy", "PodSecurity",
 ]  # fmt: skip
 WEBHOOKS = ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
 
@@ -23,10 +24,7 @@ WEBHOOKS = ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
     [
         ((), DEFAULT_ORDER),
         (("windlass-pod-security",), DEFAULT_ORDER[:-1]),
-        (
-            ("windlass-admission",),
-            ["VolumeTaskRestriction", "VolumeBackupAdmission", "VolumeMove", "DeviceShares", "PodSecurity"],
-        ),
+        (("windlass-admission",), [*ADD_ONS, "PodSecurity"]),
     ],
 )
 def test_order_and_blocking(blocked, expected):

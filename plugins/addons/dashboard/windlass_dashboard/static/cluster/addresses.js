@@ -10,6 +10,7 @@ const LITERAL_PATH = /^\/[\w.~%/-]*$/;
 const HTTPS_PORTS = [443, 8443];
 const WEB_PROTOCOLS = ["http", "https", "http2", "kubernetes.io/h2c", "kubernetes.io/ws", "kubernetes.io/wss"];
 const MAX_NODES = 3;
+const INTERNAL = "only from the cluster's machines";
 
 /** Return an http or https URL, or undefined if a part is invalid. */
 export function webUrl({ isSecure, host, port, path = "/" }) {
@@ -30,7 +31,19 @@ const hostOf = ({ ip, hostname }) => ip || hostname;
 
 /** Return a Service's addresses, those that reach farthest first. Node ports are listed for a few of the `nodes`. */
 export function serviceAddresses(service, nodes) {
+  const all = [service, ...(service.parts ?? [])].flatMap((one) => ownAddresses(one, nodes));
+  const distinct = [...Map.groupBy(all, ({ text }) => text).values()].map(([first]) => first);
+  return distinct.toSorted((a, b) => a.note.startsWith(INTERNAL) - b.note.startsWith(INTERNAL));
+}
+
+/** Such a Service forwards every port, so the one that it lists is only a placeholder. */
+export const hasAllPorts = ({ metadata }) => metadata?.annotations?.["windlass.dev/all-ports"] === "true";
+
+function ownAddresses(service, nodes) {
   const { ports = [], clusterIPs = [], externalIPs = [], externalName } = service.spec;
+  const internal = clusterIPs.filter((ip) => ip !== "None");
+  if (hasAllPorts(service)) return internal.map((text) => ({ text, note: `${INTERNAL}, on every port` }));
+  const hostAddress = service.metadata?.annotations?.["windlass.dev/host-address"];
   const on = (hosts, note, field) =>
     hosts.flatMap((host) => ports.filter((port) => port[field]).map((port) => portAddress(host, port[field], port, note)));
   if (externalName && ports.length === 0) {
@@ -41,7 +54,8 @@ export function serviceAddresses(service, nodes) {
     ...on(externalIPs, "external IP", "port"),
     ...on(externalName ? [externalName] : [], "external name", "port"),
     ...on(nodeHosts(nodes), "node port", "nodePort"),
-    ...on(clusterIPs.filter((ip) => ip !== "None"), "only from the cluster's machines", "port"),
+    ...on(hostAddress === "0.0.0.0" ? nodeHosts(nodes) : [hostAddress].filter(Boolean), "host port", "port"),
+    ...on(internal, INTERNAL, "port"),
   ];
 }
 

@@ -54,6 +54,19 @@ export function selects(service, pod) {
   return wanted.length > 0 && wanted.every(([key, value]) => pod.metadata.labels?.[key] === value);
 }
 
+/**
+ * Return the Services without those that are only parts of another one, which lists them as `parts`.
+ * A Service that takes its address from another one stands for all that have the same labels.
+ */
+export function groupServices(services) {
+  const identity = ({ metadata: { namespace, labels, uid } }) => (labels ? JSON.stringify([namespace, Object.entries(labels).sort()]) : uid);
+  return [...Map.groupBy(services, identity).values()].flatMap((group) => {
+    const source = ({ metadata }) => metadata.annotations?.["windlass.dev/address-from"];
+    const main = group.find((one) => source(one)?.startsWith(`${one.metadata.name}--`)) ?? group.find(source);
+    return main ? [{ ...main, parts: group.filter((one) => one !== main) }] : group;
+  });
+}
+
 export function servicesOf({ spec = {} }) {
   const backends = (spec.rules ?? []).flatMap((rule) => rule.http?.paths ?? []).map((path) => path.backend);
   return [spec.defaultBackend, ...backends].map((backend) => backend?.service?.name).filter(Boolean);

@@ -1,6 +1,7 @@
 // The objects of one resource. Kinds without columns of their own, including CRDs, get those of `kubectl get`.
 
 import { href } from "../app/router.js";
+import { groupServices } from "../cluster/relations.js";
 import { resource, titleOf } from "../cluster/resources.js";
 import { ingressColumns, serviceColumns } from "../widgets/addresses.js";
 import { nodeColumns, podColumns, serverColumns } from "../widgets/columns.js";
@@ -12,7 +13,7 @@ const VIEWS = new Map([
   ["pods", (_scope, options) => ({ columns: podColumns(options) })],
   ["nodes", (scope) => ({ columns: nodeColumns(scope) })],
   ["events", (_scope, options) => ({ columns: eventColumns(options), sort: "Last seen", wraps: true })],
-  ["services", (scope, options) => ({ columns: serviceColumns(scope, options) })],
+  ["services", (scope, options, all) => ({ columns: serviceColumns(scope, options), rows: () => groupServices(all.items) })],
   ["ingresses.networking.k8s.io", (_scope, options) => ({ columns: ingressColumns(options) })],
 ]);
 
@@ -22,7 +23,7 @@ export function listPage(scope, served, section) {
   const namespace = namespaced ? scope.namespace : "";
   const options = { hasNamespace: namespaced && !namespace };
   const collection = scope.watch(id, { namespace, asTable: !VIEWS.has(id) });
-  const view = VIEWS.get(id)?.(scope, options) ?? { columns: () => serverColumns(collection, options) };
+  const view = VIEWS.get(id)?.(scope, options, collection) ?? { columns: () => serverColumns(collection, options) };
   const siblings = section.segments[0] === "r" ? section.covers.map(resource).filter(Boolean) : [];
   const empty = `No ${titleOf(served)}${namespace ? ` in the namespace ${namespace}` : ""}.`;
   return [

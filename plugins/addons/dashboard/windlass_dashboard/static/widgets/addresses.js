@@ -1,6 +1,6 @@
 // Links to the addresses of Services and Ingresses.
 
-import { ingressAddresses, serviceAddresses } from "../cluster/addresses.js";
+import { hasAllPorts, ingressAddresses, serviceAddresses } from "../cluster/addresses.js";
 import { h } from "../lib/dom.js";
 import { AGE, NAMESPACE, nameColumn } from "./columns.js";
 import { card, muted } from "./parts.js";
@@ -28,12 +28,14 @@ function addressColumn(addressesOf) {
 export function serviceColumns(scope, { hasNamespace }) {
   const nodes = scope.watch("nodes");
   const port = ({ port: number, nodePort, protocol }) => `${number}${nodePort ? `:${nodePort}` : ""}/${protocol}`;
+  const withParts = (service) => [service, ...(service.parts ?? [])];
+  const ports = (service) => withParts(service).flatMap((one) => (hasAllPorts(one) ? [] : one.spec.ports ?? []).map(port));
   return [
-    nameColumn(() => "services"),
+    { ...nameColumn(() => "services"), value: (service) => withParts(service).map(({ metadata }) => metadata.name).join(" ") },
     hasNamespace && NAMESPACE,
     { title: "Type", width: 130, isMinor: true, value: ({ spec }) => spec.type },
     addressColumn((service) => serviceAddresses(service, nodes.items)),
-    { title: "Ports", width: 170, isMinor: true, value: ({ spec }) => spec.ports?.map(port).join(", ") },
+    { title: "Ports", width: 170, isMinor: true, value: (service) => [...new Set(ports(service))].join(", ") },
     AGE,
   ];
 }

@@ -2,7 +2,7 @@
 
 import { objectHref } from "../app/router.js";
 import { LEVELS, nodeStatus, phaseStatus, podStatus } from "../cluster/status.js";
-import { claimsOf, selects, servicesOf } from "../cluster/relations.js";
+import { claimsOf, groupServices, selects, servicesOf } from "../cluster/relations.js";
 import { h, svg } from "../lib/dom.js";
 import { count } from "../lib/units.js";
 import { gapsNote } from "./states.js";
@@ -29,15 +29,16 @@ export function topology(scope, namespace, pods, service) {
     const targets = [`nodes/${pod.spec.nodeName}`, ...claimsOf(pod).map((name) => `${CLAIMS}/${name}`)];
     return box("pods", pod.metadata.name, `Pod · ${label}`, level, targets);
   });
-  const serving = service ? [service] : services.filter((one) => pods.some((pod) => selects(one, pod)));
+  const serving = service ? [service] : groupServices(services).filter((one) => pods.some((pod) => selects(one, pod)));
+  const shownAs = (name) => serving.find((one) => named([one, ...(one.parts ?? [])], name))?.metadata.name;
   const serviceBoxes = serving.map((one) => {
     const targets = shown.filter((pod) => selects(one, pod)).map(({ metadata }) => `pods/${metadata.name}`);
-    return box("services", one.metadata.name, `Service · ${one.spec.clusterIP ?? one.spec.type}`, "idle", targets);
+    return box("services", one.metadata.name, `Service · ${addressOf(one)}`, "idle", targets);
   });
   const ingressBoxes = ingresses
-    .filter((one) => servicesOf(one).some((name) => named(serving, name)))
+    .filter((one) => servicesOf(one).some(shownAs))
     .map((one) => box(INGRESSES, one.metadata.name, `Ingress · ${one.spec.rules?.[0]?.host ?? "any host"}`, "idle",
-      servicesOf(one).map((name) => `services/${name}`)));
+      servicesOf(one).map((name) => `services/${shownAs(name)}`)));
   const place = (id, kind, objects, statusOf) => (name) => {
     const status = named(objects, name) && statusOf(named(objects, name));
     return box(id, name, status ? `${kind} · ${status.label}` : kind, status?.level ?? "idle");
@@ -52,6 +53,9 @@ export function topology(scope, namespace, pods, service) {
     gapsNote(sources),
   ];
 }
+
+const addressOf = (service) => [service, ...(service.parts ?? [])].map(({ spec }) => spec.clusterIP).find((ip) => ip && ip !== "None")
+  ?? service.spec.clusterIP ?? service.spec.type;
 
 const distinct = (names) => [...new Set(names.filter(Boolean))];
 

@@ -1,17 +1,19 @@
 // A Service: its addresses and ports, and the pods behind it.
 
-import { serviceAddresses } from "../../cluster/addresses.js";
-import { selectorText } from "../../cluster/relations.js";
+import { objectHref } from "../../app/router.js";
+import { hasAllPorts, serviceAddresses } from "../../cluster/addresses.js";
+import { groupServices, selectorText } from "../../cluster/relations.js";
 import { h } from "../../lib/dom.js";
 import { addressesCard } from "../../widgets/addresses.js";
-import { card, chips, pairs } from "../../widgets/parts.js";
+import { card, chips, link, pairs } from "../../widgets/parts.js";
 import { pendingState } from "../../widgets/states.js";
 import { topology } from "../../widgets/topology.js";
 import { detailsCard, historyCards } from "./generic.js";
 
 export const SERVICE_VIEW = {
   overview: (scope, current) => scope.live(() => {
-    const service = current();
+    const siblings = scope.watch("services", { namespace: current().metadata.namespace }).items;
+    const service = { ...current(), parts: groupServices(siblings).find(({ metadata }) => metadata.uid === current().metadata.uid)?.parts };
     const pods = podsOf(scope, service);
     return [
       addressesCard(serviceAddresses(service, scope.watch("nodes").items), "This Service has no address of its own."),
@@ -27,13 +29,14 @@ function podsOf(scope, { metadata: { namespace }, spec }) {
   return labelSelector ? scope.watch("pods", { namespace, labelSelector }) : null;
 }
 
-function serviceFacts({ spec }) {
+function serviceFacts({ metadata, spec, parts }) {
   const port = ({ name, port: number, protocol, targetPort, nodePort }) =>
     h("div", name && `${name}: `, `${number}/${protocol} → ${targetPort}`, nodePort && `, node port ${nodePort}`);
   return [
     ["Type", spec.type],
     ["Cluster IP", spec.clusterIPs?.join(", ")],
-    ["Ports", spec.ports?.map(port)],
+    ["Ports", hasAllPorts({ metadata }) ? "all" : spec.ports?.map(port)],
+    ["Parts", parts?.map((part) => h("div", [link(objectHref("services", part.metadata), part.metadata.name)]))],
     ["Selector", chips(pairs(spec.selector))],
   ];
 }

@@ -1,0 +1,84 @@
+"""Describes projects for the page, with the requests that its buttons send."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from datetime import datetime
+
+from windlass import Obj
+from windlass.client import Client
+from windlass.objects import labels_of
+from windlass_compose.markers import PROJECT_LABEL
+from windlass_compose.status import EVERY_ADDRESS, RESOURCES, WORKLOADS, Service, describe
+from windlass_compose.switches import FIELD_MANAGER, restarting, starting, stopping
+
+
+async def read_projects(client: Client, namespace: str, now: datetime) -> list[Obj]:
+    """Return the projects of a namespace, or of all. Raises ApiError."""
+    objects = defaultdict(list)
+    for resource in RESOURCES:
+        listed = await client.list(resource, namespace, label_selector=PROJECT_LABEL)
+        for obj in listed["items"]:
+            key = labels_of(obj)[PROJECT_LABEL], obj["metadata"]["namespace"]
+            objects[key].append({"kind": listed["kind"].removesuffix("List"), **obj})
+    return [
+        {
+            "name": services[0].project,
+            "key": key,
+            "namespace": where,
+            "actions": _actions(services, services, now),
+            "services": [_service(one) | {"actions": _actions([one], services, now)} for one in services],
+        }
+        for key, where in sorted(objects)
+        if (services := describe(objects[key, where]))
+    ]
+
+
+def _service(service: Service) -> Obj:
+    resource, containers = WORKLOADS[service.workload["kind"]], service.containers
+    running = [container for container in containers if container.state == "running"]
+    node = running[0].pod["status"].get("hostIP", "") if running else ""
+    ports = [
+        {
+            "text": str(port),
+            "host": node and (node if port.address == EVERY_ADDRESS else port.address),
+            **port._asdict(),
+        }
+        for port in service.ports
+    ]
+    return {
+        "name": service.name,
+        "key": service.key,
+        "resource": f"{resource.plural}.{resource.group}",
+        "workload": service.workload["metadata"]["name"],
+        "state": "stopped" if service.is_stopped and not running else service.state,
+        "health": max((container.health for container in running), default=""),  # the worst is last in the alphabet
+        "exitCode": max((container.exit_code for container in containers), default=0),
+        "running": len(running),
+        "replicas": len(containers),
+        "urls": service.urls,
+        "ports": ports,
+        "volumes": [volume._asdict() for volume in service.volumes],
+    }
+
+
+def _actions(chosen: Sequence[Service], services: Sequence[Service], now: datetime) -> dict[str, list[Obj]]:
+    """Return the patches of each button. A service that has exited is not stopped, so that it does not run again."""
+    running = [service.workload for service in services if service in chosen or not service.is_stopped]
+    actions = defaultdict(list)
+    for service in {one.workload["metadata"]["uid"]: one for one in chosen}.values():
+        workload = service.workload
+        if service.is_stopped:
+            actions["Start"].append(_request(workload, starting(workload, running)))
+            continue
+        if workload["kind"] != "Job":
+            actions["Restart"].append(_request(workload, restarting(now)))
+        if service.state != "exited":
+            actions["Stop"].append(_request(workload, stopping(workload)))
+    return actions
+
+
+def _request(workload: Obj, patch: Obj) -> Obj:
+    path = "/apis/{apiVersion}/namespaces/{metadata[namespace]}/{plural}/{metadata[name]}"
+    resource = WORKLOADS[workload["kind"]]
+    path = path.format(apiVersion=resource.api_version, metadata=workload["metadata"], plural=resource.plural)
+    return {"path": path, "query": {"fieldManager": FIELD_MANAGER}, "body": patch}

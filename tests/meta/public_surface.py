@@ -39,7 +39,7 @@ MODULES += [
     f"testing.{name}" for name in ("cluster", "simulation", "clock", "proxy", "policy", "dockerd", "zookeeper", "netns")
 ]
 PLUGIN_MODULES = ["windlass_dashboard", "windlass_diagnosis", "windlass_scheduler.offline", "windlass_hostlib.kubelet"]
-PLUGIN_MODULES += ["windlass_cluster.backup_contents", "windlass_images.public"]
+PLUGIN_MODULES += ["windlass_cluster.backup_contents", "windlass_images.public", "windlass_cli.public"]
 PLUGIN_MODULES += ["windlass_oci.content", "windlass_oci.platforms", "windlass_oci.pulls"]
 REEXPORTING = ("windlass.objects", "windlass_kinds.objects")
 INTERNAL = {

@@ -57,6 +57,8 @@ class WindlassGroup(click.Group):
             return super().invoke(ctx)
         except click.UsageError as error:
             _, rest = split_leading_options(ctx.meta[ARGUMENTS])
+            if error.ctx is not ctx and (advice := overview.compose_advice(rest[0])):
+                raise click.UsageError(f"{error.format_message()}\nhint: {advice}", error.ctx) from None
             raise self._with_pointer(ctx, error, rest[:1]) from None
 
     def _with_pointer(self, ctx: click.Context, error: click.UsageError, words: list[str]) -> click.UsageError:
@@ -203,7 +205,7 @@ def _print_version(context: click.Context, _option: click.Parameter, is_given: b
     "--version", is_flag=True, is_eager=True, expose_value=False, callback=_print_version, help="Print the version."
 )
 def cli() -> None:
-    """Run containers on many machines from Kubernetes manifests."""
+    """Run containers on many machines from Kubernetes manifests or Docker Compose files."""
 
 
 def main(run: Callable[..., Any] = cli.main) -> None:

@@ -1,6 +1,7 @@
 """The list of commands in `windlass --help`, and the advice for a name that is not in it. No command is imported."""
 
 import inspect
+import os
 from collections.abc import Collection, Mapping
 from difflib import get_close_matches
 from typing import get_args
@@ -38,6 +39,7 @@ SYNONYMS = {
     "help": "--help",
 }
 """What users of other tools type, which no comparison of spellings would find."""
+COMPOSE_COMMANDS = "build cp down exec kill logs ls ps pull restart rm run start stop up"
 
 
 def summary(command: Command) -> str:
@@ -62,11 +64,30 @@ def unknown_command(name: str, known: Collection[str]) -> str:
     if name in WHOLE_COMMANDS.split() and is_core_alone():
         return needs_whole(f"`windlass {name}`")
     error = f"No such command {name!r}."
+    is_of_compose = name in COMPOSE_COMMANDS.split() and "compose" in known
+    advice = f" For a Compose project, run `windlass compose {name}`." if is_of_compose else ""
+    if name in ("start", "stop"):
+        return f"{error}{advice} `windlass {SYNONYMS[name]}` {name}s the whole cluster on this machine."
     if name in KUBECTL_COMMANDS.split() and name not in SYNONYMS:
-        return f"{error} It is a command of kubectl."
+        return f"{error} It is a command of kubectl.{advice}"
     swapped = [one for one in known if sorted(one) == sorted(name)]  # difflib rates `gte` as far from `get`
     close = [SYNONYMS[name]] if name in SYNONYMS else swapped or get_close_matches(name.lower(), known, n=2, cutoff=0.7)
-    return f"{error} Did you mean {' or '.join(f'`windlass {candidate}`' for candidate in close)}?" if close else error
+    guess = f" Did you mean {' or '.join(f'`windlass {candidate}`' for candidate in close)}?" if close else ""
+    return error + guess + advice
+
+
+def compose_advice(name: str) -> str:
+    """Return a pointer to `windlass compose` if it has this command and there is a Compose file in or above here, or ''."""
+    if name not in COMPOSE_COMMANDS.split() or is_core_alone():
+        return ""
+    files = [
+        f"{'../' * depth}{kind}compose.{end}"
+        for depth in range(8)
+        for kind in ("", "docker-")
+        for end in ("yaml", "yml")
+    ]
+    has_file = any(map(os.path.isfile, files))
+    return f"for the Compose project in this directory, run `windlass compose {name}`" if has_file else ""
 
 
 def _group(command: Command) -> str:

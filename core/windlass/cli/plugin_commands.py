@@ -174,6 +174,7 @@ def _load(config: PluginsConfig) -> dict[str, Found]:
 
 
 def _values(arguments: Sequence[str], option: str) -> list[str]:
-    own = takewhile(lambda word: word != "--", arguments)  # what follows is another program's command line
+    ends = ("--", "exec", "run") if "compose" in arguments[:1] else ("--",)
+    own = takewhile(lambda word: word not in ends, arguments)  # what follows is another program's command line
     words = [part for word in own for part in (word.split("=", 1) if word.startswith(f"{option}=") else [word])]
     return [value for name, value in pairwise(words) if name == option]

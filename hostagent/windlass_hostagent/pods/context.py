@@ -19,6 +19,7 @@ from windlass_hostagent.pods.observation import NodeFacts
 from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.providers import ImageProviders
 from windlass_hostagent.pods.resize_queue import ResizeQueue
+from windlass_hostagent.pods.steps.attachment import HeldContainers
 
 if TYPE_CHECKING:
     from windlass.client import Client, EventRecorder, Informer
@@ -134,6 +135,7 @@ class AgentContext:
     features: NodeFeatures = field(default_factory=NodeFeatures)
     resizes: ResizeQueue = field(default_factory=ResizeQueue)
     attached: dict[str, tuple[str, list[str]]] = field(default_factory=dict)
+    held: HeldContainers = field(default_factory=HeldContainers)
     pauses: Pauses = field(default_factory=Pauses)
 
     @property

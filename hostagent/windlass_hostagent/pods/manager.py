@@ -53,6 +53,7 @@ class PodManager:
         self._by_sandbox: dict[str, str] = {}
         self._sandboxes: dict[str, list[SandboxStatus]] = defaultdict(list)
         self.probes = ProbeTable(context, self._poke)
+        self.held = context.held
         self._group: asyncio.TaskGroup | None = None
         self.adopted = asyncio.Event()
         """Set once the pods that existed at the agent's start have workers."""

@@ -91,8 +91,9 @@ class Starter:
         context, name, ip = self._context, start.spec["name"], str(ips[0]) if ips else ""
         try:
             container_id = start.existing_id or await create_container(context, pod, start, sandbox_id, ips)
-            await self._record_start(pod, start, container_id, sandbox_id)
-            await start_container(context, pod, name, container_id)
+            async with context.held.until_attached(pod, name, container_id, context.clock):
+                await self._record_start(pod, start, container_id, sandbox_id)
+                await start_container(context, pod, name, container_id)
         except RuntimeDriverError as error:
             waiting = Waiting(error.reason, str(error))
             self._failures.add(name, start.spec["image"], waiting, now=self._now(), attempt=start.attempt)

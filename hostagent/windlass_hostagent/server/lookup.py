@@ -10,6 +10,7 @@ from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.observer import resolve_unknown
 from windlass_hostagent.pods.plan import spec_of, status_entries
+from windlass_hostagent.pods.steps.attachment import Held
 
 
 def is_of_pod(labels: Mapping[str, str], namespace: str, pod: str, uid: str) -> bool:
@@ -64,6 +65,10 @@ class Lookup:
         if mine:
             raise BadRequestError(f'container "{container}" in pod "{pod}" is not running')
         raise NotFoundError(f'container not found ("{container}")')
+
+    def held(self, namespace: str, pod: str, container: str) -> Held | None:
+        """Return a container that starts when a client has attached."""
+        return self._pods.held.get((namespace, pod, container))
 
     def keeps_stdin(self, namespace: str, pod: str, container: str) -> bool:
         """Return whether a container's stdin stays open after an attached client has closed its own."""

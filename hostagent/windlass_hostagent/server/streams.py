@@ -4,6 +4,7 @@ A rejection before the upgrade is an HTTP status. Its message is also in a heade
 body. Errors after the container was found are sent on the error channel, as kubectl expects.
 """
 
+import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -123,8 +124,11 @@ class StreamRoutes:
 
     async def _attach(self, request: StreamRequest, peer: WebSocketPeer) -> None:
         options = request.options
-        container = await self._container(request)
-        begin = partial(self._runtime.attach, container, stdin=options.stdin)
+        begin: Callable[[], Awaitable[Any]]
+        if held := self._lookup.held(request.namespace, request.pod, request.container):
+            begin = partial(asyncio.sleep, 0, result=await held.attach(self._runtime, stdin=options.stdin))
+        else:
+            begin = partial(self._runtime.attach, await self._container(request), stdin=options.stdin)
         detaches = options.stdin and self._lookup.keeps_stdin(request.namespace, request.pod, request.container)
         await self._run(peer, begin, options, reports_exit_code=False, detaches=detaches)
 

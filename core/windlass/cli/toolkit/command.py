@@ -9,11 +9,12 @@ from typing import Any
 
 import click
 
-from windlass import WindlassError
+from windlass import NotFoundError, WindlassError
 from windlass.cli.connection import connection_of, kubeconfig_options
 from windlass.cli.kubectl.spelling import KubectlCommand
 from windlass.cli.manifest_files import path_options
 from windlass.cli.options import data_dir_option
+from windlass.cli.overview import compose_advice
 from windlass.cli.submission import submission_options
 from windlass.cli.toolkit.completion import complete_namespaces
 from windlass.cli.toolkit.scope import Scope
@@ -49,6 +50,8 @@ class ScopedCommand(KubectlCommand):
             ctx.exit(KILLED_BY + signal.SIGPIPE)
         except WindlassError as error:
             report(error)
+            if isinstance(error, NotFoundError) and (advice := compose_advice(str(self.name))):
+                click.echo(f"hint: {advice}", err=True)
             ctx.exit(self.error_exit_code)
 
 

@@ -91,6 +91,22 @@ async def convert_project(
     return await _upload(request, conversion, translation) if translation.uploads else conversion
 
 
+async def build(project: Project, request: FormatRequest, services: Collection[str] = ()) -> None:
+    """Build the images of some services, or of all, and push them to the cluster. Raises WindlassError."""
+    if find_spec("windlass_images") is None:
+        raise ComposeError(NEEDS_IMAGES)
+    from windlass_compose.builds import build_images  # noqa: PLC0415 - as above
+
+    name = request.namespace or namespace_of(project.model)
+    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+    origin = origin_of(project, request)
+    await _prepare_namespace(
+        request, Conversion([namespace], (), name, f"compose-{namespace_of(project.model)}", origin=origin)
+    )
+    skipped = {service: UNBUILT_IMAGE for service in project.model["services"] if services and service not in services}
+    await build_images(project, request.client, name, push=True, report=request.report, skipped=skipped)
+
+
 async def pull(request: FormatRequest, services: Collection[str] = ()) -> None:
     """Pull the images of some services, or of all, on their nodes. Those with `build` are skipped. Raises WindlassError."""
     project = load(request, services)

@@ -77,6 +77,11 @@ class Service:
         return is_stopped(self.workload)
 
     @property
+    def is_healthy(self) -> bool:
+        """Whether all its containers have passed their health check or have exited with 0."""
+        return all(one.health == "healthy" or (one.state, one.exit_code) == ("exited", 0) for one in self.containers)
+
+    @property
     def state(self) -> str:
         """The state of its most active container."""
         states = {container.state for container in self.containers}
@@ -87,7 +92,9 @@ def describe(objects: Iterable[Obj]) -> list[Service]:
     """Return the services by name, given one project's objects of `RESOURCES`."""
     objects = sorted(objects, key=lambda obj: (obj["metadata"]["creationTimestamp"], obj["metadata"]["name"]))
     objects = [obj for obj in objects if not is_being_deleted(obj)]
-    newest = {key: obj for obj in objects if obj["kind"] in WORKLOADS for key in services_of(obj)}
+    workloads = [obj for obj in objects if obj["kind"] in WORKLOADS]
+    # A service that has joined another one's pod may still have its earlier workload.
+    newest = {key: obj for start in (0, 1) for obj in workloads for key in services_of(obj)[start:]}
     services = (_service(key, newest[key], [obj for obj in objects if key in services_of(obj)]) for key in newest)
     return sorted(services, key=lambda service: service.name)
 

@@ -21,6 +21,7 @@ from windlass.api.config import ApiConfig
 from windlass.errors import (
     ApiError,
     BadRequestError,
+    ConflictError,
     InternalServerError,
     NotFoundError,
     TooManyRequestsError,
@@ -40,7 +41,12 @@ MAX_ERROR_BYTES = 4096
 MAX_MESSAGE_BYTES = 16 * 1024 * 1024
 ERROR_HEADER = "windlass-refusal"
 """The header in which an agent repeats the error of a rejected handshake, because aiohttp discards the body."""
-ERRORS: Mapping[int, type[ApiError]] = {400: BadRequestError, 404: NotFoundError, 429: TooManyRequestsError}
+ERRORS: Mapping[int, type[ApiError]] = {
+    400: BadRequestError,
+    404: NotFoundError,
+    409: ConflictError,
+    429: TooManyRequestsError,
+}
 
 
 def agent_url(node: Mapping[str, Any], *path: str) -> str:

@@ -168,7 +168,8 @@ def _error_stream(codec: Codec, error: ApiError, *, announced: bool) -> Upgraded
     """Return a WebSocket that only reports the error."""
 
     async def run(peer: WebSocketPeer) -> None:
-        await peer.send(codec.encode(ERROR, error_message(codec, failure_status(error.message))))
+        status = failure_status(error.message) | {"reason": error.reason, "code": error.code}
+        await peer.send(codec.encode(ERROR, error_message(codec, status)))
         await peer.close()
 
     return Upgraded(run, codec.protocol if announced else "")

@@ -16,7 +16,7 @@ import orjson
 from windlass import Obj, WindlassError
 from windlass.apis.resources import PODS
 from windlass.cli.toolkit.kinds import path_of
-from windlass.client import Client
+from windlass.client import Client, HttpResponse, error_of
 from windlass.commands import Scope
 from windlass_cli.toolkit.channels import Channels, open_channels
 
@@ -34,12 +34,13 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
     stdin: int | None = None,
     stdout: IO[bytes] | None = None,
     terminal: bool = False,
+    has_output: bool = True,
 ) -> int:
     """Run a command in a container, and return its exit code. Without a command, attach to the container, and return 0.
 
     `stdin` is the file descriptor to pass, and `stdout` replaces this process's. Raises WindlassError.
     """
-    streams = {"stdin": stdin is not None, "stdout": True, "stderr": not terminal, "tty": terminal}
+    streams = {"stdin": stdin is not None, "stdout": has_output, "stderr": has_output and not terminal, "tty": terminal}
     params = [
         ("container", container),
         *(("command", word) for word in command),
@@ -62,6 +63,8 @@ def _exit_code(status: Obj) -> int:
     for cause in status.get("details", {}).get("causes") or ():
         if cause.get("reason") == "ExitCode":
             return int(cause["message"])
+    if "code" in status:
+        raise error_of(HttpResponse(status["code"], {}, orjson.dumps(status)))
     raise WindlassError(status.get("message") or "the connection was closed before the command had exited")
 
 

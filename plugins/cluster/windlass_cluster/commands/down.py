@@ -10,6 +10,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.purge import purge_data_dir
 from windlass.cli.options import data_dir_option
+from windlass.cli.overview import compose_advice
 from windlass.errors import ConfigError, WindlassError
 from windlass.store.marker import has_used_own_ensemble
 from windlass_cluster.cluster import Cluster
@@ -40,7 +41,7 @@ ADVICE = (
     help="Also remove the data directory: objects, volumes, certificates and logs. The claims that lose their data are "
     "listed first. The tree in a ZooKeeper of your own, and its credentials, are kept.",
 )
-@click.option("--yes", is_flag=True, help="With --purge: do not ask for confirmation on a terminal.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation on a terminal.")
 @click.option(
     "--keep-pods", is_flag=True, help="Stop only Windlass's own processes. Pods, DNS and the ingress keep serving."
 )
@@ -75,6 +76,10 @@ def down(  # noqa: PLR0913 - one per option
     cluster = Cluster.load(data_dir)
     if purge and cluster is not None:
         _announce_loss(data_dir, yes=yes)
+    elif cluster is not None and not (keep_pods or yes) and (advice := compose_advice("down")):
+        warn(f"this stops every project on the machine; {advice}")
+        if sys.stdin.isatty() and sys.stderr.isatty():
+            click.confirm("Stop the cluster?", abort=True, err=True)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)
     if keep_pods:

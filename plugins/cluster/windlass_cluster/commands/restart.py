@@ -14,6 +14,7 @@ from windlass.cli.local.processes.environment import inherit_settings
 from windlass.cli.local.processes.location import check_not_live_copy, check_not_moved_live
 from windlass.cli.local.processes.records import ZOOKEEPER
 from windlass.cli.options import FILE, config_option, data_dir_option
+from windlass.cli.overview import compose_advice
 from windlass.errors import ConfigError
 from windlass_cluster.api_address.announced import extend_addresses
 from windlass_cluster.cluster import Cluster, issue_identities
@@ -92,7 +93,8 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, config_path: Pat
         raise ConfigError(f"no cluster is running in {data_dir.root}; start it with `windlass up`")
     own = process_names(known, data_dir)
     if unknown := sorted(set(names) - set(own)):
-        raise ConfigError(f"no process named {unknown[0]}; choose from {', '.join(own)}")
+        advice = filter(None, (f"choose from {', '.join(own)}", compose_advice("restart")))
+        raise ConfigError(f"no process named {unknown[0]}; {'; '.join(advice)}")
     cluster, drivers = plan_again(known, data_dir, processes, {"config": config_path})
     if fixed := sorted(changed_options(known, cluster) - CHANGEABLE):
         if fixed == ["runtime"] and not known.has_agents:

@@ -337,9 +337,9 @@ class DockerDriver:
         return await self._processes.exec(container_id, command, stdin=stdin, tty=tty)
 
     async def attach(self, container_id: str, *, stdin: bool) -> ContainerStream:
-        """Connect to the container's first process."""
+        """Connect to the container's first process, also before it starts."""
         attrs = await self._inventory.inspect(container_id)
-        if attrs is None or not attrs["State"].get("Running"):
+        if attrs is None or not (attrs["State"].get("Running") or attrs["State"].get("Status") == "created"):
             raise RuntimeDriverError(f"container {container_id[:12]} is not running", reason="ContainerNotRunning")
         return await self._processes.attach(
             container_id, attrs["Config"], stdin=stdin, exit_code=lambda: self._exit_code(container_id)

@@ -53,8 +53,7 @@ async def convert(
             reused[name] = image
         elif build is False or _has_only_an_image(service):
             pulled[name] = {"build": None, "image": service.get("image") or f"{target.name}-{name}".lower()}
-    request = replace(target.request, client=client, may_write=True)
-    return await convert_project(changed(project, pulled), request, only=names, reused=reused)
+    return await convert_project(changed(project, pulled), target.writing(client), only=names, reused=reused)
 
 
 def _has_only_an_image(service: Obj) -> bool:
@@ -102,11 +101,15 @@ def claims_of(pod: Obj) -> list[str]:
     return [source["claimName"] for source in sources if source]
 
 
-async def apply(client: Client, conversion: Conversion, objects: Sequence[Obj], prune: str = "") -> list[ObjectResult]:
+async def apply(
+    client: Client, target: Target, conversion: Conversion, objects: Sequence[Obj], prune: str = ""
+) -> list[ObjectResult]:
     """Apply objects as members of the project, and delete its others that the selector `prune` matches."""
     for warning in conversion.warnings:
         report(f"warning: {warning}")
-    apply_set = ApplySet(conversion.apply_set, prune=bool(prune), selector=prune, origin=conversion.origin)
+    apply_set = ApplySet(
+        conversion.apply_set, prune=bool(prune), selector=prune, take_over=target.takes_over, origin=conversion.origin
+    )
     results = await apply_manifests(
         client, json.dumps(objects), default_namespace=conversion.namespace, force=True, apply_set=apply_set
     )

@@ -1,13 +1,13 @@
 """`compose down` and `rm`."""
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
 import click
 
-from windlass import NotFoundError, Obj
+from windlass import NotFoundError, WindlassError
 from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass.client.manifests import ApplySet, ObjectResult, delete_manifests, raise_for_failures
@@ -15,24 +15,23 @@ from windlass.client.rollout import wait_until_deleted
 from windlass_compose.commands.deployment import claims_of
 from windlass_compose.commands.docker_volumes import release
 from windlass_compose.commands.lifecycle import delete_pods, enabled, stop
-from windlass_compose.commands.options import flag, ignored, services_argument, timeout_option
+from windlass_compose.commands.options import flag, ignored, services_argument, take_over_option, timeout_option
 from windlass_compose.commands.target import RUN_LABEL, Target, report
-from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL, services_of
+from windlass_compose.markers import SERVICE_LABEL, services_of
 from windlass_compose.origin import origin_of
 from windlass_compose.status import WORKLOADS, Service
 from windlass_compose.translation.drafts import Project
-from windlass_compose.translation.names import namespace_of
+from windlass_compose.translation.names import is_anonymous_claim, namespace_of
 from windlass_compose.translation.storage.volumes import claim_name
 
-_ANONYMOUS = re.compile(r".*--[0-9a-f]{10}(-.*)?")
-_OF_NO_VOLUME = re.compile(r"(project|host)--(?![0-9a-f]{6}).*")
-"""The claims for bind mounts."""
+_OF_BIND_MOUNTS = re.compile(r"(project|host)--(?![0-9a-f]{6}).*")
 
 
 @click.command("down")
 @flag("-v --volumes", "Also delete the project's named and anonymous volumes.")
 @flag("--remove-orphans", "Also remove the services that the files no longer have.")
 @timeout_option
+@take_over_option
 @ignored("--rmi", has_value=True)
 @services_argument
 @click.pass_obj
@@ -42,11 +41,17 @@ def down_command(
     """Stop and remove services. Their volumes are kept without -v."""
     services = enabled(target, names)
     if remove_orphans and target.has_files:
-        known = {*target.project.model["services"], *target.project.disabled_services}
-        services += [service for service in target.services() if service.name not in known]
+        services += [service for service in target.services() if target.is_orphan(service)]
     if not services and not names and not volumes:
         report(f'warning: project "{target.name}" has no services to remove')
-    _remove(target, services, timeout, is_whole=not names, volumes=volumes)
+    claims = _remove(target, services, timeout, is_whole=not names)
+    mounted = {claim for service in services for claim in claims_of(service.workload["spec"]["template"])}
+    claims = [claim for claim in claims if _is_volume(target, claim.name) and (not names or claim.name in mounted)]
+    if volumes and claims:
+        used = _claims_in_use(target)
+        for name in used.intersection(claim.name for claim in claims):
+            report(f"warning: volume {name} is still in use, so it is kept")
+        target.scope.run(lambda client: _delete_claims(client, [claim for claim in claims if claim.name not in used]))
 
 
 @click.command("rm")
@@ -57,19 +62,19 @@ def down_command(
 def rm_command(target: Target, names: Sequence[str], *, stops: bool) -> None:
     """Remove stopped services. Their volumes are kept."""
     services = [service for service in enabled(target, names) if stops or service.state == "exited"]
-    _remove(target, services, None, is_whole=False, volumes=False)
+    _remove(target, services, None, is_whole=False)
 
 
-def _remove(target: Target, services: Sequence[Service], timeout: int | None, *, is_whole: bool, volumes: bool) -> None:
+def _remove(target: Target, services: Sequence[Service], timeout: int | None, *, is_whole: bool) -> list[ObjectResult]:
+    """Remove services, and return the project's claims, which are kept."""
     keys = {key for service in services for key in services_of(service.workload)}
-    others = [service for service in target.services() if service.key not in keys]
     if not (is_whole or keys):
-        return
-    selector = target.selector
-    if others:
-        selector += f",{SERVICE_LABEL} notin ({','.join(service.key for service in others)})"
+        return []
+    others = ",".join(service.key for service in target.services() if service.key not in keys)
+    selector = target.selector + (f",{SERVICE_LABEL} notin ({others})" if others else "")
     origin = origin_of(target.project, target.request) if target.has_files else {"label": target.selector}
-    members = ApplySet(f"compose-{namespace_of({'name': target.name})}", prune=True, selector=selector, origin=origin)
+    name = f"compose-{namespace_of({'name': target.name})}"
+    members = ApplySet(name, prune=True, selector=selector, take_over=target.takes_over, origin=origin)
 
     async def delete(client: Client, apply_set: ApplySet, *, dry_run: bool = False) -> list[ObjectResult]:
         namespace = target.scope.namespace
@@ -77,9 +82,14 @@ def _remove(target: Target, services: Sequence[Service], timeout: int | None, *,
         raise_for_failures(results)
         return [result for result in results if result.action == "deleted"]
 
-    # The server decides what belongs to these files, and fails for another project of this name, before anything stops.
+    # The server decides what belongs to these files, before anything is stopped.
     owned = target.scope.run(lambda client: delete(client, replace(members, delete_data=True), dry_run=True))
-    services = [one for one in services if any(result.uid == one.workload["metadata"]["uid"] for result in owned)]
+    for service in services:
+        if all(result.uid != service.workload["metadata"]["uid"] for result in owned):
+            raise WindlassError(
+                f"nothing was changed, because other files have applied service {service.name}; "
+                "remove it with `windlass delete`, or first run `windlass compose up -d --take-over`"
+            )
     stop(target, services, timeout)
     if is_whole:
         delete_pods(target, target.scope.items(PODS, f"{target.selector},{RUN_LABEL}"), timeout)
@@ -88,39 +98,24 @@ def _remove(target: Target, services: Sequence[Service], timeout: int | None, *,
     target.scope.run(lambda client: delete(client, removed))
     for service in services:
         report(f"Service {service.name} removed")
-    if volumes:
-        claims = [result for result in owned if result.kind == "PersistentVolumeClaim"]
-        doomed = _deletable(target, {claim.name for claim in claims}, keys, services, is_whole=is_whole)
-        target.scope.run(lambda client: _delete_claims(client, [claim for claim in claims if claim.name in doomed]))
+    return [result for result in owned if result.kind == "PersistentVolumeClaim"]
 
 
-def _deletable(
-    target: Target, claims: set[str], keys: Collection[str], removed: Sequence[Service], *, is_whole: bool
-) -> set[str]:
-    """Return the claims of the volumes that the files declare and of anonymous ones, unless something still uses them."""
-    claims = {name for name in claims if not _OF_NO_VOLUME.fullmatch(name)}
-    if target.has_files:
-        model = target.project.model
-        declared = {
-            claim_name(Project(model, "", None), key)
-            for key, volume in model.get("volumes", {}).items()
-            if not volume.get("external")
-        }
-        claims = {name for name in claims if name in declared or _ANONYMOUS.fullmatch(name)}
-    if not is_whole:
-        claims &= {name for service in removed for name in claims_of(service.workload["spec"]["template"])}
-    templates = [obj["spec"]["template"] for resource in WORKLOADS.values() for obj in target.scope.items(resource)]
-    pods = [pod for pod in target.scope.items(PODS) if not _is_leaving(pod, target, keys)]
-    for name in claims & {name for user in (*templates, *pods) for name in claims_of(user)}:
-        report(f"warning: volume {name} is still in use, so it is kept")
-        claims.remove(name)
-    return claims
+def _is_volume(target: Target, claim: str) -> bool:
+    """Return whether a claim is that of an anonymous volume, or of one that the files declare as their own."""
+    if not target.has_files:
+        return not _OF_BIND_MOUNTS.fullmatch(claim)
+    project = Project(target.project.model, "", None)
+    own = [key for key, volume in project.model.get("volumes", {}).items() if not volume.get("external")]
+    return is_anonymous_claim(claim) or any(claim == claim_name(project, key) for key in own)
 
 
-def _is_leaving(pod: Obj, target: Target, keys: Collection[str]) -> bool:
-    labels = pod["metadata"].get("labels") or {}
-    is_ours = target.selector == f"{PROJECT_LABEL}={labels.get(PROJECT_LABEL)}" and labels.get(SERVICE_LABEL) in keys
-    return is_ours or "deletionTimestamp" in pod["metadata"]
+def _claims_in_use(target: Target) -> set[str]:
+    """Return the claims of the namespace's workloads and pods. Those of the project's own pods are leaving with them."""
+    workloads = [obj for resource in WORKLOADS.values() for obj in target.scope.items(resource)]
+    strangers = target.scope.items(PODS, target.selector.replace("=", "!="))
+    users = (*(workload["spec"]["template"] for workload in workloads), *strangers)
+    return {claim for user in users for claim in claims_of(user)}
 
 
 async def _delete_claims(client: Client, claims: Sequence[ObjectResult]) -> None:

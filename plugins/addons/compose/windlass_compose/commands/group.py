@@ -16,8 +16,23 @@ MODULES = {
     **dict.fromkeys(("down", "rm"), "down"),
     "logs": "logs",
     "exec": "exec",
+    "run": "run",
+    "cp": "cp",
+    **dict.fromkeys(("pull", "build"), "images"),
     **dict.fromkeys(("ps", "ls", "port", "config", "version"), "listing"),
     **dict.fromkeys(("start", "stop", "restart", "kill"), "lifecycle"),
+}
+
+INSTEAD = {
+    "create": "`windlass compose pull` and `build` prepare the images, and `up` creates the containers",
+    "events": "use `windlass get events -n PROJECT`",
+    "images": "use `windlass compose config --images`",
+    "push": "`windlass compose build` pushes to the cluster; for another registry, use `docker compose push`",
+    "wait": "use `windlass compose up --wait`, or `up --exit-code-from SERVICE`",
+    "watch": "run `windlass compose up -d --build` after a change",
+    "scale": "use `windlass compose up -d --scale SERVICE=NUMBER`",
+    **dict.fromkeys(("top", "stats"), "use `windlass top pods -n PROJECT`"),
+    **dict.fromkeys(("pause", "unpause"), "use `windlass compose stop` and `start`"),
 }
 
 
@@ -28,8 +43,10 @@ class ComposeGroup(click.Group):
         """Return the names of all commands."""
         return sorted(MODULES)
 
-    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:  # noqa: ARG002
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import a command."""
+        if cmd_name in INSTEAD and not ctx.resilient_parsing:
+            ctx.fail(f"`{cmd_name}` is not supported; {INSTEAD[cmd_name]}")
         module = MODULES.get(cmd_name)
         return resolve_name(f"{__package__}.{module}:{cmd_name}_command") if module else None
 

@@ -12,6 +12,7 @@ from windlass import NotFoundError, Obj, WindlassError
 from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass_compose.commands import waiting
+from windlass_compose.commands.deployment import with_dependencies
 from windlass_compose.commands.docker_volumes import check_start
 from windlass_compose.commands.options import (
     flag,
@@ -62,17 +63,15 @@ def kill_command(target: Target, names: Sequence[str], signal: str) -> None:
 def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_timeout: int) -> None:
     """Start stopped services and their dependencies."""
     services = enabled(target, names)
-    if missing := set(map(object_name, names)) - {service.key for service in services} or not services:
-        what = f'service "{written_name(min(missing))}"' if isinstance(missing, set) else f'project "{target.name}"'
-        raise WindlassError(f"{what} has no container to start; run `windlass compose up -d`")
-    deployed = {service.key: service for service in target.services()}
-    for service in services:
-        needed = (deployed.get(object_name(entry["service"])) for entry in dependencies_of(service.workload))
-        services += [other for other in needed if other and other.is_stopped and other not in services]
+    missing = [name for name in names if all(service.key != object_name(name) for service in services)]
+    if missing or not services:
+        raise WindlassError(f'"{(*missing, target.name)[0]}" has no container to start; run `windlass compose up -d`')
+    if names and target.has_files:
+        services = target.services(with_dependencies(target.project.model, names))
     idle = [
         service for service in services if service.is_stopped or (service.name in names and service.state == "exited")
     ]
-    _start_again(target, idle, is_named=bool(names))
+    _start_again(target, idle)
     if wait:
         chosen = [service.name for service in services]
         target.scope.run(lambda client: waiting.until_healthy(client, target, chosen, wait_timeout))
@@ -95,7 +94,7 @@ def restart_command(target: Target, names: Sequence[str], *, no_deps: bool) -> N
             }
             chosen += [other for other, use in uses.items() if use.get("restart") and other not in chosen]
         services = target.services(chosen)
-    _start_again(target, services, is_named=bool(names))
+    _start_again(target, services)
 
 
 def enabled(target: Target, names: Sequence[str]) -> list[Service]:
@@ -105,23 +104,19 @@ def enabled(target: Target, names: Sequence[str]) -> list[Service]:
     return [service for service in services if keys is None or service.key in keys]
 
 
-def _start_again(target: Target, services: Sequence[Service], *, is_named: bool) -> None:
+def _start_again(target: Target, services: Sequence[Service]) -> None:
     tasks = [service for service in services if service.workload["kind"] == "Job" and not service.is_stopped]
     for task in tasks:
         advice = f"service {task.name} is a task; `windlass compose up --force-recreate {task.name}` runs it again"
-        if is_named and task.name in target.named:
+        if task.name in target.named:
             raise WindlassError(advice)
         report(f"note: {advice}")
     services = [service for service in services if service not in tasks]
     check_start(target, [service for service in services if service.is_stopped])
     running = [one.workload for one in (*services, *(other for other in target.services() if not other.is_stopped))]
     for service in _by_workload(services):
-        is_stopped = service.is_stopped
-        patch(
-            target,
-            service.workload,
-            starting(service.workload, running) if is_stopped else restarting(datetime.now(UTC)),
-        )
+        change = starting(service.workload, running) if service.is_stopped else restarting(datetime.now(UTC))
+        patch(target, service.workload, change)
     if names := [service.name for service in services]:
         target.scope.run(lambda client: waiting.until_started(client, target, names))
 

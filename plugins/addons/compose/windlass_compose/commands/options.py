@@ -35,6 +35,17 @@ def rejected(names: str, way_out: str) -> Callable[[F], F]:
     return click.option(*names.split(), is_flag=True, hidden=True, expose_value=False, callback=reject)
 
 
+def _take_over(context: click.Context, _option: click.Parameter, is_given: bool) -> None:  # noqa: FBT001
+    context.obj.takes_over = is_given
+
+
+take_over_option = click.option(
+    "--take-over",
+    is_flag=True,
+    expose_value=False,
+    callback=_take_over,
+    help="Confirm that the project has moved here.",
+)
 services_argument = click.argument("names", nargs=-1, metavar="[SERVICE]...")
 timeout_option = value(
     "-t --timeout", "SECONDS", "Time for containers to exit.  [default: stop_grace_period]", type=click.IntRange(0)

@@ -2,12 +2,15 @@
 
 import os
 from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 
 import click
 
 from windlass import Obj, Resource, WindlassError
+from windlass.client import Client
+from windlass.client.manifests import ApplySet
 from windlass.commands import Scope, connection_of, read_files
 from windlass.plugin.formats import FormatRequest
 from windlass_compose import conversion
@@ -32,6 +35,7 @@ class Target:
     def __init__(self, context: click.Context, paths: Sequence[str], namespace: str) -> None:
         self.options: dict[str, list[str]] = {}
         self.named: Sequence[str] = ()
+        self.takes_over = self.removes_orphans = False
         self._context = context
         self._paths = paths
         self._namespace = namespace
@@ -48,6 +52,11 @@ class Target:
         """The files and the options, without a client."""
         files = read_files(self._paths or self._find_files())
         return FormatRequest(files, self._namespace, self.options, is_local=True, report=report)
+
+    def writing(self, client: Client) -> FormatRequest:
+        """Return the request of a command that changes the cluster."""
+        apply_set = ApplySet("", prune=self.removes_orphans, take_over=self.takes_over)
+        return replace(self.request, client=client, may_write=True, apply_set=apply_set)
 
     def _find_files(self) -> list[str]:
         start = Path(self.options.get("project-directory", ["."])[-1]).absolute()
@@ -116,6 +125,10 @@ class Target:
             if all(service.key != object_name(name) for service in services):
                 raise ComposeError(f"no such service: {name}")
         return services
+
+    def is_orphan(self, service: Service) -> bool:
+        """Return whether the files no longer have a deployed service, under any profile."""
+        return service.key not in map(object_name, (*self.project.model["services"], *self.project.disabled_services))
 
     def running(self, name: str, index: int) -> list[Container]:
         """Return a service's running containers, or only the one with an `index` above 0. Raises WindlassError if none."""

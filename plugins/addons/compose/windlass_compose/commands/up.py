@@ -1,5 +1,6 @@
 """`compose up`."""
 
+import asyncio
 import os
 import signal
 import sys
@@ -21,6 +22,7 @@ from windlass_compose.commands.options import (
     pull_option,
     rejected,
     services_argument,
+    take_over_option,
     timeout_option,
     value,
     wait_option,
@@ -44,7 +46,6 @@ class Up:
     build: bool | None = None
     recreated: Sequence[str] = ()
     keeps_existing: bool = False
-    removes_orphans: bool = False
 
     def apply(self) -> None:
         """Apply the services, and start those that were stopped."""
@@ -78,14 +79,15 @@ class Up:
             if service.workload["kind"] == "Job":
                 name = service.workload["metadata"]["name"]
                 await client.delete(JOBS, name, conversion.namespace, propagation_policy="Background")
-        known = set(map(object_name, (*self.project.model["services"], *self.project.disabled_services)))
-        orphans = {service.key: service.name for service in before if service.key not in known}
-        pruned = {key for obj in objects for key in services_of(obj)}
-        if self.removes_orphans or _is_set(self.project, "COMPOSE_REMOVE_ORPHANS"):
+        orphans = {service.key: service.name for service in before if self.target.is_orphan(service)}
+        pruned = {*map(object_name, names), *(key for obj in objects for key in services_of(obj))}
+        if self.target.removes_orphans:
             pruned.update(orphans)
         elif orphans and not _is_set(self.project, "COMPOSE_IGNORE_ORPHANS"):
             report(f"warning: found orphan services ({', '.join(orphans.values())}); --remove-orphans removes them")
-        await deployment.apply(client, conversion, objects, f"{SERVICE_LABEL} in ({','.join(sorted(pruned))})")
+        await deployment.apply(
+            client, self.target, conversion, objects, f"{SERVICE_LABEL} in ({','.join(sorted(pruned))})"
+        )
         for name in (orphans[key] for key in pruned & orphans.keys()):
             report(f"Service {name} removed")
 
@@ -117,6 +119,10 @@ def _is_set(project: Project, variable: str) -> bool:
 @flag("--no-log-prefix", "Print logs without the names of containers.")
 @flag("--timestamps", "Print logs with their times.")
 @timeout_option
+@take_over_option
+@click.option(
+    "--traefik/--no-traefik", default=None, help="Serve Traefik's routers with the ingress. It is remembered."
+)
 @ignored("--quiet-pull --quiet-build --menu -y --yes")
 @rejected("-w --watch", "run `windlass compose up -d --build` after a change")
 @rejected("--no-start", "`windlass compose pull` and `build` prepare the images")
@@ -135,10 +141,13 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
         raise ComposeError(f"--exit-code-from: no such service: {given['exit_code_from']}")
     if given["pull"] != "policy":
         target.options["pull"] = [given["pull"]]
+    if given["traefik"] is not None:
+        target.options["traefik"] = [str(given["traefik"]).lower()]
+    target.removes_orphans = given["remove_orphans"] or _is_set(project, "COMPOSE_REMOVE_ORPHANS")
     if given["renew_anon_volumes"]:
         target.options["renew-anon-volumes"] = named
     recreated = [name for name in chosen if given["force_recreate" if name in named else "always_recreate_deps"]]
-    up = Up(target, project, chosen, given["build"], recreated, given["no_recreate"], given["remove_orphans"])
+    up = Up(target, project, chosen, given["build"], recreated, given["no_recreate"])
     if not (given["detach"] or given["wait"]):
         shown = given["attach"] or (chosen if given["attach_dependencies"] else named)
         shown = [name for name in shown if project.model["services"].get(name, {}).get("attach", True)]
@@ -188,6 +197,8 @@ def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
     async def watch(client: Client) -> None:
         await waiting.until_started(client, target, up.names)
         await waiting.poll(target, [*shown, *filter(None, [source])] or up.names, is_over, slowly=True)
+        if aborts or given["abort_on_container_failure"]:
+            await asyncio.to_thread(lambda: stop(target, target.services(up.names), given["timeout"]))
 
     handler = signal.signal(signal.SIGTERM, lambda *_: os.kill(os.getpid(), signal.SIGINT))
     try:
@@ -200,6 +211,5 @@ def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
         signal.signal(signal.SIGTERM, handler)
     if not (aborts or given["abort_on_container_failure"]):
         return 0
-    stop(target, target.services(up.names), given["timeout"])
     codes = [one.exit_code for one in exited.values() if not source or one.key == object_name(source)]
     return next(filter(None, codes), 0) if codes or not source else 128 + signal.SIGTERM

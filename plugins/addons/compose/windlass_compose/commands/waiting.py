@@ -5,11 +5,13 @@ import math
 from collections.abc import Awaitable, Callable, Collection, Sequence
 
 from windlass import Obj, WindlassError
+from windlass.aio import first
 from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass.client.manifests import ObjectResult
-from windlass.client.rollout import wait_until_ready
+from windlass.client.rollout import RolloutError, wait_until_ready
 from windlass_compose.commands.target import Target, report
+from windlass_compose.rollouts.pods import is_finished, state_of, statuses_of
 from windlass_compose.status import WORKLOADS, Service, wanted_replicas
 from windlass_kinds.objects.workloads import is_gated
 
@@ -64,6 +66,37 @@ async def until_healthy(client: Client, target: Target, names: Collection[str], 
     await _rollout(client, workloads, timeout_seconds or math.inf, report=report)
 
 
+async def until_running(client: Client, pod: Obj) -> None:
+    """Return when a pod's container has started, even if it then fails. Raises WindlassError with the cause."""
+
+    async def started() -> None:
+        while (await _reread(client, pod))["status"]["phase"] == "Pending":  # noqa: ASYNC110
+            await asyncio.sleep(POLL_SECONDS)
+
+    try:
+        await first(started(), _rollout(client, [pod], math.inf))
+    except RolloutError:
+        if not any(state_of(status, "terminated") for status in statuses_of(await _reread(client, pod))):
+            raise
+
+
+async def until_exited(client: Client, pod: Obj) -> int:
+    """Return the exit code of a pod's container. Raises WindlassError if it could not start, or was evicted."""
+    while not is_finished(pod := await _reread(client, pod)):
+        for waits in (state_of(status, "waiting") for status in statuses_of(pod)):
+            if waits.get("reason") == "RunContainerError":
+                raise WindlassError(waits["message"])
+        await asyncio.sleep(POLL_SECONDS)
+    ended = next((state_of(status, "terminated") for status in statuses_of(pod)), {})
+    if ended.get("reason") in (None, "StartError", "ContainerCannotRun"):
+        raise WindlassError(ended.get("message") or pod["status"].get("message") or "the container did not run")
+    return int(ended["exitCode"])
+
+
+async def _reread(client: Client, pod: Obj) -> Obj:
+    return await client.get(PODS, pod["metadata"]["name"], pod["metadata"]["namespace"])
+
+
 def _rollout(
     client: Client, workloads: Sequence[Obj], seconds: float, **options: Callable[[str], None]
 ) -> Awaitable[None]:
@@ -72,13 +105,18 @@ def _rollout(
 
 def _result_of(workload: Obj) -> ObjectResult:
     kind, (namespace, name, uid) = workload["kind"], (workload["metadata"][key] for key in ("namespace", "name", "uid"))
-    return ObjectResult(WORKLOADS[kind], kind, namespace, name, uid, "configured", "", (), None)
+    return ObjectResult(WORKLOADS.get(kind, PODS), kind, namespace, name, uid, "configured", "", (), None)
 
 
 def _has_started(service: Service) -> bool:
     started = [one for one in service.containers if one.is_current and one.state != "created"]
     is_rolling = started and _has_old_container(service)  # the other replicas follow when these are ready
-    return not is_gated(service.workload) and bool(is_rolling or len(started) >= wanted_replicas(service.workload))
+    workload = service.workload
+    is_observed = (
+        workload["kind"] == "Job"
+        or workload.get("status", {}).get("observedGeneration") == workload["metadata"]["generation"]
+    )
+    return is_observed and not is_gated(workload) and bool(is_rolling or len(started) >= wanted_replicas(workload))
 
 
 def _has_old_container(service: Service) -> bool:

@@ -33,6 +33,11 @@ def service_label_value(service: str) -> str:
     return object_name(service)
 
 
+def is_anonymous_claim(name: str) -> bool:
+    """Return whether a claim is that of an anonymous volume. The hash in other names is shorter."""
+    return re.fullmatch(r".*--[0-9a-f]{10}(-\d+)?", name) is not None
+
+
 def namespace_of(model: ObjView) -> str:
     """Return a project's namespace. Users type it, so an underscore just becomes a dash."""
     name: str = model["name"].replace("_", "-").strip("-")

@@ -1,18 +1,22 @@
 """`windlass compose` against a cluster in this process, whose containers are simulated."""
 
 import json
+from pathlib import Path
 
 import pytest
 
-from tests.integration.plugins.cli.test_apply_command import cluster, names  # noqa: F401
+from tests.integration.plugins.cli.test_apply_command import cluster, config_map, names, run  # noqa: F401
 from tests.integration.plugins.cli.test_pruning import invoke, write
+from tests.support.python_images import python_base
+from tests.support.saved_images import docker_archive
 from windlass_compose.commands import waiting
 
-STOPS_FIRST = "restart: always, stop_grace_period: 1s, deploy: {update_config: {order: stop-first}}"
+QUICK = "restart: always, stop_grace_period: 1s, deploy: {update_config: {order: stop-first}}"
+WEB = f"services:\n  web: {{image: 'app:${{TAG:-1}}', {QUICK}}}\n"
 SHOP = f"""\
 services:
-  my_db: {{image: 'db:${{DB:-1}}', volumes: ['data:/data'], {STOPS_FIRST}}}
-  web: {{image: 'app:${{TAG:-1}}', depends_on: [my_db], {STOPS_FIRST}}}
+  my_db: {{image: 'db:${{TAG:-1}}', volumes: ['data:/data', /cache], {QUICK}}}
+  web: {{image: 'app:${{TAG:-1}}', depends_on: [my_db], ports: ['80'], {QUICK}}}
 volumes: {{data: {{}}}}
 """
 
@@ -23,7 +27,7 @@ def project(cluster, tmp_path, monkeypatch, request):  # noqa: F811
     name = request.node.name.replace("_", "-")[5:35].strip("-")
     write(f"{name}/compose.yaml", SHOP)
     monkeypatch.chdir(tmp_path / name)
-    monkeypatch.setattr(waiting, "POLL_SECONDS", 0.05)
+    monkeypatch.setattr(waiting, "POLL_SECONDS", 0.1)
     return name
 
 
@@ -33,22 +37,131 @@ def compose(line):
     return result.stdout
 
 
+def error_of(line):
+    result = invoke("compose", *line.split())
+    assert result.exit_code == 1, result.output
+    return f"{result.stderr}{result.exception}"
+
+
 def listed(field="State"):
     return {row["Service"]: row[field] for row in map(json.loads, compose("ps -a --format json").splitlines())}
 
 
-def test_down_keeps_the_volumes_without_v(project, cluster):  # noqa: F811
-    assert compose("up -d") == ""
-    assert listed() == {"my_db": "running", "web": "running"}
-    assert project in compose("ls -q").split()
-    compose("stop")
-    assert listed() == {"my_db": "exited", "web": "exited"}
+def test_named_services_leave_the_others_alone(project, cluster, monkeypatch):  # noqa: F811
+    assert compose("up -d --no-deps web") == ""
+    assert listed() == {"web": "running"}
+    assert names(cluster, "persistentvolumeclaims", project) == set()
+    web = compose("ps -q web")
+    monkeypatch.setenv("TAG", "2")
+    compose("up -d my_db")
+    assert listed("Image") == {"my_db": "db:2", "web": "app:1"}
+    assert compose("ps -q web") == web
+    assert compose("port web 80").startswith("0.0.0.0:3")
+    assert f"{project} running(2)" in compose("ls --format {{.Name}}\\t{{.Status}}").replace("\t", " ")
+    compose("stop -t 0")
+    assert (listed(), compose("ps -q")) == ({"my_db": "exited", "web": "exited"}, "")
+    assert 'service "web" is not running' in error_of("exec web date")
     compose("start web")
     assert listed() == {"my_db": "running", "web": "running"}
-    compose("logs")
-    compose("restart web")
-    compose("down")
-    assert listed() == {}
-    assert names(cluster, "persistentvolumeclaims", project) == {"data"}
+
+
+def test_down_deletes_only_the_projects_own_volumes(project, cluster):  # noqa: F811
+    write("compose.yaml", SHOP.replace("/cache]", "/cache, 'kept:/kept']").replace("data: {}", "data: {}, kept: {}"))
+    run("apply", "-f", ".")
+    run("apply", "-f", "-", "-n", project, stdin=config_map("mine"))
+    claims = names(cluster, "persistentvolumeclaims", project)
+    write(f"../other/{project}/compose.yaml", WEB.replace("app:", "other:"))
+    assert "nothing was changed" in error_of(f"-f ../other/{project}/compose.yaml down -v")
+    compose(f"-p {project} down -t 0")
+    assert (listed(), names(cluster, "persistentvolumeclaims", project)) == ({}, claims)
+    write("compose.yaml", Path("compose.yaml").read_text().replace("kept: {}", "kept: {external: true}"))
     compose("down -v")
-    assert names(cluster, "persistentvolumeclaims", project) == set()
+    assert names(cluster, "persistentvolumeclaims", project) == {"kept"}
+    assert "mine" in names(cluster, "configmaps", project)
+
+
+def test_up_replaces_and_removes_only_on_request(project, monkeypatch):
+    run("apply", "-f", ".")
+    write("compose.yaml", WEB)
+    assert "orphan services (my_db)" in invoke("compose", "up", "-d").stderr
+    web = compose("ps -q web")
+    monkeypatch.setenv("TAG", "2")
+    compose("up -d --no-recreate")
+    assert compose("ps -q web") == web
+    monkeypatch.delenv("TAG")
+    compose("up -d --force-recreate --remove-orphans")
+    assert listed() == {"web": "running"}
+    assert compose("ps -q web") != web
+
+
+def test_attached_up_returns_a_services_exit_code(project):
+    exits = "annotations: {hollow.windlass.dev/run-seconds: '0', hollow.windlass.dev/exit-code: '7'}"
+    write("compose.yaml", f"{WEB}  tests: {{image: tests, {exits}}}\n")
+    assert invoke("compose", "up", "-t", "0", "--exit-code-from", "tests").exit_code == 7
+    assert listed() == {"tests": "exited", "web": "exited"}
+
+
+def test_up_reuses_the_last_build(project, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    (tmp_path / "base.tar").write_bytes(docker_archive(python_base()))
+    write("requirements.txt", "")
+    write("compose.yaml", "services: {web: {scale: 0, build: {context: ., x-windlass: {base: ../base.tar}}}}")
+    built = invoke("compose", "build").stderr.partition("pushed ")[2].partition(",")[0]
+
+    def deployed(line):
+        compose(line)
+        return run("get", "deployment/web", "-n", project, "-o", "jsonpath={.spec.template.spec.containers[0].image}")
+
+    write("app.py", "changed")
+    assert deployed("up -d") == [built]
+    assert deployed("up -d --build") != [built]
+
+
+def test_run_has_a_pod_that_is_not_the_services(project, cluster):  # noqa: F811
+    name = compose("run -d --no-deps -u 7 -w /tmp --entrypoint sh my_db -c $HOME").strip()
+    pod = cluster.get("pods", name, project)
+    (container,) = pod["spec"]["containers"]
+    assert (container["command"], container["args"], container["workingDir"]) == (["sh"], ["-c", "$$HOME"], "/tmp")
+    assert "compose.windlass.dev/service" not in pod["metadata"]["labels"]
+    assert "windlass.dev/own-names" not in pod["metadata"]["annotations"]
+    (policy,) = cluster.list("networkpolicies", project)
+    assert policy["spec"]["podSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
+    claims = {claim["metadata"]["name"]: claim["metadata"] for claim in cluster.list("persistentvolumeclaims", project)}
+    assert "ownerReferences" not in claims.pop("data")
+    assert [claim["ownerReferences"][0]["name"] for claim in claims.values()] == [name]
+    assert names(cluster, "deployments", project) == names(cluster, "services", project) == set()
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        ("up -d nothing", "no such service: nothing"),
+        ("-p elsewhere logs nothing", "no such service: nothing"),
+        ("up -d --exit-code-from web", "--detach cannot be combined with --exit-code-from"),
+        ("up --scale web=many", "use SERVICE=NUMBER"),
+        ("up --watch", "up -d --build"),
+        ("start", "has no container to start"),
+        ("pause", "use `windlass compose stop`"),
+        ("--project-directory /nowhere ps", "no configuration file provided"),
+    ],
+)
+def test_bad_input_exits_with_1(project, line, message):
+    assert message in error_of(line)
+
+
+def test_files_are_found_from_below_and_config_is_a_compose_file(project, monkeypatch, cluster):  # noqa: F811
+    write("compose.yaml", WEB + "  debug: {image: tools, profiles: [debug], command: echo $$HOME}\n")
+    write("sub/file", "")
+    monkeypatch.chdir("sub")
+    assert (compose("config --services"), compose("config --profiles")) == ("web\n", "debug\n")
+    write("compose.yaml", printed := compose("config debug"))
+    assert compose("config debug") == printed
+    assert run("--kubeconfig", cluster.kubeconfig, "compose", "-p", "other", "ps", "-q") == []
+
+
+@pytest.mark.parametrize("line", ["logs web", "exec web date", "up -d", "down -v"])
+def test_the_clusters_commands_point_to_compose_in_a_project(project, line, monkeypatch):
+    hint = f"run `windlass compose {line.split()[0]}`"
+    assert hint in invoke(*line.split()).stderr
+    monkeypatch.chdir("..")
+    assert hint not in invoke(*line.split()).stderr

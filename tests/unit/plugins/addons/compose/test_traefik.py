@@ -197,7 +197,9 @@ def test_a_convenience_is_left_out_with_a_warning():
 def test_the_default_port_may_be_the_images():
     model = model_of(project({}, expose=[]))
     assert translate(model, survey=Survey(is_preliminary=True))
-    translation = translate(model, survey=Survey(images={"web": ImageFacts(image="web:1", id="web", ports=(3000, 9000))}))
+    translation = translate(
+        model, survey=Survey(images={"web": ImageFacts(image="web:1", id="web", ports=(3000, 9000))})
+    )
     (ingress,) = of_kind(translation, "Ingress").values()
     assert ingress["spec"]["rules"][0]["http"]["paths"][0]["backend"]["service"]["port"] == {"number": 3000}
 

@@ -91,7 +91,13 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 
         return HoldController(context)
 
+    def build_undo(context: ControllerContext) -> Controller:
+        from windlass_compose.rollouts.undo import UndoController  # noqa: PLC0415
+
+        return UndoController(context)
+
     return [
+        ControllerRegistration("windlass-compose-undo", build_undo),
         ControllerRegistration("windlass-compose-gates", build_gates),
         ControllerRegistration("windlass-compose-readiness", build_readiness),
         ControllerRegistration("windlass-compose-holds", build_holds),

@@ -1,23 +1,28 @@
 """Decides whether the dependencies of a workload are met. Pure."""
 
 import json
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import NamedTuple
 
 from windlass import Obj
 from windlass.clock import Age
 from windlass.objects import annotations_of, find_condition
-from windlass_compose.markers import DEPENDS_ON, GATE_FAILED, REVISION
+from windlass_compose.markers import DEPENDS_ON, GATE_FAILED, REVISION, services_of
 from windlass_compose.rollouts.pods import (
     PULL_ERRORS,
     has_condition,
+    has_failed,
+    is_current,
     is_live,
     running_seconds,
     service_of,
     state_of,
     statuses_of,
 )
+from windlass_kinds.objects.pods import COMPLETED
 from windlass_kinds.objects.workloads import is_gated
 
 GOALS = {"service_started": "start", "service_healthy": "become healthy", "service_completed_successfully": "complete"}
@@ -47,7 +52,7 @@ class Dependency:
     container: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Observed:
     """The Compose objects of one namespace: workloads by kind and name, and pods by project and service."""
 
@@ -58,6 +63,19 @@ class Observed:
     def pods_of(self, workload: Obj) -> Sequence[Obj]:
         """Return the pods of all revisions of a workload's service."""
         return self.pods.get(service_of(workload), ())
+
+    def sharing(self, workload: Obj) -> list[Obj]:
+        """Return the other workloads that run one of a workload's services."""
+        keys = ((service_of(workload)[0], service) for service in services_of(workload))
+        return [other for key in keys for other in self._by_service[key] if other is not workload]
+
+    @cached_property
+    def _by_service(self) -> Mapping[tuple[str, str], list[Obj]]:
+        found = defaultdict(list)
+        for workload in self.workloads.values():
+            for service in services_of(workload):
+                found[service_of(workload)[0], service].append(workload)
+        return found
 
 
 def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
@@ -101,8 +119,8 @@ def _parse(entry: Obj) -> Dependency:
 
 def _current_pods(dependency: Dependency, target: Obj, observed: Observed) -> list[Obj]:
     """Return the pods of the awaited revision. Those of an earlier one prove nothing, however late the cache is."""
-    pods = observed.pods_of(target)
-    current = [pod for pod in pods if is_live(pod) and annotations_of(pod).get(REVISION) == dependency.revision]
+    pods = observed.pods_of(target) if _has_revision(dependency, target) else ()
+    current = [pod for pod in pods if is_live(pod) and is_current(pod, target)]
     return [_only(pod, dependency.container) for pod in current] if dependency.container else current
 
 
@@ -115,10 +133,22 @@ def _only(pod: Obj, container: str) -> Obj:
     return pod | {"status": status | {"containerStatuses": statuses, "conditions": conditions}}
 
 
+def _has_revision(dependency: Dependency, target: Obj) -> bool:
+    return target["kind"] == "Job" or annotations_of(target["spec"]["template"]).get(REVISION) == dependency.revision
+
+
+def _has_completed(dependency: Dependency, target: Obj) -> bool:
+    """Return whether all pods of a Deployment's awaited revision have exited with 0."""
+    is_observed = (target.get("status") or {}).get("observedGeneration") == target["metadata"].get("generation")
+    return is_observed and _has_revision(dependency, target) and has_condition(target, COMPLETED)
+
+
 def _is_met(dependency: Dependency, target: Obj, observed: Observed) -> bool:
     if is_gated(target):
         return False
-    if has_condition(target, "Complete"):
+    if has_condition(target, "Complete") or (
+        dependency.goal != "become healthy" and _has_completed(dependency, target)
+    ):
         return True
     if dependency.goal == "complete":
         pods = _current_pods(dependency, target, observed) if dependency.container else []
@@ -151,6 +181,10 @@ def _failure(dependency: Dependency, target: Obj, observed: Observed) -> str:
         return "cannot start" if GATE_FAILED in annotations_of(target) else ""
     if has_condition(target, "Failed"):
         return "has failed"
+    if _has_completed(dependency, target):
+        return "has exited"
+    if not _has_revision(dependency, target):
+        return "runs another version; apply the Compose file again"
     if has_condition(target, "ReplicaFailure"):
         return "cannot create its pods"
     failures = (_pod_failure(dependency, pod, observed.age) for pod in _current_pods(dependency, target, observed))
@@ -160,6 +194,8 @@ def _failure(dependency: Dependency, target: Obj, observed: Observed) -> str:
 def _pod_failure(dependency: Dependency, pod: Obj, age: Age) -> str:
     if has_condition(pod, "Ready"):
         return ""
+    if has_failed(pod):
+        return "has failed"
     for status in (*statuses_of(pod, "initContainerStatuses"), *statuses_of(pod)):
         if state_of(status, "waiting").get("reason") in PULL_ERRORS:
             return "cannot pull its image"

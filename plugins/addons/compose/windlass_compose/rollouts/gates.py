@@ -1,13 +1,13 @@
-"""Opens the gates of Compose's workloads."""
+"""Opens the gates of Compose's workloads, removes what they replace, and raises their restart limits."""
 
 from collections import defaultdict
 from contextlib import suppress
 
 from windlass import AlreadyExistsError, ConflictError, ForbiddenError, InvalidError, NotFoundError, Obj
-from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, JOBS, PODS
+from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, JOBS, PODS, REPLICASETS
 from windlass.client import KeyedLoop
 from windlass.clock import Ages
-from windlass.objects import labels_of
+from windlass.objects import get_controller_of, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_compose.markers import PULLS_FOR, SERVICE_LABEL
 from windlass_compose.rollouts.dependencies import Observed
@@ -15,8 +15,6 @@ from windlass_compose.rollouts.plan import plan_gates
 from windlass_compose.rollouts.pods import service_of
 
 RESOURCES = {"Deployment": DEPLOYMENTS, "Job": JOBS, "DaemonSet": DAEMONSETS, "Pod": PODS}
-RECHECK_SECONDS = 5.0
-"""A dependency becomes unhealthy with time alone, which no event reports."""
 
 
 def namespace_if_ours(obj: Obj) -> list[str]:
@@ -50,7 +48,9 @@ class GateController:
             await self._annotate(workload, annotations)
         for obj in plan.delete:
             await self._delete(obj)
-        return RECHECK_SECONDS if plan.is_waiting else None
+        for pod in plan.stop:
+            await self._stop(pod)
+        return min(plan.again_seconds, default=None)
 
     def _observe(self, namespace: str) -> tuple[Observed, dict[str, Obj]]:
         workloads, pulling = {}, {}
@@ -90,7 +90,25 @@ class GateController:
 
     async def _delete(self, obj: Obj) -> None:
         name, namespace, uid = (obj["metadata"][key] for key in ("name", "namespace", "uid"))
+        # An apply may just have made the workload the current one again.
+        version = "" if obj["kind"] == "Pod" else obj["metadata"]["resourceVersion"]
         with suppress(NotFoundError, ConflictError):
             await self._context.client.delete(
-                RESOURCES[obj["kind"]], name, namespace, uid=uid, propagation_policy="Background"
+                RESOURCES[obj["kind"]],
+                name,
+                namespace,
+                uid=uid,
+                resource_version=version,
+                propagation_policy="Background",
+            )
+
+    async def _stop(self, pod: Obj) -> None:
+        """Stop a pod so that it is not replaced by one of its own revision."""
+        owner = get_controller_of(pod) or {}
+        if owner.get("kind") != "ReplicaSet":
+            await self._delete(pod)
+            return
+        with suppress(NotFoundError):
+            await self._context.client.patch(
+                REPLICASETS, owner["name"], {"spec": {"replicas": 0}}, pod["metadata"]["namespace"]
             )

@@ -2,10 +2,12 @@
 
 from windlass import Obj, ObjView
 from windlass.clock import Age
-from windlass.objects import is_being_deleted, is_condition_true, labels_of
-from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
+from windlass.objects import annotations_of, is_being_deleted, is_condition_true, labels_of
+from windlass_compose.markers import ATTEMPT, PROJECT_LABEL, REVISION, SERVICE_LABEL
+from windlass_kinds.objects.pods import has_failed_for_good
 
 PULL_ERRORS = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull")
+MAX_DIGITS = 9
 
 
 def service_of(obj: ObjView) -> tuple[str, str]:
@@ -27,6 +29,24 @@ def is_finished(pod: ObjView) -> bool:
 def is_live(pod: ObjView) -> bool:
     """Return whether a pod runs or is about to, and will go on."""
     return not (is_finished(pod) or is_being_deleted(pod))
+
+
+def is_current(pod: ObjView, workload: ObjView) -> bool:
+    """Return whether a pod is of a workload's present revision and attempt."""
+    own, wanted = annotations_of(pod), annotations_of(workload["spec"]["template"])
+    return service_of(pod) == service_of(workload) and all(
+        own.get(key) == wanted.get(key) for key in (REVISION, ATTEMPT)
+    )
+
+
+def has_failed(pod: ObjView) -> bool:
+    """Return whether a container of a Deployment's pod has failed, and is not restarted."""
+    return is_live(pod) and any(has_failed_for_good(pod, status) for status in statuses_of(pod))
+
+
+def number_of(text: str) -> int:
+    """Return the number in an annotation or a name, or 0."""
+    return int(text) if text.isdecimal() and len(text) <= MAX_DIGITS else 0
 
 
 def statuses_of(pod: ObjView, field: str = "containerStatuses") -> list[Obj]:

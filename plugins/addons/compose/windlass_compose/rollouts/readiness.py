@@ -24,6 +24,8 @@ from windlass_compose.rollouts.pods import has_condition, is_live, running_secon
 FIRST_RANDOM_PORT = 32768
 SETTLE_SECONDS = 30.0
 """After this long, other ports than the expected ones are taken to be intended."""
+SILENT_SECONDS = 300.0
+"""After this long, no port at all is taken to be intended. It is below a Deployment's progress deadline."""
 REPORT_SECONDS = 5.0
 REQUEST_SECONDS = 3.0
 MIN_POLL_SECONDS, MAX_POLL_SECONDS = 0.1, 5.0
@@ -31,6 +33,8 @@ MIN_POLL_SECONDS, MAX_POLL_SECONDS = 0.1, 5.0
 
 def awaited_ports(own: AbstractSet[int], previous: AbstractSet[int], seconds: float, *, must_listen: bool) -> str:
     """Return the ports that a pod is yet to listen on after running for `seconds`, in words, or ''. Pure."""
+    if seconds >= SILENT_SECONDS:
+        return ""
     is_settled = seconds >= SETTLE_SECONDS
     missing = sorted(port for port in previous - own if port < FIRST_RANDOM_PORT)
     if missing and not (own and is_settled):

@@ -94,11 +94,12 @@ class Storage:
 
 @dataclass(frozen=True, slots=True)
 class Deployed:
-    """The project's workloads in the cluster, the claims of its namespace by name, and the record of its storage."""
+    """The project's workloads and pods, the claims of its namespace by name, and the record of its storage."""
 
     workloads: Sequence[Obj] = ()
     claims: Mapping[str, Obj] = field(default_factory=dict)
     storage: Mapping[str, Storage] = field(default_factory=dict)
+    pods: Sequence[Obj] = ()
 
     def node_of(self, claim: str) -> str:
         """Return the only node that can use a claim, or '' if there is no such node yet."""

@@ -62,9 +62,9 @@ def translate(
     add_waiting(project)
     merge_groups(project, _in_start_order(project))
     colocate(project)
-    revisions: dict[str, str] = {}
-    workloads = [build_workload(draft, revisions) for draft in _in_start_order(project) if not draft.host]
-    record_guests(project, workloads)
+    built: dict[str, Obj] = {}
+    workloads = [build_workload(draft, built) for draft in _in_start_order(project) if not draft.host]
+    record_guests(workloads)
     record_images(project, workloads)
     record_option(project, workloads)
     _raise_errors(project)

@@ -43,7 +43,7 @@ def decision(plan):
 
 
 def waiting(reason):
-    return {"containerStatuses": [{"state": {"waiting": {"reason": reason}}}]}
+    return {"containerStatuses": [{"name": "db", "state": {"waiting": {"reason": reason}}}]}
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,9 @@ def test_a_healthy_pod_of_the_previous_revision_does_not_count():
 
 
 def test_a_task_waits_for_the_pod_of_its_previous_run():
-    old, new = (workloads_of(task={"image": image, "restart": "no"}) for image in ("task:1", "task:2"))
+    old, new = (
+        workloads_of(task={"image": image, "deploy": {"mode": "replicated-job"}}) for image in ("task:1", "task:2")
+    )
     new[0]["metadata"]["creationTimestamp"] = "2026-01-01T00:00:01Z"
     pod = pod_of(old[0], READY)
     pod["metadata"]["ownerReferences"] = [{"kind": "Job", "uid": old[0]["metadata"]["uid"], "controller": True}]

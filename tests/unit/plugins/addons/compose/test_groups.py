@@ -128,7 +128,7 @@ def test_a_guests_earlier_workload_is_replaced():
     for name, deployment in earlier.items():
         deployment["metadata"]["uid"] = f"uid-of-{name}"
     translation = translate(model_of(project(app=GUEST)), survey=Survey(Deployed(list(earlier.values()))))
-    assert of_kind(translation, "Deployment")["vpn"]["metadata"]["annotations"][REPLACES] == "uid-of-app"
+    assert of_kind(translation, "Deployment")["vpn"]["metadata"]["annotations"][REPLACES] == "1 uid-of-app"
 
 
 @pytest.mark.parametrize(

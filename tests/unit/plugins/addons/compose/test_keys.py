@@ -79,7 +79,7 @@ services:
       - {type: bind, source: ./own, target: /own, x-windlass: {host_path: true}, bind: {propagation: rslave}}
       - {type: bind, source: ./kept, target: /kept, x-windlass: {storage: writable-copy}}
       - {type: tmpfs, target: /tmp, tmpfs: {size: 1m}}
-  backup: {image: "backup:1", volumes_from: ["db:ro"], network_mode: none, scale: 2, restart: "no"}
+  backup: {image: "backup:1", volumes_from: ["db:ro"], network_mode: none, scale: 2, restart: always}
   task:
     image: task:1
     deploy: {mode: replicated-job, restart_policy: {condition: on-failure, max_attempts: 2}}

@@ -177,7 +177,7 @@ def test_a_limit_reserves_nothing():
     ("keys", "kind"),
     [
         ({}, "Deployment"),
-        ({"restart": "no"}, "Job"),
+        ({"restart": "no"}, "Deployment"),
         ({"restart": "no", "expose": [80]}, "Deployment"),
         ({"deploy": {"mode": "replicated-job"}}, "Job"),
         ({"deploy": {"mode": "global"}}, "DaemonSet"),

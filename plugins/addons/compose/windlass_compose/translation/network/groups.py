@@ -9,11 +9,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from windlass import Obj
-from windlass.objects import labels_of
 from windlass_compose.markers import (
     FILL_VOLUMES,
     GUEST_PREFIX,
-    REPLACES,
     SERVICE_LABEL,
     START_AFTER,
     STOP_SIGNAL,
@@ -191,13 +189,8 @@ def _strictest(uses: Sequence[Obj]) -> Obj:
     return strictest | {"restart": any(use.get("restart") for use in uses)}
 
 
-def record_guests(project: Project, workloads: Sequence[Obj]) -> None:
-    """Name the guests on their hosts' workloads, and have those deleted in which they ran alone, without the VPN."""
+def record_guests(workloads: Sequence[Obj]) -> None:
+    """Name the guests on their hosts' workloads."""
     for workload in workloads:
         guests = services_of(workload["spec"]["template"])[1:]
         workload["metadata"]["labels"] |= {GUEST_PREFIX + name: "true" for name in guests}
-        earlier = [
-            found for found in project.survey.deployed.workloads if labels_of(found).get(SERVICE_LABEL) in guests
-        ]
-        if uids := sorted(found["metadata"]["uid"] for found in earlier):
-            workload["metadata"].setdefault("annotations", {})[REPLACES] = " ".join(uids)

@@ -1,0 +1,80 @@
+"""Decides how often a container without a restart policy is restarted after a failure. Pure.
+
+It starts with no restarts, as in Compose, because it may be a task that must not do half of its work twice. It gets a few
+once the failure cannot be that of a task's first minute, and no limit once its revision has run like a server.
+"""
+
+from dataclasses import dataclass, field
+
+from windlass import Obj
+from windlass.clock import Age, parse_rfc3339
+from windlass.objects import annotations_of, find_condition, get_controller_of
+from windlass_compose.markers import PROVEN, RESTART_LIMITS, REVISION, UNLIMITED
+from windlass_compose.rollouts.dependencies import Observed
+from windlass_compose.rollouts.pods import is_live, state_of, statuses_of
+
+TASK_SECONDS = 60.0
+SERVER_SECONDS = 600.0
+FEW_RESTARTS = "5"
+
+
+@dataclass(slots=True)
+class Limits:
+    """The new annotations of a Deployment and its pods, and the seconds after which a limit may rise."""
+
+    annotate: list[tuple[Obj, dict[str, str | None]]] = field(default_factory=list)
+    again_seconds: list[float] = field(default_factory=list)
+
+
+def plan_limits(deployment: Obj, observed: Observed) -> Limits:
+    """Raise the limits of the containers that start with 0. The Deployment remembers servers beyond their pods."""
+    template = annotations_of(deployment["spec"]["template"])
+    declared = _parse(template.get(RESTART_LIMITS) or annotations_of(deployment).get(RESTART_LIMITS, ""))
+    undecided = {name for name, limit in declared.items() if limit == "0"}
+    recorded = set(annotations_of(deployment).get(PROVEN, "").split())
+    plan, proven = Limits(), set()
+    for pod in filter(is_live, observed.pods_of(deployment)):
+        revision, before = annotations_of(pod).get(REVISION), _parse(annotations_of(pod).get(RESTART_LIMITS, ""))
+        limits = dict(before)
+        if revision == template.get(REVISION):
+            limits = declared | {name: before[name] for name in undecided & before.keys()}
+        for status in statuses_of(pod):
+            if (name := status["name"]) not in undecided or name not in limits:
+                continue
+            seconds, key = _run_seconds(status, observed.age), f"{revision}/{name}"
+            if seconds >= SERVER_SECONDS or key in recorded:
+                limits[name] = UNLIMITED
+                proven.add(key)
+            elif limits[name] == "0" and (seconds >= TASK_SECONDS or _is_later_start(pod, status, deployment)):
+                limits[name] = FEW_RESTARTS
+            if limits[name] != UNLIMITED and state_of(status, "running"):
+                plan.again_seconds.append((TASK_SECONDS if limits[name] == "0" else SERVER_SECONDS) - seconds + 1)
+        if limits != before:
+            plan.annotate.append((pod, {RESTART_LIMITS: " ".join(map("=".join, limits.items())) or None}))
+    if proven - recorded:
+        kept = {key for key in recorded if key.startswith(f"{template.get(REVISION)}/")}
+        plan.annotate.append((deployment, {PROVEN: " ".join(sorted(proven | kept))}))
+    return plan
+
+
+def _parse(text: str) -> dict[str, str]:
+    return dict(entry.partition("=")[::2] for entry in text.split())
+
+
+def _run_seconds(status: Obj, age: Age) -> float:
+    """Return for how long a container has been running, or ran before its last exit."""
+    if started := state_of(status, "running").get("startedAt"):
+        return age(started)
+    ended = state_of(status, "terminated") or (status.get("lastState") or {}).get("terminated") or {}
+    if ended.get("reason") == "StartError" or not (ended.get("startedAt") and ended.get("finishedAt")):
+        return 0.0
+    return (parse_rfc3339(ended["finishedAt"]) - parse_rfc3339(ended["startedAt"])).total_seconds()
+
+
+def _is_later_start(pod: Obj, status: Obj, deployment: Obj) -> bool:
+    """Return whether a reboot or an eviction has started a container again. Its dependencies may not be back yet."""
+    progress = find_condition((deployment.get("status") or {}).get("conditions"), "Progressing") or {}
+    replica_set = (get_controller_of(pod) or {}).get("name")
+    is_rolled_out = progress.get("reason") == "NewReplicaSetAvailable" and f'"{replica_set}"' in progress["message"]
+    is_replacement = is_rolled_out and pod["metadata"]["creationTimestamp"] > progress["lastUpdateTime"]
+    return is_replacement or status.get("restartCount", 0) > 0

@@ -2,7 +2,7 @@
 
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted, labels_of
-from windlass_compose.markers import ATTEMPT, REPLACES, REVISION, SERVICE_LABEL, services_of
+from windlass_compose.markers import ATTEMPT, IMAGE_IDS, REPLACES, REVISION, SERVICE_LABEL, services_of
 from windlass_compose.rollouts.pods import has_condition, has_failed, is_current, number_of
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.inputs import Deployed
@@ -44,7 +44,7 @@ def _does_the_same(job: Obj, draft: Draft, template: Obj) -> bool:
     """Compare what users write, since the rest of a template differs between releases."""
     old, new = job["spec"]["template"]["spec"], template["spec"]
     has_same_process = all(old["containers"][0].get(key) == new["containers"][0].get(key) for key in PROCESS_FIELDS)
-    has_same_image = "windlass.dev/image-ids" not in annotations_of(template)  # only a tag that has moved is pinned
+    has_same_image = IMAGE_IDS not in annotations_of(template)  # only a tag that has moved is pinned
     has_same_size = job["spec"].get("completions") == draft.replicas and len(new["containers"]) == 1
     return has_same_process and has_same_image and has_same_size and _sources(old) <= _sources(new)
 

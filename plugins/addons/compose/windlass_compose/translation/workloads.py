@@ -120,7 +120,7 @@ def _dependency(target: Draft, use: Obj, workload: Obj) -> Obj:
         "condition": use.get("condition") or "service_started",
         "required": use.get("required", True),
     }
-    if host.guests:
+    if target.host or target.guests:
         dependency["container"] = target.object_name
     if dependency["condition"] == "service_healthy":
         dependency["unhealthyAfterSeconds"] = unhealthy_after_seconds(target)

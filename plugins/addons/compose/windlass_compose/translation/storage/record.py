@@ -36,10 +36,10 @@ def record_manifests(project: Project) -> list[Obj]:
 
 def parse_record(record: Obj) -> Mapping[str, Storage]:
     """Return the entries of a stored record. Raises TranslationError, since a guess could swap a service's data."""
-    known = {field.name for field in fields(Storage)}
+    known = {field.name for field in fields(Storage)} - {"kind"}
     try:
         return {
-            key: Storage(**{name: entry[name] for name in known & entry.keys()} | {"kind": Kind(entry["kind"])})
+            key: Storage(Kind(entry["kind"]), **{name: entry[name] for name in known & entry.keys()})
             for key, entry in json.loads(record["data"][KEY]).items()
         }
     except (AttributeError, KeyError, TypeError, ValueError) as error:

@@ -6,6 +6,7 @@ from windlass import Obj, RuntimeDriverError
 from windlass.aio import Deadline, every, yield_to_loop
 from windlass.plugin.interfaces.runtime import ContainerState
 from windlass_hostagent.pod_fields import log_name, restart_policy
+from windlass_hostagent.pods.config.start_order import WAITING_FOR_CONTAINER
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.failures import Failures
 from windlass_hostagent.pods.history import PodHistory
@@ -68,7 +69,7 @@ class Starter:
         if waiting.reason == "CrashLoopBackOff":
             message = f"Back-off restarting failed container {name} in pod {log_name(pod)}"
             self._context.event(pod, "Warning", "BackOff", message, name)
-        else:
+        elif waiting.reason != WAITING_FOR_CONTAINER:
             self._context.event(pod, "Warning", "Failed", f"Error: {waiting.message}", name)
 
     def due(self, starts: Sequence[ContainerStart]) -> list[ContainerStart]:

@@ -197,6 +197,25 @@ async def test_a_tenant_neither_joins_a_network_nor_adds_names_to_it(cluster, de
     assert await cluster.resolve("shop/web", "db") == await cluster.resolve("eve/db", "web") == []
 
 
+def test_services_on_dockers_default_bridge_reach_each_other(cluster):
+    for name in ("one", "two"):
+        cluster.apply(name, {"web": {"network_mode": "bridge"}, "db": {}})
+    assert cluster.admits("one/web", "two/web")
+    assert not cluster.admits("one/web", "one/db")
+
+
+def test_only_a_named_network_is_worth_a_warning_about_its_label():
+    model = model_of({"services": {"web": {"image": "a", **on("web", "default")}}, "networks": {"web": NAMED}})
+    annotations = translate(model).manifests[0]["metadata"]["annotations"]
+    assert annotations == {"windlass.dev/adds-labels": "external.network.compose.windlass.dev/web"}
+
+
+def test_other_pods_get_the_responses_of_the_specification(cluster):
+    cluster.apply("shop", {"web": {}})
+    cluster.attached["10.244.0.99"] = "shop", ["app"]
+    assert Resolver(cluster.view, Zone()).scope_of("10.244.0.99") is None
+
+
 def test_pods_of_the_previous_release_stay_connected(cluster):
     cluster.apply("new", {"web": on("web", "default")}, {"web": EXTERNAL})
     external, own = (

@@ -23,6 +23,13 @@ async def test_the_labels_of_another_project_stay(api, reported, expected):
     assert (await api.get(PATH))["metadata"]["labels"].keys() & {"a", "b"} == expected
 
 
+async def test_the_label_of_another_manager_is_not_adopted(api):
+    await send(api, namespace("a", reported=None), query="fieldManager=other")
+    await send(api, namespace("b"))
+    await send(api, namespace(reported=None), query="fieldManager=other")
+    assert (await api.get(PATH))["metadata"]["labels"].keys() & {"a", "b"} == {"b"}
+
+
 async def test_a_user_who_may_not_add_them_is_told_what_to_ask_for(api):
     await bind(api, "edit")
     await send(api, namespace("has"))

@@ -167,6 +167,31 @@ def test_a_moved_directory_is_followed_once_the_user_confirms_it(shop, tmp_path,
     assert shop.place() == moved / "data"
 
 
+def test_a_path_beside_the_project_is_followed_only_if_it_has_moved_too(shop, tmp_path):
+    services, elsewhere = {"web": ["../shared:/data"]}, tmp_path / "new/shop"
+    shop.write("../shared/file")
+    shop.apply(services, "one")
+    shop.apply(services, "one", elsewhere, take_over=True)
+    assert shop.place() == tmp_path / "shared"
+    shutil.rmtree(tmp_path / "shared")
+    shop.apply(services, "one", elsewhere, take_over=True)
+    assert shop.place() == tmp_path / "new/shared"
+
+
+def test_a_host_path_from_a_laptop_is_on_the_projects_node(shop):
+    shop.write("conf/a.conf")
+    shop.apply({"web": ["./conf:/conf:ro"]})
+    shop.apply(DATA, "one")
+    shop.apply({"web": ["/srv/data:/data"]})
+    assert shop.node() == "one"
+
+
+def test_a_setting_that_repeats_the_parents_storage_changes_nothing(shop, tmp_path):
+    shop.apply(DATA, "one")
+    shop.apply({"web": bind("./data/sub", "node")}, "", tmp_path)
+    assert shop.place() == shop.directory / "data/sub"
+
+
 def test_the_setting_switches_and_names_the_data_that_stays_behind(shop, tmp_path):
     nested = {"second": ["./data/sub:/data"]}
     shop.apply(DATA | nested)
@@ -291,6 +316,12 @@ def test_a_project_of_the_previous_release_keeps_its_storage(old, node):
     assert (old.place("/cache", "tool"), old.place("/media", "tool")) == ((CLAIM, "cache/tool"), Path("/srv/media"))
     assert storage()["web"] == before["web"]
     assert old.node("tool") != "two"
+
+
+def test_a_host_path_of_the_previous_release_is_kept_from_another_directory(old):
+    mount = {"type": "bind", "source": "./media", "target": "/media", "x-windlass": {"host_path": True}}
+    old.apply({"tool": [mount]})
+    assert old.place("/media", "tool") == Path("/srv/media")
 
 
 def test_the_claim_of_a_deleted_project_of_the_previous_release_is_used_again(old):

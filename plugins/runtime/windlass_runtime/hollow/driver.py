@@ -425,7 +425,7 @@ class HollowDriver:
 
     async def inspect_image(self, image: str) -> Obj | None:
         """Return an empty description of a local image."""
-        return await self.image_status(image) and {"Config": {}}
+        return {"Config": {}} if await self.image_status(image) else None
 
     async def list_images(self) -> Sequence[Image]:
         """Return the local images."""

@@ -451,7 +451,7 @@ class ProcessDriver:
     async def inspect_image(self, image: str) -> Obj | None:
         """Return what a local image declares."""
         found = await asyncio.to_thread(self._images.find, image)
-        return found and {"Config": found.config, "RepoDigests": [found.reference] if found.digest else []}
+        return {"Config": found.config, "RepoDigests": [found.reference] if found.digest else []} if found else None
 
     async def list_images(self) -> Sequence[Image]:
         """List local images."""

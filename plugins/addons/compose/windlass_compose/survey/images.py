@@ -125,7 +125,9 @@ def resolve_images(services: Sequence[Service], applied: Sequence[Service]) -> t
         found = {one.id: one for one in service.inspections if one.description is not None}
         if facts := _inspected(service, found) if found else _remembered(service):
             images[service.name] = facts
-        if len(found) > 1:
+        # One pulled image has another id on each architecture.
+        digests = [set((one.description or {})["RepoDigests"]) for one in found.values()]
+        if len(found) > 1 and not set.intersection(*digests):
             nodes = ", ".join(one.node for one in found.values())
             text = f"the nodes {nodes} have different images of this name; pull or import it on all of them"
             warnings.append(f"services.{service.name}.image: {text}")
@@ -182,7 +184,7 @@ def _inspected(service: Service, found: Mapping[str, Inspection]) -> ImageFacts:
 
 def _declared(image: str, config: Obj) -> ImageFacts:
     check = config.get("Healthcheck") or {}
-    healthcheck = {key: f"{check[name]}ns" for name, key in DURATIONS.items() if check.get(name, 0) > 0}
+    healthcheck: Obj = {key: f"{check[name]}ns" for name, key in DURATIONS.items() if check.get(name, 0) > 0}
     healthcheck |= {name.lower(): check[name] for name in ("Test", "Retries") if check.get(name)}
     if healthcheck.get("test") == ["NONE"]:  # unlike the file's `disable`, it does not turn off waiting for a port
         del healthcheck["test"]

@@ -1,5 +1,8 @@
 """`windlass apply` has simulated nodes inspect a project's images."""
 
+import asyncio
+import threading
+
 import pytest
 
 from tests.integration.plugins.cli.test_apply_command import cluster, error_of, names, run  # noqa: F401
@@ -9,6 +12,7 @@ from tests.support.waiting import wait_until
 from windlass import RuntimeDriverError
 from windlass.client.manifests import apply_manifests
 from windlass.plugin.interfaces.runtime import Image
+from windlass_compose.survey import inspection
 from windlass_runtime.hollow.driver import HollowDriver
 
 OLD, NEW = "sha256:" + "a" * 64, "sha256:" + "b" * 64
@@ -74,6 +78,24 @@ def test_an_image_that_cannot_be_pulled_changes_nothing(cluster, tags):  # noqa:
     assert "cannot pull db:1" in error_of("apply", "-f", ".", "-O", "pull=always")
     assert "must be one of always" in error_of("apply", "-f", ".", "-O", "pull=often")
     assert "has no service bd" in error_of("apply", "-f", ".", "-O", "renew-anon-volumes=bd")
+
+
+def test_a_slow_pull_is_reported(cluster, tags, monkeypatch):  # noqa: F811
+    async def pull_image(_self, image, _auth=None):
+        await asyncio.to_thread(is_reported.wait, 120)
+        tags[image] = NEW
+
+    def report(line):
+        lines.append(line)
+        is_reported.set()
+
+    lines, is_reported = [], threading.Event()
+    monkeypatch.setattr(HollowDriver, "pull_image", pull_image)
+    monkeypatch.setattr(inspection, "QUIET_SECONDS", 0)
+    monkeypatch.setattr(inspection, "PROGRESS_SECONDS", 0)
+    specs = {"slow": inspection.inspecting_spec("slow:1", "IfNotPresent", {})}
+    assert cluster.run(lambda client: inspection.inspect_images(client, "default", specs, report))["slow"].id == NEW
+    assert lines == ['Pulling image "slow:1"']
 
 
 def test_the_api_server_cannot_drop_an_images_volume(cluster, tags):  # noqa: F811

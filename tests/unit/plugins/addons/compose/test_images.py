@@ -136,6 +136,11 @@ def test_nodes_with_different_images_cause_one_rollout(old, new):
     assert template(deploy({}, *mixed, after=moved)) == template(moved)
 
 
+def test_architectures_of_one_image_are_no_difference():
+    other = replace(found({}), node="two", id=NEW)
+    assert deploy({}, found({}), other).warnings == []
+
+
 def test_without_a_node_the_record_counts():
     first, silent = deploy({}, found(DATA | CHECK)), Inspection(problem="node one does not respond")
     again = deploy({}, silent, after=first)

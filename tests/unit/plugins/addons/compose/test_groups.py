@@ -105,6 +105,7 @@ def test_a_guests_host_name_leads_to_the_shared_pod():
     policy = of_kind(translation, "NetworkPolicy")["app"]["spec"]
     assert of_kind(translation, "Service")["app--http"]["spec"]["selector"].items() <= labels.items()
     assert policy["podSelector"]["matchLabels"].items() <= labels.items()
+    assert policy["policyTypes"] == ["Ingress"]
     assert policy["ingress"] == [{"ports": [{"port": 81, "protocol": "TCP"}]}]
 
 

@@ -11,8 +11,9 @@ PATH = "/api/v1/namespaces/shop"
 
 
 def namespace(*labels, reported=""):
-    annotations = {} if reported is None else {"windlass.dev/adds-labels": reported}
-    metadata = {"name": "shop", "labels": dict.fromkeys(labels, "true"), "annotations": annotations}
+    metadata = {"name": "shop", "labels": dict.fromkeys(labels, "true")}
+    if reported is not None:
+        metadata["annotations"] = {"windlass.dev/adds-labels": reported}
     return json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
 
 
@@ -26,7 +27,7 @@ async def test_the_labels_of_another_project_stay(api, reported, expected):
 async def test_the_label_of_another_manager_is_not_adopted(api):
     await send(api, namespace("a", reported=None), query="fieldManager=other")
     await send(api, namespace("b"))
-    await send(api, namespace(reported=None), query="fieldManager=other")
+    await send(api, namespace("c", reported=None), query="fieldManager=other")
     assert (await api.get(PATH))["metadata"]["labels"].keys() & {"a", "b"} == {"b"}
 
 

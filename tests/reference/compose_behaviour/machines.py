@@ -35,6 +35,7 @@ DOCKER_OPTIONS = (f"--host-gateway-ip={ADDRESS}", "--default-address-pool=base=1
 
 @dataclass
 class Machine:
+    side: str
     root: Path
     environment: dict[str, str]
     """With it, `compose` is the program under test."""
@@ -89,9 +90,9 @@ def machine(side):
             "KUBECONFIG": str(root / "data/admin.kubeconfig"),
             **SHORT_LIVED_GO,
         }
-        created = Machine(root, environment, dockerd, public, private)
+        created = Machine(side, root, environment, dockerd, public, private)
         created.load(images.image(images.BUSYBOX, {}))
-        command = [_docker_compose()] if side == COMPOSE else stack.enter_context(_windlass(created, side))
+        command = [_docker_compose()] if side == COMPOSE else stack.enter_context(_windlass(created))
         (root / "bin/compose").write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
         (root / "bin/compose").chmod(0o755)
         yield created
@@ -102,16 +103,18 @@ def _docker_compose():
 
 
 @contextmanager
-def _windlass(machine, runtime):
-    """Run a cluster with the default settings, and yield the command line of `windlass compose`."""
+def _windlass(machine):
+    """Run a cluster, and yield the command line of `windlass compose`."""
     socket = str(machine.root / "commands.sock")
     server = [sys.executable, "-m", preloaded.__name__, socket]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-    machine.cluster = Cluster(machine.root / "data", 6443, machine.environment, runtime=runtime)
+    (config := machine.root / "windlass.toml").write_text("[hostagent]\nmax_pods = 250\n")
+    options = {"runtime": machine.side, "extra": ["--config", str(config)]}
+    machine.cluster = Cluster(machine.root / "data", 6443, machine.environment, **options)
     try:
         with subprocess.Popen(server, cwd=ROOT, env=machine.environment, **pipes) as process:
             machine.cluster.up()
-            if runtime == PROCESS:
+            if machine.side == PROCESS:
                 archive = machine.root / "busybox.tar"
                 archive.write_bytes(docker_archive(images.image(images.BUSYBOX, {})))
                 machine.cluster.windlass("images", "import", str(archive))

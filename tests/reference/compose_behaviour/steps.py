@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from tests.reference.compose_behaviour import images
-from tests.reference.compose_behaviour.machines import ADDRESS
+from tests.reference.compose_behaviour.machines import ADDRESS, PROCESS
 from tests.reference.compose_behaviour.scenarios import compose_file, patched
 from tests.support.registries import packed
 
@@ -65,7 +65,9 @@ class Project:
                 actions[kind](argument)
             else:
                 self._observe(number, kind, argument)
-        self._shell("compose --profile '*' down --remove-orphans --timeout 0")
+        # Idle containers of the process runtime cost less than their removal.
+        if self.machine.side != PROCESS or "healthcheck" in str(self.model):
+            self._shell("compose --profile '*' down --remove-orphans --timeout 0")
         return self.outcome
 
     def _observe(self, number, kind, script):

@@ -147,3 +147,21 @@ images/failed-build:
   - step: 3
     script: show app
     result: exit 0
+images/moved-tag-and-crash:
+  digest: ccfff5ce6e91
+  steps:
+  - step: 2
+    script: compose up -d && await app start
+    result: exit 0
+  - step: 4
+    script: echo 1 >out/app.exit; await app start 2
+    result: exit 0
+  - step: 5
+    script: show app
+    result: |-
+      app:1
+      app:start
+      app:exit 1
+      app:1
+      app:start
+      exit 0

@@ -232,3 +232,42 @@ networks/port-of-a-project:
   - step: 6
     script: get $HOST:$PORT
     result: app 3
+networks/mode-service-with-port:
+  digest: 5309a03313d0
+  steps:
+  - step: 1
+    script: compose up -d
+    result: exit 1
+  - step: 2
+    script: show app
+    result: exit 0
+networks/sysctl-of-the-machine:
+  digest: 4b66b33f750c
+  steps:
+  - step: 1
+    script: compose up -d
+    result: exit 1
+  - step: 2
+    script: show app
+    result: exit 0
+networks/port-of-a-stopped-project:
+  digest: e874dec767aa
+  steps:
+  - step: 1
+    script: compose -p $PROJECT-first up -d && compose -p $PROJECT-first stop
+    result: exit 0
+  - step: 2
+    script: compose up -d
+    result: exit 0
+  - step: 3
+    script: compose -p $PROJECT-first down
+    result: exit 0
+networks/embedded-resolver:
+  digest: 9502dfe20840
+  steps:
+  - step: 1
+    script: compose up -d
+    result: exit 0
+  - step: 2
+    script: await app start
+    result: exit 0

@@ -233,3 +233,18 @@ process/hooks:
       app:pre_stop
       app:stop
       exit 0
+process/devices:
+  digest: 9fa44083e0c3
+  steps:
+  - step: 1
+    script: compose up -d && await app start
+    result: exit 0
+  - step: 2
+    script: show app
+    result: |-
+      app:3
+      app:start
+      exit 0
+  - step: 4
+    script: compose up -d
+    result: exit 1

@@ -173,3 +173,18 @@ restart/wait-for-failure:
   - step: 1
     script: compose up -d --wait
     result: exit 1
+restart/failed-one-shot:
+  digest: 689f0d6b4c8c
+  steps:
+  - step: 1
+    script: compose up --exit-code-from seed
+    result: exit 1
+  - step: 2
+    script: compose up --exit-code-from seed
+    result: exit 1
+  - step: 3
+    script: show seed
+    result: |-
+      seed:ran
+      seed:ran
+      exit 0

@@ -65,3 +65,8 @@ failed-build:
   files: {app/Dockerfile: "FROM localhost/busybox:1\nCOPY missing /\n"}
   services: {app: {build: app}}
   steps: [compose build, compose up -d --build, out: show app]
+
+moved-tag-and-crash:
+  source: spec/05-services.md#restart
+  services: {app: {image: $IMAGE, restart: always, script: echo $BUILD; exec mortal}}
+  steps: [load: {Env: [BUILD=1]}, compose up -d && await app start, load: {Env: [BUILD=2]}, echo 1 >out/app.exit; await app start 2, out: show app]

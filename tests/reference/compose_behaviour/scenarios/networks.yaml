@@ -129,3 +129,23 @@ port-of-a-project:
     - compose -p $PROJECT-first down
     - V=3 compose up -d
     - see: get $HOST:$PORT
+
+mode-service-with-port:
+  source: spec/05-services.md#network_mode
+  services: {vpn: {}, app: {network_mode: "service:vpn", ports: ["$PORT:80"]}}
+  steps: [compose up -d, out: show app]
+
+sysctl-of-the-machine:
+  source: spec/05-services.md#sysctls
+  services: {app: {sysctls: {vm.no_such_setting: 1}}}
+  steps: [compose up -d, out: show app]
+
+port-of-a-stopped-project:
+  source: spec/05-services.md#ports
+  services: {app: {ports: ["$PORT:80"]}}
+  steps: [compose -p $PROJECT-first up -d && compose -p $PROJECT-first stop, compose up -d, compose -p $PROJECT-first down]
+
+embedded-resolver:
+  source: spec/06-networks.md
+  services: {app: "until nslookup -type=a app. 127.0.0.11 >/dev/null; do sleep 0.5; done"}
+  steps: [compose up -d, await app start]

@@ -120,3 +120,12 @@ hooks:
       post_start: [command: [sh, -c, say post_start; touch /tmp/hooked]]
       pre_stop: [command: [say, pre_stop]]
   steps: [compose up -d, await app start, compose stop, out: show app]
+
+devices:
+  source: spec/05-services.md#devices
+  services: {app: {devices: ["/dev/zero:/dev/card"], first: head -c 3 /dev/card | wc -c}}
+  steps:
+    - compose up -d && await app start
+    - out: show app
+    - edit: {services: {app: {devices: [/dev/no-such-device]}}}
+    - compose up -d

@@ -72,3 +72,11 @@ wait-for-failure:
   source: issues/10596
   services: {app: {script: exit 3, healthcheck: {test: "false", interval: 1s, retries: 1000}}}
   steps: [compose up -d --wait]
+
+failed-one-shot:
+  source: spec/05-services.md#restart
+  services: {seed: {script: say ran; exit 1}}
+  steps:
+    - compose up --exit-code-from seed
+    - compose up --exit-code-from seed
+    - out: show seed

@@ -53,6 +53,10 @@ def docker(tmp_path, monkeypatch):
     return FakeDocker(tmp_path / "bin")
 
 
+def volumes_of(cluster, project):  # noqa: F811
+    return cluster.list("persistentvolumes", label_selector=f"compose.windlass.dev/project={project}")
+
+
 def bound_volume(cluster, namespace, claim="data"):  # noqa: F811
     def bound():
         return [found for found in cluster.list("persistentvolumes") if is_bound_to(found)]
@@ -89,7 +93,7 @@ def test_a_docker_volume_is_used_again_after_every_kind_of_deletion(cluster, doc
     assert f"persistentvolume/{first['metadata']['name']} kept: {note}" in run("delete", "-f", "shop")
     deleted = run("delete", "-f", "shop", "--delete-data")
     assert f"persistentvolume/{first['metadata']['name']} deleted: {note}" in deleted
-    assert names(cluster, "persistentvolumes") == set()
+    assert volumes_of(cluster, "shop") == []
 
 
 async def no_nodes(_client):
@@ -121,7 +125,7 @@ def test_the_compose_commands_report_what_they_take_and_leave(cluster, docker): 
     docker.prints(ps="")
     run(*compose("start"))
     assert run(*compose("down", "-v"))[-1].startswith("Volume data released: the Docker volume blog_data stays")
-    wait_until(lambda: not names(cluster, "persistentvolumes"))
+    wait_until(lambda: not volumes_of(cluster, "blog"))
 
 
 def container(name, project, mounts):

@@ -74,9 +74,14 @@ def test_an_anonymous_volume_is_that_of_the_services_first_container():
     ]
     translation = applied(docker(ANONYMOUS, OTHER, containers=containers), ["/data/"])
     assert volume_of(translation)["local"]["path"] == f"/docker/{ANONYMOUS}"
-    assert translation.warnings == [
-        f"services.db.volumes: the Docker volume {OTHER}, which shop-db-2 has at /data, is not used"
-    ]
+    (warning,) = translation.warnings
+    assert warning.startswith(f"services.db.volumes: the Docker volume {OTHER} of shop-db-2:/data is not used")
+
+
+def test_a_renewed_anonymous_volume_starts_empty():
+    facts = docker(ANONYMOUS, containers=[replace(STOPPED, volumes={"/data": ANONYMOUS})])
+    model = model_of({"services": {"db": {"image": "db", "volumes": ["/data"]}}})
+    assert not of_kind(translate(model, survey=Survey(docker=facts, renewed=["db"])), "PersistentVolume")
 
 
 def test_another_project_name_in_this_directory_is_reported():

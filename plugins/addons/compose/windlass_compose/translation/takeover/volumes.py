@@ -81,6 +81,8 @@ def _uses(project: Project, docker: Docker) -> Iterator[_Use]:
 
 def _inherited(project: Project, docker: Docker, service: str, target: str) -> str:
     """Return the volume that Compose would pass on from the service's first container."""
+    if service in project.survey.renewed:
+        return ""
     owner = (project.model["name"], service)
     own = (found for found in docker.containers if (found.project, found.service) == owner and not found.is_one_off)
     return next((found.volumes[target] for found in own if target in found.volumes), "")
@@ -215,8 +217,8 @@ def _warn_of_others(project: Project, docker: Docker, known: Collection[str]) ->
             if container.volumes and not project.survey.deployed.workloads:
                 advice = "its volumes are used only by a project of that name"
                 project.warn("name", f"Docker Compose has run this directory as {container.project}; {advice}")
-        elif container.service in project.drafts and not container.is_one_off:
+        elif (draft := project.drafts.get(container.service)) and not container.is_one_off:
+            why = "" if draft.image else ", as long as the image's VOLUMEs are not known"
             for target, name in container.volumes.items():
                 if _ANONYMOUS.fullmatch(name) and name not in known:
-                    text = f"the Docker volume {name}, which {container.name} has at {target}, is not used"
-                    project.drafts[container.service].warn("volumes", text)
+                    draft.warn("volumes", f"the Docker volume {name} of {container.name}:{target} is not used{why}")

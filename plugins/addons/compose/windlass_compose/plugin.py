@@ -20,6 +20,7 @@ OPTIONS = {
     "project-directory": "the directory that relative paths start from, instead of that of the first file",
     "profile": "a profile to enable, instead of COMPOSE_PROFILES; repeatable",
     "env-file": "a file of variables, instead of COMPOSE_ENV_FILES or .env; repeatable",
+    "traefik": "true serves the routers in Traefik's labels with the ingress, until it is set to false",
     "pull": "when to pull images before deploying, instead of `pull_policy`: always, missing or never",
     "renew-anon-volumes": "a service whose anonymous volumes are replaced by empty ones, or * for all; repeatable",
 }

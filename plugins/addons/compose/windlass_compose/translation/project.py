@@ -14,7 +14,6 @@ from windlass_compose.translation.network.discovery import add_names
 from windlass_compose.translation.network.groups import find_groups, merge_groups, record_guests
 from windlass_compose.translation.network.networks import add_networks, namespace_manifest
 from windlass_compose.translation.network.ports import add_waiting
-from windlass_compose.translation.network.traefik.ingresses import add_routers, record_option
 from windlass_compose.translation.placement import add_placement, colocate
 from windlass_compose.translation.process import add_lifecycle, add_process
 from windlass_compose.translation.resources import add_resources
@@ -23,6 +22,7 @@ from windlass_compose.translation.storage.choice import choose_storage
 from windlass_compose.translation.storage.mounts import add_mounts
 from windlass_compose.translation.storage.record import record_manifests
 from windlass_compose.translation.takeover.volumes import take_over
+from windlass_compose.translation.traefik.ingresses import add_routers, record_option
 from windlass_compose.translation.workloads import add_metadata, build_workload, choose_kind
 
 MAX_SERVICES = 250

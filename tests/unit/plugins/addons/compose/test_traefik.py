@@ -7,7 +7,7 @@ import pytest
 from tests.support.compose import model_of, of_kind, translated
 from windlass_compose.translation import TranslationError, translate
 from windlass_compose.translation.inputs import Deployed, HostPort, ImageFacts, Survey
-from windlass_compose.translation.network.traefik.rules import Match, RouterError, parse_rule
+from windlass_compose.translation.traefik.rules import Match, RouterError, parse_rule
 from windlass_network.ingress.certificates import read_certificate
 from windlass_network.ingress.model import Cluster
 from windlass_network.ingress.plan import plan_ingress

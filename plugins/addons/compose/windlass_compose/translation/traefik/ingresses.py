@@ -13,10 +13,10 @@ from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.inputs import TranslationError
 from windlass_compose.translation.names import digest_of, object_name
 from windlass_compose.translation.network.ports import ACME, NGINX, add_backend
-from windlass_compose.translation.network.traefik.proxy import Proxy, below, is_false, is_proxy, options_of, sections
-from windlass_compose.translation.network.traefik.routers import Router, read_router
-from windlass_compose.translation.network.traefik.rules import Match
 from windlass_compose.translation.storage.files import add_secret
+from windlass_compose.translation.traefik.proxy import Proxy, below, is_false, is_proxy, options_of, sections
+from windlass_compose.translation.traefik.routers import Router, read_router
+from windlass_compose.translation.traefik.rules import Match
 
 LIKE_TRAEFIK = {"proxy-body-size": "0", "proxy-request-buffering": "off", "proxy-read-timeout": "3600"}
 HTTP_PORT = 80

@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.network.ports import declared_ports
-from windlass_compose.translation.network.traefik.middlewares import Effects, effects_of, local_name
-from windlass_compose.translation.network.traefik.proxy import (
+from windlass_compose.translation.traefik.middlewares import Effects, effects_of, local_name
+from windlass_compose.translation.traefik.proxy import (
     Options,
     Proxy,
     below,
@@ -15,7 +15,7 @@ from windlass_compose.translation.network.traefik.proxy import (
     items,
     sections,
 )
-from windlass_compose.translation.network.traefik.rules import Match, RouterError, parse_rule
+from windlass_compose.translation.traefik.rules import Match, RouterError, parse_rule
 
 PLACEHOLDER_PORT = 80
 PROTOCOLS = {"http": "HTTP", "https": "HTTPS", "h2c": "GRPC"}

@@ -4,8 +4,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import ip_network
 
-from windlass_compose.translation.network.traefik.proxy import Options, items, sections
-from windlass_compose.translation.network.traefik.rules import RouterError
+from windlass_compose.translation.traefik.proxy import Options, items, sections
+from windlass_compose.translation.traefik.rules import RouterError
 
 CONVENIENCES = ("compress", "headers", "contenttype", "retry", "errors", "circuitbreaker", "buffering")
 """The middlewares that deny no client. Any other one that is not translated rejects its router."""

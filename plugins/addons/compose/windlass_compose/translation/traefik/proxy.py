@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from windlass import Obj
-from windlass_compose.translation.network.traefik.rules import RouterError
+from windlass_compose.translation.traefik.rules import RouterError
 
 USUAL_PORTS = {"web": 80, "http": 80, "websecure": 443, "web-secure": 443, "https": 443}
 _IMAGE = re.compile(r"(.*/)?traefik([:@][^/]*)?")

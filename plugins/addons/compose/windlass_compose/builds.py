@@ -3,7 +3,8 @@
 import json
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -72,10 +73,21 @@ async def build_images(
 async def last_build(client: Client, namespace: str, service: str) -> str:
     """Return the reference of a service's latest build, or '' if the cluster has none. Raises ApiError."""
     try:
-        response = await client.raw("HEAD", f"/v2/{namespace}/{image_name(service)}/manifests/{TAG}")
+        response = await client.raw("HEAD", _tag_path(namespace, service))
     except NotFoundError:
         return ""
     return str(PushedReference(namespace, image_name(service), digest=response.headers["docker-content-digest"]))
+
+
+async def forget_builds(client: Client, namespace: str, services: Iterable[str]) -> None:
+    """Delete the latest builds of services. One that is in use only loses its tag. Raises ApiError."""
+    for service in services:
+        with suppress(NotFoundError):
+            await client.raw("DELETE", _tag_path(namespace, service))
+
+
+def _tag_path(namespace: str, service: str) -> str:
+    return f"/v2/{namespace}/{image_name(service)}/manifests/{TAG}"
 
 
 def _local_name(model: Table, name: str) -> str:

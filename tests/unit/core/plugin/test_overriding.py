@@ -49,7 +49,7 @@ def register_routes():
 COMMANDS = """
 import click, windlass
 
-NAMES = ("apply", "create", "dashboard", "doctor", "status", "version")
+NAMES = ("apply", "compose", "create", "dashboard", "doctor", "status", "version")
 register_commands = windlass.hookimpl(lambda: [click.Command(name, help="Mine.") for name in NAMES])
 """
 
@@ -120,7 +120,7 @@ def test_a_command_wins_unless_the_first_release_had_it(tmp_path, monkeypatch):
     monkeypatch.setenv(PLUGINS_VARIABLE, str(tmp_path))
     monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path))
     monkeypatch.setattr("windlass.plugin.loading.discovery.probe_import", lambda *_, **__: None)
-    for name in ("apply", "create", "dashboard", "doctor"):
+    for name in ("apply", "compose", "create", "dashboard", "doctor"):
         result = CliRunner().invoke(cli, [name, "--help"])
         assert "Mine." in result.stdout
         assert f"warning: plugin old overrides the built-in command {name}" in result.stderr

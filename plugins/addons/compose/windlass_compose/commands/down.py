@@ -4,6 +4,7 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from importlib.util import find_spec
 
 import click
 
@@ -32,11 +33,13 @@ _OF_BIND_MOUNTS = re.compile(r"(project|host)--(?![0-9a-f]{6}).*")
 @flag("--remove-orphans", "Also remove the services that the files no longer have.")
 @timeout_option
 @take_over_option
-@ignored("--rmi", has_value=True)
+@click.option(
+    "--rmi", type=click.Choice(["local", "all"]), help="Also delete built images; local keeps those with `image`."
+)
 @services_argument
 @click.pass_obj
 def down_command(
-    target: Target, names: Sequence[str], timeout: int | None, *, volumes: bool, remove_orphans: bool
+    target: Target, names: Sequence[str], timeout: int | None, rmi: str | None, *, volumes: bool, remove_orphans: bool
 ) -> None:
     """Stop and remove services. Their volumes are kept without -v."""
     services = enabled(target, names)
@@ -45,6 +48,8 @@ def down_command(
     if not services and not names and not volumes:
         report(f'warning: project "{target.name}" has no services to remove')
     claims = _remove(target, services, timeout, is_whole=not names)
+    if rmi and target.has_files:
+        _delete_builds(target, names, has_named=rmi == "all")
     mounted = {claim for service in services for claim in claims_of(service.workload["spec"]["template"])}
     claims = [claim for claim in claims if _is_volume(target, claim.name) and (not names or claim.name in mounted)]
     if volumes and claims:
@@ -99,6 +104,16 @@ def _remove(target: Target, services: Sequence[Service], timeout: int | None, *,
     for service in services:
         report(f"Service {service.name} removed")
     return [result for result in owned if result.kind == "PersistentVolumeClaim"]
+
+
+def _delete_builds(target: Target, names: Sequence[str], *, has_named: bool) -> None:
+    """Delete built images, so that the next `up` builds again. The nodes remove pulled ones when they need the space."""
+    services = {name: target.project.model["services"][name] for name in names or target.project.model["services"]}
+    built = [name for name, service in services.items() if "build" in service and (has_named or "image" not in service)]
+    if built and find_spec("windlass_images"):
+        from windlass_compose.builds import forget_builds  # noqa: PLC0415 - few projects build
+
+        target.scope.run(lambda client: forget_builds(client, target.scope.namespace, built))
 
 
 def _is_volume(target: Target, claim: str) -> bool:

@@ -2,6 +2,7 @@
 
 import signal
 from collections.abc import Sequence
+from functools import partial
 from pkgutil import resolve_name
 from typing import Any
 
@@ -51,7 +52,12 @@ class ComposeGroup(click.Group):
         return resolve_name(f"{__package__}.{module}:{cmd_name}_command") if module else None
 
     def invoke(self, ctx: click.Context) -> Any:
-        """Run a command."""
+        """Run a command. It can clean up after both signals, even in a background job, which inherits ignoring SIGINT."""
+        ctx.call_on_close(
+            partial(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        )
+        terminated = signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
+        ctx.call_on_close(partial(signal.signal, signal.SIGTERM, terminated))
         try:
             return super().invoke(ctx)
         except click.UsageError as error:

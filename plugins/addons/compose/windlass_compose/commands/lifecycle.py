@@ -32,6 +32,8 @@ from windlass_compose.translation.names import object_name
 
 MIN_GRACE_SECONDS = 1
 """With less, a pod would be removed while its container still runs."""
+NODE_SECONDS = 120
+"""How long a node may take to remove a pod after its grace period."""
 
 
 @click.command("stop")
@@ -79,10 +81,10 @@ def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_time
 
 @click.command("restart")
 @flag("--no-deps", "Do not restart the services that depend on these with `restart: true`.")
-@ignored("-t --timeout", has_value=True)
+@timeout_option
 @services_argument
 @click.pass_obj
-def restart_command(target: Target, names: Sequence[str], *, no_deps: bool) -> None:
+def restart_command(target: Target, names: Sequence[str], timeout: int | None, *, no_deps: bool) -> None:
     """Replace the containers of services, without reading changes of the file."""
     services = enabled(target, names)
     if names and target.has_files and not no_deps:
@@ -94,6 +96,9 @@ def restart_command(target: Target, names: Sequence[str], *, no_deps: bool) -> N
             }
             chosen += [other for other, use in uses.items() if use.get("restart") and other not in chosen]
         services = target.services(chosen)
+    if timeout is not None and services:  # a rollout would give the old containers their usual time
+        stop(target, services, timeout)
+        services = target.services([service.name for service in services])
     _start_again(target, services)
 
 
@@ -148,20 +153,22 @@ def stop(target: Target, services: Iterable[Service], timeout_seconds: int | Non
         for needed in active.keys() & {object_name(entry["service"]) for entry in dependencies_of(service.workload)}:
             order.add(needed, key)
     order.prepare()
-    pending: set[str] = set()
+    deadlines: dict[str, float] = {}
     while order.is_active():
         for key in order.get_ready():
             if timeout_seconds is not None:
                 delete_pods(target, [one.pod for one in active[key].containers if one.pod], timeout_seconds)
             patch(target, active[key].workload, stopping(active[key].workload))
-            pending.add(key)
+            usual = active[key].workload["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]
+            deadlines[key] = time.monotonic() + max(usual, timeout_seconds or 0) + NODE_SECONDS
         time.sleep(waiting.POLL_SECONDS)
-        for key in pending - {
-            key for pod in target.objects([PODS]) if not is_finished(pod) for key in services_of(pod)
-        }:
+        running = {key for pod in target.objects([PODS]) if not is_finished(pod) for key in services_of(pod)}
+        for key in deadlines.keys() - running:
             report(f"Service {active[key].name} stopped")
-            pending.remove(key)
+            del deadlines[key]
             order.done(key)
+        if late := [active[key].name for key, deadline in deadlines.items() if time.monotonic() > deadline]:
+            raise WindlassError(f"service {late[0]} has not stopped; check its node with `windlass status`")
 
 
 def delete_pods(target: Target, pods: Sequence[Obj], timeout_seconds: int | None) -> None:

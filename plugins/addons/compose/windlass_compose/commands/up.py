@@ -1,7 +1,6 @@
 """`compose up`."""
 
 import asyncio
-import os
 import signal
 import sys
 from collections.abc import Sequence
@@ -200,15 +199,12 @@ def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
         if aborts or given["abort_on_container_failure"]:
             await asyncio.to_thread(lambda: stop(target, target.services(up.names), given["timeout"]))
 
-    handler = signal.signal(signal.SIGTERM, lambda *_: os.kill(os.getpid(), signal.SIGINT))
     try:
         target.scope.run(lambda client: logs.follow(client, earlier, lambda: watch(client)))
     except KeyboardInterrupt:
         report("Stopping. Press Ctrl-C again to leave that to the cluster.")
         stop(target, target.services(up.names), given["timeout"])
         raise
-    finally:
-        signal.signal(signal.SIGTERM, handler)
     if not (aborts or given["abort_on_container_failure"]):
         return 0
     codes = [one.exit_code for one in exited.values() if not source or one.key == object_name(source)]

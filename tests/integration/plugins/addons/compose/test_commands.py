@@ -99,6 +99,7 @@ def test_attached_up_returns_a_services_exit_code(project):
     write("compose.yaml", f"{WEB}  tests: {{image: tests, {exits}}}\n")
     assert invoke("compose", "up", "-t", "0", "--exit-code-from", "tests").exit_code == 7
     assert listed() == {"tests": "exited", "web": "exited"}
+    assert listed("ExitCode")["tests"] == 7
 
 
 def test_up_reuses_the_last_build(project, tmp_path, monkeypatch):
@@ -114,7 +115,10 @@ def test_up_reuses_the_last_build(project, tmp_path, monkeypatch):
 
     write("app.py", "changed")
     assert deployed("up -d") == [built]
-    assert deployed("up -d --build") != [built]
+    compose("down --rmi local")
+    assert (rebuilt := deployed("up -d")) != [built]
+    write("app.py", "changed again")
+    assert deployed("up -d --build") != rebuilt
 
 
 def test_run_has_a_pod_that_is_not_the_services(project, cluster):  # noqa: F811
@@ -157,6 +161,12 @@ def test_files_are_found_from_below_and_config_is_a_compose_file(project, monkey
     write("compose.yaml", printed := compose("config debug"))
     assert compose("config debug") == printed
     assert run("--kubeconfig", cluster.kubeconfig, "compose", "-p", "other", "ps", "-q") == []
+
+
+def test_a_containers_arguments_are_not_our_options(project):
+    write("plugins/mine.py", "open('imported', 'w').close()")
+    assert "is not running" in error_of("exec web app --plugins-dir plugins --help")
+    assert not Path("imported").exists()
 
 
 @pytest.mark.parametrize("line", ["logs web", "exec web date", "up -d", "down -v"])

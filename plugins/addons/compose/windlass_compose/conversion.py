@@ -111,7 +111,8 @@ async def pull(request: FormatRequest, services: Collection[str] = ()) -> None:
     """Pull the images of some services, or of all, on their nodes. Those with `build` are skipped. Raises WindlassError."""
     project = load(request, services)
     namespace = request.namespace or namespace_of(project.model)
-    survey = replace(await _survey(project, request, namespace), is_preliminary=True)
+    # Docker Compose may go on running the project while its images are pulled.
+    survey = replace(await _survey(project, request, namespace), is_preliminary=True, docker=None)
     built = [name for name, service in project.model["services"].items() if service.get("build")]
     manifests = _translate(project, request, survey, dict.fromkeys(built, UNBUILT_IMAGE)).manifests
     origin = origin_of(project, request, () if built else manifests)

@@ -121,6 +121,7 @@ def test_the_compose_commands_report_what_they_take_and_leave(cluster, docker): 
     docker.prints(ps="1 blog /blog", container=[container("blog-db-1", "blog", [mount])])
     for command in (["start"], ["up", "-d"]):
         assert "first run `docker compose -p blog stop && docker update" in error_of(*compose(*command))
+    run(*compose("pull"))
     assert cluster.get("deployments", "db", "blog")["spec"]["replicas"] == 0
     docker.prints(ps="")
     run(*compose("start"))

@@ -41,6 +41,8 @@ class Cluster:
         model = model_of({"services": services, **top}, directory)
         translation = translate(model, local=LocalFiles(directory, {}), survey=survey)
         self.workloads = of_kind(translation, "Deployment") | of_kind(translation, "DaemonSet")
+        for name, workload in self.workloads.items():
+            workload["metadata"]["uid"] = name
         self.claims = of_kind(translation, "PersistentVolumeClaim") | self.claims
         for record in of_kind(translation, "ConfigMap").values():
             self.storage = parse_record(record)

@@ -7,13 +7,14 @@ import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from tests.reference.compose_behaviour import images
 from tests.reference.compose_behaviour.machines import ADDRESS, PROCESS
 from tests.reference.compose_behaviour.scenarios import compose_file, patched
+from tests.support.processes import has_exited
 from tests.support.registries import packed
 
 FUNCTIONS = Path(__file__).with_name("shell.sh")
@@ -110,13 +111,7 @@ class Project:
                 stderr=errors,
                 start_new_session=True,
             )
-            try:
-                status = f"exit {process.wait(self.timeout_seconds)}"
-            except subprocess.TimeoutExpired:
-                status = TIMED_OUT
-                with suppress(ProcessLookupError):
-                    os.killpg(process.pid, signal.SIGKILL)
-                process.wait()
+            status = self._wait(process)
             out.seek(0)
             errors.seek(0)
             output = out.read()
@@ -124,6 +119,15 @@ class Project:
         for name, value in self.variables.items():
             output = output.replace(value, f"${name}")
         return status, output
+
+    def _wait(self, process):
+        started = time.monotonic()
+        while time.monotonic() - started < self.timeout_seconds:
+            if has_exited(process.pid, timeout=1):
+                return f"exit {process.wait()}"
+        os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+        return TIMED_OUT
 
     def _write(self, path, content):
         (self.directory / path).parent.mkdir(parents=True, exist_ok=True)
@@ -149,32 +153,32 @@ def running(machine, scenarios, expected, *, jobs, timeout_seconds):
 
     Those with a reboot run first, all at once, and share it. The others start when the machine is up again.
     """
-    rebooting = [one for one in scenarios if one.reboots]
+    ordered = sorted(scenarios, key=lambda one: not one.reboots)
+    projects = [
+        Project(machine, one, number, expected.get(one.name), timeout_seconds) for number, one in enumerate(ordered)
+    ]
+    rebooting = sum(one.reboots for one in scenarios)
     is_up = threading.Event()
+    barrier = threading.Barrier(rebooting or 1, machine.reboot)
 
     def reboot():
-        try:
-            machine.reboot()
-        finally:
-            is_up.set()
+        barrier.wait()
+        is_up.set()
 
-    barrier = threading.Barrier(len(rebooting), reboot) if rebooting else is_up.set()
-
-    def run(number, scenario):
-        if not scenario.reboots:
+    def run(project):
+        if rebooting and not project.scenario.reboots:
             is_up.wait()
         try:
-            project = Project(machine, scenario, number, expected.get(scenario.name), timeout_seconds)
-            return project.run(lambda: barrier.wait())  # noqa: PLW0108 - there may be no barrier
-        except BaseException:
-            if scenario.reboots:
+            return project.run(reboot)
+        finally:
+            if not is_up.is_set():  # it has failed, so the others must not wait for it
                 barrier.abort()
                 is_up.set()
-            raise
 
-    ordered = [*rebooting, *(one for one in scenarios if not one.reboots)]
-    pool = ThreadPoolExecutor(max(jobs, len(rebooting)))
+    pool = ThreadPoolExecutor(max(jobs, rebooting))
     try:
-        yield {one.name: pool.submit(run, number, one) for number, one in enumerate(ordered)}
+        yield {project.scenario.name: pool.submit(run, project) for project in projects}
     finally:
+        for project in projects:
+            project.timeout_seconds = 0  # after an interruption, those that still run end at once
         pool.shutdown(cancel_futures=True)

@@ -189,6 +189,7 @@ def test_a_silent_docker_is_reported():
     warnings = "\n".join(applied(Docker(node(), doubt="it is stopped"), ["data:/data", "/srv/a:/a"]).warnings)
     assert "these claims start empty, because it is stopped: data (for shop_data)" in warnings
     assert "make sure that Docker Compose no longer runs the project: it is stopped" in warnings
+    assert applied(docker("shop_data", doubt="there is a second daemon")).warnings == []
 
 
 STOP, UPDATE = "docker compose -p shop stop", "docker update --restart=no shop-db-1"
@@ -214,7 +215,7 @@ def test_compose_must_have_stopped(container, command):
         with pytest.raises(TranslationError, match=f"first run `{command}`"):
             applied(facts, mounts, ports=["8080:80"])
     else:
-        assert volume_of(applied(facts, mounts, ports=["8080:80"]))
+        assert volume_of(applied(facts, mounts, ports=["8080:80", "81"]))
 
 
 def test_a_volume_with_options_counts_as_shared():

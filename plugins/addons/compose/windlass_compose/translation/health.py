@@ -1,7 +1,7 @@
 """When a pod is ready. As in Docker, an unhealthy container is not restarted."""
 
 from windlass import Obj
-from windlass_compose.markers import LISTENING, MUST_LISTEN, READINESS_GATE
+from windlass_compose.markers import LISTENING, MUST_LISTEN, READINESS_GATE, services_of
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.network.ports import ingress_port
 from windlass_compose.translation.process import literal, whole_seconds
@@ -34,6 +34,7 @@ def add_readiness(draft: Draft) -> None:
         _add_probes(draft, {"exec": {"command": literal(command)}, "timeoutSeconds": _seconds(draft, "timeout")})
         return
     is_awaited = any(draft.dependents("service_healthy"))
+    _reject_waiting_without_check(draft)
     if not _is_disabled(draft) and (is_awaited or draft.section("healthcheck")):
         reason = "the image has no HEALTHCHECK" if draft.image else "the image's HEALTHCHECK is not known"
         draft.warn("healthcheck", f"{reason}, so an open port counts instead; set `test`")
@@ -45,6 +46,17 @@ def add_readiness(draft: Draft) -> None:
         draft.annotations[READINESS_GATE] = LISTENING
         if is_awaited:
             draft.annotations[MUST_LISTEN] = "true"
+
+
+def _reject_waiting_without_check(draft: Draft) -> None:
+    """Fail as Compose does. For a service that is already deployed, an open port goes on counting as health."""
+    deployed = draft.project.survey.deployed.workloads
+    if not draft.image or any(draft.object_name in services_of(workload) for workload in deployed):
+        return
+    for other in draft.dependents("service_healthy"):
+        if other.section("depends_on", draft.name).get("required", True):
+            advice = f"add a `healthcheck` to {draft.name}, or use the condition service_started"
+            other.reject("depends_on", f"{draft.name} has no health check, so it cannot become healthy; {advice}")
 
 
 def _add_probes(draft: Draft, check: Obj) -> None:

@@ -32,7 +32,7 @@ dependencies/disabled-healthcheck:
     script: compose up -d --wait
     result: exit 0
 dependencies/unhealthy:
-  digest: 4d319f38458e
+  digest: e126e049127e
   steps:
   - step: 1
     script: compose up -d

@@ -31,7 +31,7 @@ disabled-healthcheck:
 unhealthy:
   source: spec/05-services.md#depends_on
   services:
-    db: {healthcheck: {test: "false", interval: 1s, retries: 1}}
+    db: {healthcheck: {test: "false", interval: 1s, timeout: 1s, retries: 1}}
     app: {depends_on: {db: {condition: service_healthy}}}
   steps: [compose up -d, out: show app, see: show db]
 

@@ -14,7 +14,7 @@ AWAITED = {"condition": "service_completed_successfully"}
 KINDS = ("deployments", "daemonsets", "jobs")
 
 
-def exits(code, after_seconds=2):
+def exits(code, after_seconds=1):
     """Return the keys of a service whose simulated container exits."""
     prefix = "hollow.windlass.dev/"
     return {"annotations": {f"{prefix}exit-code": str(code), f"{prefix}run-seconds": str(after_seconds)}}

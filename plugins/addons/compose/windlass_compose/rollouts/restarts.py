@@ -29,15 +29,12 @@ class Limits:
 def plan_limits(deployment: Obj, observed: Observed) -> Limits:
     """Raise the limits of the containers that start with 0. The Deployment remembers servers beyond their pods."""
     template = annotations_of(deployment["spec"]["template"])
-    declared = _parse(template.get(RESTART_LIMITS) or annotations_of(deployment).get(RESTART_LIMITS, ""))
-    undecided = {name for name, limit in declared.items() if limit == "0"}
+    undecided = {name for name, limit in _parse(template.get(RESTART_LIMITS, "")).items() if limit == "0"}
     recorded = set(annotations_of(deployment).get(PROVEN, "").split())
     plan, proven = Limits(), set()
     for pod in filter(is_live, observed.pods_of(deployment)):
         revision, before = annotations_of(pod).get(REVISION), _parse(annotations_of(pod).get(RESTART_LIMITS, ""))
         limits = dict(before)
-        if revision == template.get(REVISION):
-            limits = declared | {name: before[name] for name in undecided & before.keys()}
         for status in statuses_of(pod):
             if (name := status["name"]) not in undecided or name not in limits:
                 continue
@@ -50,7 +47,7 @@ def plan_limits(deployment: Obj, observed: Observed) -> Limits:
             if limits[name] != UNLIMITED and state_of(status, "running"):
                 plan.again_seconds.append((TASK_SECONDS if limits[name] == "0" else SERVER_SECONDS) - seconds + 1)
         if limits != before:
-            plan.annotate.append((pod, {RESTART_LIMITS: " ".join(map("=".join, limits.items())) or None}))
+            plan.annotate.append((pod, {RESTART_LIMITS: " ".join(map("=".join, limits.items()))}))
     if proven - recorded:
         kept = {key for key in recorded if key.startswith(f"{template.get(REVISION)}/")}
         plan.annotate.append((deployment, {PROVEN: " ".join(sorted(proven | kept))}))

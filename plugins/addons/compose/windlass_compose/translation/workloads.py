@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from windlass import Obj
 from windlass.objects import annotations_of, validate_qualified_name
-from windlass_compose.markers import DEPENDS_ON, GATE, RESTART_LIMITS, REVISION
+from windlass_compose.markers import DEPENDS_ON, GATE, REVISION
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.health import unhealthy_after_seconds
 from windlass_compose.translation.names import digest_of
@@ -16,9 +16,7 @@ from windlass_compose.translation.succession import (
     add_attempt,
     completed_job,
     job_name,
-    predecessors,
     replaced_by,
-    revision_of,
 )
 
 COMPLETED = "service_completed_successfully"
@@ -89,11 +87,6 @@ def _workload(draft: Draft, restarts_with: list[str]) -> Obj:
     draft.charge(template)
     # A Job's spec is immutable, so all of it is in the revision that names the Job.
     job_spec = _job_spec(draft) if draft.is_one_off else {}
-    limits = {RESTART_LIMITS: annotations.pop(RESTART_LIMITS)} if RESTART_LIMITS in annotations else {}
-    # Pods that run without limits get them from the controller, so an upgrade need not replace them.
-    if digest_of([template, restarts_with, job_spec]) not in map(revision_of, predecessors(draft, "Deployment")):
-        annotations, limits = annotations | limits, {}
-    metadata["annotations"] = annotations
     revision = annotations[REVISION] = digest_of([template, restarts_with, job_spec])
     if kept := completed_job(draft, template, revision):
         workload = kept
@@ -106,7 +99,7 @@ def _workload(draft: Draft, restarts_with: list[str]) -> Obj:
         add_attempt(draft, template)
         workload = draft.manifest("apps/v1", "Deployment", draft.object_name, spec=_deployment_spec(draft))
     workload["spec"].setdefault("template", template)
-    workload["metadata"]["annotations"] = {REVISION: revision, **limits}
+    workload["metadata"]["annotations"] = {REVISION: revision}
     return workload
 
 

@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from windlass import Obj, WindlassError
 from windlass.aio import first
@@ -35,7 +35,7 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
     async with asyncio.TaskGroup() as group:
         # These end the wait, with the cause, if a service cannot start.
         guards = {
-            service.key: group.create_task(_rollout(client, [service.workload], math.inf))
+            service.key: group.create_task(_rollout(client, [service.workload]))
             for service in services
             if not _has_started(service)
         }
@@ -63,7 +63,8 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
 async def until_healthy(client: Client, target: Target, names: Collection[str], timeout_seconds: float) -> None:
     """Return when the services are healthy or have finished. The timeout 0 is no limit. Raises WindlassError."""
     workloads = [service.workload for service in await poll(target, names, lambda _: True)]
-    await _rollout(client, workloads, timeout_seconds or math.inf, report=report)
+    results = list(map(_result_of, workloads))
+    await wait_until_ready(client, results, timeout_seconds=timeout_seconds or math.inf, report=report)
 
 
 async def until_running(client: Client, pod: Obj) -> None:
@@ -74,7 +75,7 @@ async def until_running(client: Client, pod: Obj) -> None:
             await asyncio.sleep(POLL_SECONDS)
 
     try:
-        await first(started(), _rollout(client, [pod], math.inf))
+        await first(started(), _rollout(client, [pod]))
     except RolloutError:
         if not any(state_of(status, "terminated") for status in statuses_of(await _reread(client, pod))):
             raise
@@ -97,10 +98,8 @@ async def _reread(client: Client, pod: Obj) -> Obj:
     return await client.get(PODS, pod["metadata"]["name"], pod["metadata"]["namespace"])
 
 
-def _rollout(
-    client: Client, workloads: Sequence[Obj], seconds: float, **options: Callable[[str], None]
-) -> Awaitable[None]:
-    return wait_until_ready(client, list(map(_result_of, workloads)), timeout_seconds=seconds, **options)
+async def _rollout(client: Client, objects: Sequence[Obj]) -> None:
+    await wait_until_ready(client, list(map(_result_of, objects)), timeout_seconds=math.inf)
 
 
 def _result_of(workload: Obj) -> ObjectResult:

@@ -12,6 +12,7 @@ from tests.support.saved_images import docker_archive
 from windlass_compose.commands import waiting
 
 QUICK = "restart: always, stop_grace_period: 1s, deploy: {update_config: {order: stop-first}}"
+EXITS = "annotations: {hollow.windlass.dev/run-seconds: '0', hollow.windlass.dev/exit-code: '7'}"
 WEB = f"services:\n  web: {{image: 'app:${{TAG:-1}}', {QUICK}}}\n"
 SHOP = f"""\
 services:
@@ -95,8 +96,7 @@ def test_up_replaces_and_removes_only_on_request(project, monkeypatch):
 
 
 def test_attached_up_returns_a_services_exit_code(project):
-    exits = "annotations: {hollow.windlass.dev/run-seconds: '0', hollow.windlass.dev/exit-code: '7'}"
-    write("compose.yaml", f"{WEB}  tests: {{image: tests, {exits}}}\n")
+    write("compose.yaml", f"{WEB}  tests: {{image: tests, {EXITS}}}\n")
     assert invoke("compose", "up", "-t", "0", "--exit-code-from", "tests").exit_code == 7
     assert listed() == {"tests": "exited", "web": "exited"}
     assert listed("ExitCode")["tests"] == 7
@@ -134,6 +134,12 @@ def test_run_has_a_pod_that_is_not_the_services(project, cluster):  # noqa: F811
     assert "ownerReferences" not in claims.pop("data")
     assert [claim["ownerReferences"][0]["name"] for claim in claims.values()] == [name]
     assert names(cluster, "deployments", project) == names(cluster, "services", project) == set()
+
+
+def test_run_returns_the_exit_code_and_removes_its_pod(project, cluster):  # noqa: F811
+    write("compose.yaml", f"services:\n  tests: {{image: tests, {EXITS}}}\n")
+    assert invoke("compose", "run", "--rm", "-T", "tests").exit_code == 7
+    assert all("deletionTimestamp" in pod["metadata"] for pod in cluster.list("pods", project))
 
 
 @pytest.mark.parametrize(

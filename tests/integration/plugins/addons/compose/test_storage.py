@@ -68,3 +68,4 @@ def test_a_large_copy_is_uploaded_and_deleted_with_its_project(cluster, monkeypa
     assert invoke("diff", "-f", "large").exit_code == 0
     run("delete", "-f", "large")
     assert names(cluster, "secrets", "large") == set()
+    assert "namespace/large deleted" in run("delete", "-f", "large", "--delete-data", "--no-wait")

@@ -74,7 +74,7 @@ def record_images(project: Project, workloads: Sequence[Obj]) -> None:
         if draft.is_one_off or (_revision(workload) in revisions and not image.is_pinned):
             draft.warn("image", f"{problem}, so a restart loses it; {advice}")
         else:
-            draft.reject("image", f"{problem}, which this change would lose; {advice}")
+            draft.reject("image", f"{problem}, which this apply would lose; {advice}")
 
 
 def _revision(workload: Obj) -> str:

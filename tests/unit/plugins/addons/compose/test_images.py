@@ -167,7 +167,7 @@ def test_data_that_only_a_container_has_is_lost_only_on_request():
     assert kept.manifests == first.manifests
     assert warned(kept, "only its running container has the data of the image's VOLUME /data")
     for change, image_id in [({"environment": {"A": "1"}}, OLD), ({"volumes": ["named:/data"]}, OLD), ({}, NEW)]:
-        with pytest.raises(TranslationError, match=r"this change would lose.*renew-anon-volumes=db"):
+        with pytest.raises(TranslationError, match=r"this apply would lose.*renew-anon-volumes=db"):
             deploy(change, found(DATA, image_id), **earlier)
     assert "/data" in claims(deploy({}, found(DATA), renewed=["db"], **earlier))
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from windlass import Clock, Obj
 from windlass.plugin.interfaces.network import NetworkDriver
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver
+from windlass_hostagent.attachment import HeldContainers
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.devices.manager import DeviceManager
 from windlass_hostagent.pausing.pauses import Pauses
@@ -19,7 +20,6 @@ from windlass_hostagent.pods.observation import NodeFacts
 from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.providers import ImageProviders
 from windlass_hostagent.pods.resize_queue import ResizeQueue
-from windlass_hostagent.pods.steps.attachment import HeldContainers
 
 if TYPE_CHECKING:
     from windlass.client import Client, EventRecorder, Informer

@@ -6,11 +6,11 @@ from windlass import NotFoundError
 from windlass.apimachinery.meta import namespaced_name
 from windlass.errors import BadRequestError
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, RuntimeDriver, SandboxStatus
+from windlass_hostagent.attachment import Held
 from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.observer import resolve_unknown
 from windlass_hostagent.pods.plan import spec_of, status_entries
-from windlass_hostagent.pods.steps.attachment import Held
 
 
 def is_of_pod(labels: Mapping[str, str], namespace: str, pod: str, uid: str) -> bool:

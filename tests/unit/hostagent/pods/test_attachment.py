@@ -6,7 +6,7 @@ from tests.support.agent import make_pod
 from windlass import ConflictError
 from windlass.apis.resources import PODS
 from windlass.plugin.interfaces.runtime import ContainerState
-from windlass_hostagent.pods.steps.attachment import AWAITS_ATTACH, HOLD_SECONDS
+from windlass_hostagent.attachment import AWAITS_ATTACH, HOLD_SECONDS
 from windlass_hostagent.server.lookup import Lookup
 
 

@@ -1,4 +1,4 @@
-"""Step: hold a created container until a client has attached to it, so that the client misses none of its output."""
+"""Holds a created container until a client has attached to it, so that the client misses none of its output."""
 
 import asyncio
 from collections.abc import AsyncIterator

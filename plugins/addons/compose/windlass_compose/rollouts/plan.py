@@ -8,7 +8,7 @@ from windlass.objects import annotations_of, is_being_deleted
 from windlass_compose.markers import GATE, GATE_FAILED, GATE_OPENED, GATE_WAITING
 from windlass_compose.rollouts.dependencies import Observed, Obstacle, unmet_dependencies
 from windlass_compose.rollouts.pulls import pulling_pods, unfinished_pull
-from windlass_compose.rollouts.replacements import earlier_runs, is_superseded, pods_in_the_way
+from windlass_compose.rollouts.replacements import earlier_runs, is_superseded, misplaced_pods, pods_in_the_way
 from windlass_compose.rollouts.restarts import plan_limits
 from windlass_kinds.objects.workloads import is_gated
 
@@ -43,6 +43,7 @@ def plan_gates(observed: Observed, pulling: Mapping[str, Obj], rejected: Collect
             limits = plan_limits(workload, observed)
             plan.annotate += limits.annotate
             plan.again_seconds += limits.again_seconds
+        plan.stop += misplaced_pods(workload, observed)
         if is_gated(workload):
             pulls = [pod for pod in pulling_pods(workload, observed.pods_of(workload)) if _name(pod) not in rejected]
             needed.update(map(_name, pulls))

@@ -62,6 +62,20 @@ def pods_in_the_way(workload: Obj, observed: Observed) -> list[Obj]:
     return [pod for pod in pods if new and _template_hash(pod) != _template_hash(new) and _blocks(pod, new)]
 
 
+def misplaced_pods(workload: Obj, observed: Observed) -> list[Obj]:
+    """Return the old pods that draw a service's new group to a node without its claims. They may wait for that group."""
+    if not (terms := _affinity_of(workload["spec"]["template"])):
+        return []
+    pods = (pod for own in observed.pods.values() for pod in own if is_live(pod) and _affinity_of(pod) == terms)
+    if not any("pod affinity" in _why_unschedulable(pod) for pod in pods):
+        return []
+    return [pod for pod in observed.pods_of(workload) if is_live(pod) and _affinity_of(pod) != terms]
+
+
+def _affinity_of(pod: Obj) -> Obj:
+    return (pod["spec"].get("affinity") or {}).get("podAffinity") or {}
+
+
 def _why_unschedulable(pod: Obj) -> str:
     scheduled = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
     return str(scheduled.get("message", "")) if scheduled.get("status") == "False" else ""

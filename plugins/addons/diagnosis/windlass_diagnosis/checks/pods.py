@@ -14,6 +14,7 @@ from windlass_diagnosis.problem import CERTAIN_SECONDS, Finding, Pending, Proble
 from windlass_diagnosis.reader import ClusterReader
 from windlass_diagnosis.wording import command, duration, event_line
 from windlass_kinds.objects.pods import has_failed_for_good, is_sidecar
+from windlass_kinds.objects.workloads import is_gated
 
 UNEXPLAINED_SECONDS = 300.0
 """A pod that is not ready by then is reported even if no check finds a cause."""
@@ -191,7 +192,7 @@ def _for_workload(problem: Problem, pod: Obj, owners: Sequence[Obj]) -> Problem:
     """Adjust a problem to the workload's rules for giving up and for replacing pods."""
     if owners and owners[0]["kind"] == "Job":  # its backoffLimit decides how many crashes are too many
         return replace(problem, restarts=None)
-    if not all(map(is_observed, owners)):  # the pod may be of the previous template
+    if not all(map(is_observed, owners)) or any(map(is_gated, owners)):  # the pod may be of the previous template
         return replace(problem, grace_seconds=None, restarts=None)
     if _is_outdated(pod, owners):
         fix = (

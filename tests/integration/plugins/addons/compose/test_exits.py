@@ -18,8 +18,9 @@ def runs(cluster, service):
 
 
 def problems(cluster, result):
+    """Return the reasons for which `apply --wait` would give up."""
     diagnosis = cluster.run(lambda client: Diagnoser(client, print).diagnose(result))
-    return [problem["reason"] for problem in diagnosis["problems"]]
+    return [problem["reason"] for problem in diagnosis["problems"] if problem.get("graceSeconds") is not None]
 
 
 def test_an_exit_with_0_is_final_until_the_service_changes(windlass_cluster):
@@ -62,6 +63,10 @@ def test_a_failure_is_reported_and_tried_again_by_the_next_apply(windlass_cluste
     up(cluster, services)
     cluster.advance(6)
     assert [count for name, count in runs(cluster, "seed").items() if name not in first] == [1]
+
+    up(cluster, {"migrate": APP, "seed": APP | {"depends_on": {"migrate": AWAITED}}})
+    cluster.advance(1)
+    assert problems(cluster, results["deployment.apps/seed"]) == [], "the wait for the next version goes on"
 
 
 def test_a_service_that_has_run_is_restarted(windlass_cluster, monkeypatch):

@@ -99,3 +99,18 @@ def test_an_old_pod_is_stopped_only_if_it_is_in_the_way(windlass_cluster):
         assert serving(cluster) == [f"app:{version}"]
     release(cluster, 9, deploy={"placement": {"constraints": ["node.hostname == absent"]}})
     assert sorted(serving(cluster)) == ["app:3", "app:9"]
+
+
+@pytest.mark.windlass(virtual_clock=True, nodes=2)
+def test_a_service_joins_the_node_of_a_dependency_whose_volume_it_now_shares(windlass_cluster):
+    def on(node):
+        return {"image": "app:1", "deploy": {"placement": {"constraints": [f"node.hostname == {node}"]}}}
+
+    up(windlass_cluster, {"db": on("node1") | {"volumes": ["data:/data"]}, "web": on("node2")})
+    windlass_cluster.advance(2)
+    mounts = {"db": ["data:/data"], "both": ["data:/data:ro", "logs:/logs"], "web": ["logs:/logs"]}
+    services = {name: {"image": "app:1", "volumes": volumes, "depends_on": ["db"]} for name, volumes in mounts.items()}
+    services["db"]["depends_on"] = []
+    up(windlass_cluster, services)
+    windlass_cluster.advance(2 * SECONDS)
+    assert [progress(windlass_cluster, name).done for name in services] == [True] * 3

@@ -154,9 +154,8 @@ class _Binder:
 
     def _location(self, use: _Use, volume: DockerVolume, node: Obj) -> Obj:
         """Return where the data is. A volume with options has it elsewhere, and Docker mounts that only on demand."""
-        source = (
-            source_of_options(volume.options) if "device" in volume.options else {"hostPath": {"path": volume.path}}
-        )
+        directory: Obj = {"hostPath": {"path": volume.path}}
+        source = source_of_options(volume.options) if "device" in volume.options else directory
         if volume.obstacle or source is None:
             obstacle = volume.obstacle or f"it has the type {volume.options.get('type')}"
             advice = f"create the claim {use.claim} and copy the data into it, or remove the Docker volume"
@@ -165,7 +164,7 @@ class _Binder:
         if "hostPath" in source:
             source = {"local": {"path": source["hostPath"]["path"]}}
         elif options := [option for option in volume.options["o"].split(",") if not option.startswith("addr=")]:
-            source["mountOptions"] = options
+            source = {**source, "mountOptions": options}
         host = {"key": HOSTNAME, "operator": "In", "values": [node["metadata"]["name"]]}
         return source | {"nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [host]}]}}}
 

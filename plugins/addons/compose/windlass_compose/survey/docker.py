@@ -16,7 +16,7 @@ from windlass.objects import annotations_of
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.markers import DOCKER_VOLUME, VOLUME_LABEL
 from windlass_compose.survey.machine import local_nodes
-from windlass_compose.translation.takeover.facts import Container, Docker, DockerVolume
+from windlass_compose.translation.docker_facts import Container, Docker, DockerVolume
 
 DOCKER_SECONDS = 30
 DATA_ROOT = "/var/lib/docker"

@@ -9,7 +9,7 @@ from typing import Protocol, Self
 
 from windlass import Obj, WindlassError
 from windlass.objects import annotations_of
-from windlass_compose.translation.takeover.facts import Docker
+from windlass_compose.translation.docker_facts import Docker
 
 HOST_CLAIM = "host--anchor"
 """Keeps the users of host paths on one node, if the project was not applied on a node."""

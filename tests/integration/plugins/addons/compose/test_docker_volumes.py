@@ -13,7 +13,7 @@ from tests.support.waiting import wait_until
 from windlass.apis.resources import NODES
 from windlass_compose.loading import ComposeError
 from windlass_compose.survey import docker as survey
-from windlass_compose.translation.takeover.facts import Container, DockerVolume
+from windlass_compose.translation.docker_facts import Container, DockerVolume
 
 SCRIPT = """#!/bin/sh
 file="$(dirname "$0")/$1"

@@ -6,8 +6,8 @@ import pytest
 
 from tests.support.compose import model_of, of_kind
 from windlass_compose.translation import TranslationError, translate
+from windlass_compose.translation.docker_facts import Container, Docker, DockerVolume
 from windlass_compose.translation.inputs import Deployed, Survey
-from windlass_compose.translation.takeover.facts import Container, Docker, DockerVolume
 
 ANONYMOUS, OTHER = "a" * 64, "b" * 64
 STOPPED = Container("shop-db-1", "shop", "db")

@@ -4,9 +4,9 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import PurePosixPath
 
 from windlass import Obj
+from windlass_compose.translation.docker_facts import Container, Docker
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.storage.sources import is_system_path
-from windlass_compose.translation.takeover.facts import Container, Docker
 
 
 def check_containers(project: Project, docker: Docker, volumes: Collection[str]) -> None:

@@ -14,12 +14,12 @@ from itertools import count
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass_compose.markers import DOCKER_VOLUME, PROJECT_LABEL, RETAINED
+from windlass_compose.translation.docker_facts import Docker, DockerVolume
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.names import MAX_LENGTH, digest_of
 from windlass_compose.translation.placement import HOSTNAME
 from windlass_compose.translation.storage.volumes import anonymous_claim_name, claim, claim_name, source_of_options
 from windlass_compose.translation.takeover.containers import check_containers
-from windlass_compose.translation.takeover.facts import Docker, DockerVolume
 from windlass_kinds.objects.volumes import claim_ref, fits_node
 
 PREFIX = "docker-"

@@ -87,11 +87,6 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 
         return ReadinessController(context)
 
-    def build_holds(context: ControllerContext) -> Controller:
-        from windlass_compose.rollouts.holds import HoldController  # noqa: PLC0415
-
-        return HoldController(context)
-
     def build_undo(context: ControllerContext) -> Controller:
         from windlass_compose.rollouts.undo import UndoController  # noqa: PLC0415
 
@@ -101,7 +96,6 @@ def register_controllers() -> Sequence[ControllerRegistration]:
         ControllerRegistration("windlass-compose-undo", build_undo),
         ControllerRegistration("windlass-compose-gates", build_gates),
         ControllerRegistration("windlass-compose-readiness", build_readiness),
-        ControllerRegistration("windlass-compose-holds", build_holds),
     ]
 
 

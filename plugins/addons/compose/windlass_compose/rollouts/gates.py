@@ -1,5 +1,6 @@
 """Opens the gates of Compose's workloads, removes what they replace, and raises their restart limits."""
 
+import asyncio
 from collections import defaultdict
 from contextlib import suppress
 
@@ -9,8 +10,9 @@ from windlass.client import KeyedLoop
 from windlass.clock import Ages
 from windlass.objects import get_controller_of, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_compose.markers import PULLS_FOR, SERVICE_LABEL
+from windlass_compose.markers import GATE_OPENED, PULLS_FOR, SERVICE_LABEL
 from windlass_compose.rollouts.dependencies import Observed
+from windlass_compose.rollouts.holds import HoldController
 from windlass_compose.rollouts.plan import plan_gates
 from windlass_compose.rollouts.pods import service_of
 
@@ -29,6 +31,7 @@ class GateController:
     def __init__(self, context: ControllerContext) -> None:
         self._context = context
         self._informers = [context.informers.informer(resource) for resource in RESOURCES.values()]
+        self._holds = HoldController(context)
         self._ages = Ages(context.clock)
         self._loop = KeyedLoop("windlass-compose-gates", context.clock)
         for informer in self._informers:
@@ -36,7 +39,9 @@ class GateController:
 
     async def run(self) -> None:
         """Reconcile until cancelled."""
-        await self._loop.run(self.reconcile)
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._holds.run(), name="holds")
+            await self._loop.run(self.reconcile)
 
     async def reconcile(self, namespace: str) -> float | None:
         """Take one step for all of a namespace's workloads."""
@@ -45,6 +50,8 @@ class GateController:
         if rejected := [pod["metadata"]["name"] for pod in plan.create if not await self._create(pod)]:
             plan = plan_gates(observed, pulling, rejected)
         for workload, annotations in plan.annotate:
+            if annotations.get(GATE_OPENED):
+                await self._holds.prepare(workload)
             await self._annotate(workload, annotations)
         for obj in plan.delete:
             await self._delete(obj)

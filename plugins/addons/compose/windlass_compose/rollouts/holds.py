@@ -3,6 +3,9 @@
 Only the cluster's state shows whether a service without pods is about to return, so this controller labels its Services
 for that time. A hold ends when the new pods listen, and not when they are ready: as in Compose, an unhealthy container
 is reachable.
+
+A hold begins before a gate opens, so that the nodes know of it before the old pod stops, however slow the cluster is.
+For a pod that is restarted or deleted, it has the time of the pod's preStop hook.
 """
 
 import asyncio
@@ -15,11 +18,23 @@ from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, PODS, SERVICES
 from windlass.client import Informer, KeyedLoop
 from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_compose.markers import ALL_PORTS, HOLD_SECONDS, SERVICE_LABEL, UNREADY_FALLBACK, WAIT_SECONDS, WAITING
+from windlass_compose.markers import (
+    ALL_PORTS,
+    HOLD_SECONDS,
+    REVISION,
+    SERVICE_LABEL,
+    UNREADY_FALLBACK,
+    WAIT_SECONDS,
+    WAITING,
+)
 from windlass_compose.rollouts.pods import PULL_ERRORS, has_condition, is_live, service_of, state_of, statuses_of
 from windlass_compose.rollouts.readiness import FIRST_RANDOM_PORT, awaited_ports, open_ports
+from windlass_kinds.objects.workloads import is_gated
 
 POLL_SECONDS = 0.2
+STALL_SECONDS = 15.0
+"""If the old pods are not terminating by then, the rollout has not begun, and they must serve again."""
+VERSION_ANNOTATIONS = (REVISION, "kubectl.kubernetes.io/restartedAt")
 CANNOT_START = (*PULL_ERRORS, "CrashLoopBackOff", "CreateContainerError", "CreateContainerConfigError")
 
 
@@ -43,6 +58,15 @@ def is_served(service: Obj, pod: Obj, own: set[int], previous: set[int] | None, 
     if ALL_PORTS not in annotations_of(service):
         expected = expected & {port["targetPort"] for port in service["spec"]["ports"]} or expected
     return not awaited_ports(own, expected, seconds, must_listen=previous is None)
+
+
+def _replaces(workload: Obj, pod: Obj) -> bool:
+    """Return whether a workload is going to stop a pod before it starts another one."""
+    spec = workload["spec"]
+    is_outdated = any(
+        annotations_of(spec["template"]).get(key) != annotations_of(pod).get(key) for key in VERSION_ANNOTATIONS
+    )
+    return is_outdated and (spec.get("strategy") or {}).get("type") == "Recreate" and not spec.get("paused")
 
 
 def _is_running(pod: Obj) -> bool:
@@ -78,12 +102,19 @@ class HoldController:
         """Reconcile until cancelled."""
         await self._loop.run(self.reconcile)
 
+    async def prepare(self, workload: Obj) -> None:
+        """Begin a hold if the gate that is about to open leads to a replacement."""
+        for key in _key_if_ours(workload):
+            services = [service for service in _members(self._services, key) if WAIT_SECONDS in annotations_of(service)]
+            if services and self._should_run(key):
+                await self._begin_if_due(key, services, [workload])
+
     async def reconcile(self, key: str) -> float | None:
         """Begin, continue or end a service's hold."""
         services = _members(self._services, key)
         held = [service for service in services if WAIT_SECONDS in annotations_of(service)]
         if held and self._should_run(key):
-            await self._begin_if_due(key, held)
+            await self._begin_if_due(key, held, [one for one in self._workloads_of(key) if not is_gated(one)])
             held = await self._still_held(key, held)
         else:
             self._holds.pop(key, None)
@@ -91,26 +122,28 @@ class HoldController:
         await self._label(services, held)
         return POLL_SECONDS if held else None
 
+    def _workloads_of(self, key: str) -> list[Obj]:
+        return [workload for informer in self._workloads for workload in _members(informer, key)]
+
     def _should_run(self, key: str) -> bool:
-        workloads = (workload for informer in self._workloads for workload in _members(informer, key))
         return any(
             workload["spec"].get("replicas", 1)
             and not (is_being_deleted(workload) or has_condition(workload, "Completed"))
-            for workload in workloads
+            for workload in self._workloads_of(key)
         )
 
-    async def _begin_if_due(self, key: str, services: Sequence[Obj]) -> None:
-        """Begin a hold when the last running pod terminates, or continue that of a previous manager."""
+    async def _begin_if_due(self, key: str, services: Sequence[Obj], rolling: Sequence[Obj]) -> None:
+        """Begin a hold when all running pods terminate or are about to, or continue that of a previous manager."""
         running = list(filter(_is_running, _members(self._pods, key)))
         uids = {pod["metadata"]["uid"] for pod in running}
         last = self._holds.get(key)
-        if running and all(map(is_being_deleted, running)) and not (last and uids <= last.old_pods):
+        are_leaving = all(is_being_deleted(pod) or any(_replaces(one, pod) for one in rolling) for pod in running)
+        if running and are_leaving and not (last and uids <= last.old_pods):
             hold = self._holds[key] = Hold(self._clock.monotonic(), uids)
             if last and not last.is_over:  # these pods may never have listened
                 hold.ports = last.ports
                 return
             with suppress(ApiError, TimeoutError):
-                # The old pod listens only for another moment.
                 _, hold.ports = await asyncio.gather(
                     self._label(services, services), open_ports(self._client, running[0])
                 )
@@ -122,10 +155,12 @@ class HoldController:
         if hold is None or hold.is_over:
             return []
         seconds, pods = self._clock.monotonic() - hold.began, _members(self._pods, key)
-        new = list(filter(is_live, pods))
-        if seconds >= HOLD_SECONDS or hold.ports == set() or (new and all(map(_has_stopped, new))):
+        old = [pod for pod in pods if pod["metadata"]["uid"] in hold.old_pods and _is_running(pod)]
+        new = [pod for pod in pods if pod["metadata"]["uid"] not in hold.old_pods and is_live(pod)]
+        limit = STALL_SECONDS if any(map(is_live, old)) else HOLD_SECONDS
+        if seconds >= limit or hold.ports == set() or (new and all(map(_has_stopped, new))):
             held = []
-        elif not new or not all(map(_is_running, new)) or any(is_being_deleted(p) and _is_running(p) for p in pods):
+        elif old or not new or not all(map(_is_running, new)):
             held = list(services)
         else:
             held = await self._unserved(services, new, hold.ports, seconds)

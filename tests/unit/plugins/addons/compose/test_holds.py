@@ -7,8 +7,8 @@ import pytest
 
 from tests.support.compose import of_kind, translated
 from windlass.testing.clock import FakeClock
-from windlass_compose.markers import HOLD_SECONDS, WAIT_SECONDS, WAITING
-from windlass_compose.rollouts.holds import HoldController
+from windlass_compose.markers import HOLD_SECONDS, REVISION, WAIT_SECONDS, WAITING
+from windlass_compose.rollouts.holds import STALL_SECONDS, HoldController
 
 WEB = {"image": "web:1", "ports": ["8080:80"], "x-windlass": {"host": "shop.test"}}
 ALL = {"address", "published", "http"}
@@ -38,6 +38,7 @@ class Rollout:
 
     def pod(self, name, *ports, is_ready=False, state="running"):
         metadata = {"name": name, "uid": name, "namespace": "shop", "labels": self.deployment["metadata"]["labels"]}
+        metadata["annotations"] = dict(self.deployment["spec"]["template"]["metadata"]["annotations"])
         conditions = [{"type": "Ready", "status": str(is_ready)}]
         status = {"conditions": conditions, "containerStatuses": [{"state": {state: {"startedAt": "then"}}}]}
         self.pods[name] = {"metadata": metadata, "status": status, "ports": set(ports)}
@@ -118,4 +119,15 @@ async def test_a_hold_survives_another_redeployment_and_the_manager(rollout):
     rollout.pod("third", is_ready=True)
     assert await rollout.held() == ALL
     rollout.pod("third", 80, is_ready=True)
+    assert await rollout.held() == set()
+
+
+async def test_a_hold_begins_before_the_gate_opens_and_ends_if_nothing_follows(rollout):
+    await rollout.controller.prepare(rollout.deployment)
+    assert await rollout.held() == set()
+    rollout.deployment["spec"]["template"]["metadata"]["annotations"][REVISION] = "next"
+    assert await rollout.held() == set()
+    await rollout.controller.prepare(rollout.deployment)
+    assert await rollout.held() == ALL
+    rollout.clock.move(STALL_SECONDS)
     assert await rollout.held() == set()

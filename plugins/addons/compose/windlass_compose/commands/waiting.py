@@ -42,6 +42,7 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
 
         def have_started(services: Sequence[Service]) -> bool:
             for service in filter(_has_started, services):
+                _raise_for_start_error(service)
                 if guard := guards.pop(service.key, None):
                     guard.cancel()
                     report(f"Service {service.name} started")
@@ -116,6 +117,15 @@ def _has_started(service: Service) -> bool:
         or workload.get("status", {}).get("observedGeneration") == workload["metadata"]["generation"]
     )
     return is_observed and not is_gated(workload) and bool(is_rolling or len(started) >= wanted_replicas(workload))
+
+
+def _raise_for_start_error(service: Service) -> None:
+    """Raise WindlassError if the runtime could not run a container's command. A pod's status reports that as an exit."""
+    for one in (one for one in service.containers if one.is_current and one.state != "running"):
+        status = next((status for status in statuses_of(one.pod) if status["name"] == one.key), {})
+        ended = state_of(status, "terminated") or (status.get("lastState") or {}).get("terminated") or {}
+        if ended.get("reason") == "StartError":
+            raise WindlassError(f"service {service.name} cannot start: {ended.get('message') or 'StartError'}")
 
 
 def _has_old_container(service: Service) -> bool:

@@ -6,13 +6,21 @@ Improvements:
     dependencies/failed-migration: {3: "app:start 1\nexit 0"}
   An edited configuration file:
     changes/edited-configuration: {3: "app:one\napp:start\napp:stop\napp:two\napp:start"}
+  An external network that does not exist:
+    networks/missing-external: {1: exit 0}
 Limits:
   Files outside volumes:
     commands/up-after-stop: {3: "app:start\napp:stop\napp:start"}
     restart/files-after-crash: {3: "app:start\napp:exit 1\napp:start\nexit 0"}
-  The log of a stopped service:
+  The log and exit code of a stopped service:
+    process/killed-after-grace-period: {3: "exited 0\nexit 0"}
     commands/logs-after-stop: {2: exit 0}
   Scaling a service that writes:
     changes/scale: {4: "app:start\napp:start\napp:stop\napp:stop\napp:start"}
   The ports of a stopped project:
     networks/port-of-a-stopped-project: {2: exit 1}
+  "`network_mode: none`":
+    networks/mode-none: {2: "app:lo\napp:eth0\napp:start"}
+  The mode of a secret from a variable:
+    process/secrets:
+      3: "app:key:from a file\napp:renamed:variable\napp:key 600 1000\napp:renamed 644 0\napp:denied: echo >>key\napp:start"

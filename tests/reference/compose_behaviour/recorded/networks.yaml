@@ -15,7 +15,7 @@ networks/names:
       app:linked:5432 is my_db
       app:start
 networks/generated-name:
-  digest: 7394e02231cc
+  digest: 326ada828581
   steps:
   - step: 1
     script: compose up -d
@@ -23,8 +23,7 @@ networks/generated-name:
   - step: 2
     script: show app
     result: |-
-      app:app is app
-      app:app
+      app:$PROJECT-app-1 is app
       app:start
 networks/name-after-replacement:
   digest: 8781eccc5a85

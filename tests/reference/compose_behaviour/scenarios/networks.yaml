@@ -8,7 +8,7 @@ names:
 
 generated-name:
   source: spec/05-services.md#container_name
-  services: {app: "serve; reach app; fetch networks-generated-name-app-1 || echo unknown"}
+  services: {app: serve; reach networks-generated-name-app-1}
   steps: [compose up -d, see: show app]
 
 name-after-replacement:

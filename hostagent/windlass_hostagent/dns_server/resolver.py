@@ -55,7 +55,7 @@ class Resolver:
 
     def scope_of(self, address: str) -> Scope | None:
         """Return what sets a client apart from others, or None if it gets the responses of the specification."""
-        return self._peers and self._peers.scope_of(address)
+        return self._peers.scope_of(address) if self._peers else None
 
     def is_ours(self, labels: Labels) -> bool:
         """Return whether a name is in the zone."""

@@ -7,8 +7,10 @@ import pytest
 
 from tests.support.compose import of_kind, translated
 from windlass.testing.clock import FakeClock
-from windlass_compose.markers import HOLD_SECONDS, REVISION, WAIT_SECONDS, WAITING
+from windlass_compose.markers import GATE_OPENED, HOLD_SECONDS, REVISION, WAIT_SECONDS, WAITING
+from windlass_compose.rollouts.gates import GateController
 from windlass_compose.rollouts.holds import STALL_SECONDS, HoldController
+from windlass_compose.rollouts.plan import Plan
 
 WEB = {"image": "web:1", "ports": ["8080:80"], "x-windlass": {"host": "shop.test"}}
 ALL = {"address", "published", "http"}
@@ -30,7 +32,8 @@ class Rollout:
 
     def start_manager(self):
         informers = Mock(informer=lambda resource: Mock(list=lambda _: [*self.objects[resource.plural].values()]))
-        self.controller = HoldController(Mock(clock=self.clock, client=self, informers=informers))
+        self.context = Mock(clock=self.clock, client=self, informers=informers)
+        self.controller = HoldController(self.context)
 
     async def patch(self, _resource, name, patch, _namespace):
         metadata = self.services[name]["metadata"]
@@ -41,7 +44,7 @@ class Rollout:
         metadata["annotations"] = dict(self.deployment["spec"]["template"]["metadata"]["annotations"])
         conditions = [{"type": "Ready", "status": str(is_ready)}]
         status = {"conditions": conditions, "containerStatuses": [{"state": {state: {"startedAt": "then"}}}]}
-        self.pods[name] = {"metadata": metadata, "status": status, "ports": set(ports)}
+        self.pods[name] = {"kind": "Pod", "metadata": metadata, "status": status, "ports": set(ports)}
 
     async def held(self):
         await self.controller.reconcile("shop/shop/web")
@@ -131,3 +134,13 @@ async def test_a_hold_begins_before_the_gate_opens_and_ends_if_nothing_follows(r
     assert await rollout.held() == ALL
     rollout.clock.move(STALL_SECONDS)
     assert await rollout.held() == set()
+
+
+async def test_the_gate_opens_only_after_the_services_are_held(rollout, monkeypatch):
+    rollout.deployment["spec"]["template"]["metadata"]["annotations"][REVISION] = "next"
+    rollout.deployment["metadata"]["resourceVersion"] = "1"
+    plan = Plan(annotate=[(rollout.deployment, {GATE_OPENED: "next"})])
+    monkeypatch.setattr("windlass_compose.rollouts.gates.plan_gates", lambda *_: plan)
+    rollout.patch = AsyncMock()
+    await GateController(rollout.context).reconcile("shop")
+    assert [call.args[0].plural for call in rollout.patch.call_args_list] == ["services"] * len(ALL) + ["deployments"]

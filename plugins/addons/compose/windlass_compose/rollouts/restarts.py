@@ -74,4 +74,4 @@ def _is_later_start(pod: Obj, status: Obj, deployment: Obj) -> bool:
     replica_set = (get_controller_of(pod) or {}).get("name")
     is_rolled_out = progress.get("reason") == "NewReplicaSetAvailable" and f'"{replica_set}"' in progress["message"]
     is_replacement = is_rolled_out and pod["metadata"]["creationTimestamp"] > progress["lastUpdateTime"]
-    return is_replacement or status.get("restartCount", 0) > 0
+    return bool(is_replacement or status.get("restartCount"))

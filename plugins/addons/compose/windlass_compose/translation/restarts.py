@@ -43,8 +43,8 @@ def _restart_policy(draft: Draft) -> tuple[str, str, int]:
         key, policy, attempts = (
             "deploy.restart_policy",
             CONDITIONS.get(condition, condition),
-            section.get("max_attempts"),
+            str(section.get("max_attempts")),
         )
     else:
         key, (policy, _, attempts) = "restart", (draft.source.get("restart") or "no").partition(":")
-    return key, policy, int(attempts) if policy == "on-failure" and str(attempts).isdecimal() else 0
+    return key, policy, int(attempts) if policy == "on-failure" and attempts.isdecimal() else 0

@@ -17,10 +17,10 @@ from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_hostagent.pods.admission import DEPENDS_ON_NODE, rejection_of, unsupported
 from windlass_hostagent.pods.context import AgentContext
-from windlass_hostagent.pods.holder import HolderWorker
-from windlass_hostagent.pods.images.inspector import Inspector, is_inspection
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.probes.table import ProbeTable
+from windlass_hostagent.pods.sandboxless.holder import HolderWorker
+from windlass_hostagent.pods.sandboxless.inspector import Inspector, is_inspection
 from windlass_hostagent.pods.status.announcer import Announcer
 from windlass_hostagent.pods.steps.teardown import remove_sandboxes
 from windlass_hostagent.pods.termination_reason import TerminationReason

@@ -12,7 +12,7 @@ from windlass.plugin.interfaces.pulls import ImageRequest, PullReporting
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver
 from windlass_hostagent.pods.config.pull_secrets import credentials
 from windlass_hostagent.pods.context import AgentContext
-from windlass_hostagent.pods.images.pins import earlier_image
+from windlass_hostagent.pods.steps.image_pins import earlier_image
 
 Wanted = tuple[str, tuple[RegistryAuth, ...]]
 PARALLEL_PULLS = 4

@@ -12,8 +12,8 @@ from windlass.aio import every
 from windlass.plugin.interfaces.pulls import INSPECT_COMMAND, ImageInspecting
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
 from windlass_hostagent.pod_fields import restart_policy
-from windlass_hostagent.pods.holder import placeholder
 from windlass_hostagent.pods.plan import PodPlan
+from windlass_hostagent.pods.sandboxless.holder import placeholder
 from windlass_hostagent.pods.steps.images import ensure_image
 from windlass_hostagent.pods.worker import PodWorker
 

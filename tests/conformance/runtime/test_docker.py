@@ -72,6 +72,17 @@ class TestDocker(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
         finally:
             await driver.remove_pod_sandbox(sandbox_id)
 
+    async def test_a_client_that_attaches_before_the_start_gets_every_byte(self, driver):
+        async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+            config = self.container("printf '\\377'; echo error >&2; busybox cat", stdin=True, stdin_once=True)
+            container_id = await driver.create_container(sandbox_id, config)
+            stream = await driver.attach(container_id, stdin=True)
+            await driver.start_container(container_id)
+            await stream.write(b"input")
+            await stream.close_stdin()
+            assert await self.read_all(stream) == {"stdout": b"\xffinput", "stderr": b"error\n"}
+            await stream.close()
+
     async def test_a_bound_docker_volume_is_in_use_and_outlasts_its_container(self, driver, dockerd, tmp_path):
         name = dockerd.docker("volume", "create").strip()  # anonymous, like those that are removed with a container
         directory = Path(dockerd.docker("volume", "inspect", "--format={{.Mountpoint}}", name).strip())

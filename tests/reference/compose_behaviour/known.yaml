@@ -1,5 +1,17 @@
 # See known.py.
 Improvements:
+  A finished service:
+    restart/one-shot-and-up-again: {4: "seed:ran 1\nseed:ran 2"}
+  A server without `restart` crashes:
+    restart/crash-without-restart: {3: "app:start\napp:exit 3\napp:start"}
+  A reboot without `restart`:
+    reboot/without-restart: {3: "app:start\napp:start"}
+  A reboot after `stop`:
+    reboot/stopped-with-restart-always: {4: "app:start\napp:stop"}
+  Anonymous volumes after `down`:
+    volumes/anonymous-after-down: {3: "app:start 1\napp:stop 1\napp:from-1\napp:start 2"}
+  "`down -v` after a takeover":
+    takeover/down-with-volumes: {4: "$PROJECT_data\nexit 0"}
   A request during a replacement:
     changes/request-during-replacement: {3: "app 2\nexit 0"}
   A failed migration:
@@ -9,6 +21,8 @@ Improvements:
   An external network that does not exist:
     networks/missing-external: {1: exit 0}
 Limits:
+  Containers of Compose that still run:
+    takeover/still-running: {2: exit 1, 3: "app:start old"}
   Files outside volumes:
     commands/up-after-stop: {3: "app:start\napp:stop\napp:start"}
     restart/files-after-crash: {3: "app:start\napp:exit 1\napp:start\nexit 0"}

@@ -60,10 +60,10 @@ restart/worker-without-restart:
       worker:stop 1
       worker:start 2
 restart/crash-without-restart:
-  digest: 118dff878e79
+  digest: 9a900538722b
   steps:
   - step: 1
-    script: compose up -d --wait
+    script: compose up -d && await app start
     result: exit 0
   - step: 2
     script: echo 3 >out/app.exit
@@ -147,7 +147,7 @@ restart/files-after-crash:
       app:start
       exit 0
 restart/start-after-exit:
-  digest: d2903880871d
+  digest: dce1059bb2b0
   steps:
   - step: 1
     script: compose up -d
@@ -159,7 +159,7 @@ restart/start-after-exit:
     script: compose ps --all --format json | pick State
     result: exited
   - step: 4
-    script: compose start
+    script: compose start app
     result: exit 0
   - step: 5
     script: show app

@@ -27,8 +27,8 @@ worker-without-restart:
 
 crash-without-restart:
   source: spec/05-services.md#restart
-  services: {app: {command: [mortal]}}
-  steps: [compose up -d --wait, echo 3 >out/app.exit, see: show app]
+  services: {app: {command: [mortal], expose: [80]}}
+  steps: [compose up -d && await app start, echo 3 >out/app.exit, see: show app]
 
 unless-stopped:
   source: spec/05-services.md#restart
@@ -65,7 +65,7 @@ start-after-exit:
     - compose up -d
     - echo 0 >out/app.exit
     - see: compose ps --all --format json | pick State
-    - compose start
+    - compose start app
     - see: show app
 
 wait-for-failure:

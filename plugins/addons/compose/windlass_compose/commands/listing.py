@@ -54,6 +54,7 @@ def ps_command(target: Target, /, names: Sequence[str], states: Sequence[str], f
 def _row(service: Service, container: Container) -> Obj:
     health = {"": "", "starting": " (health: starting)"}.get(container.health, f" ({container.health})")
     status = {"running": f"Up{health}", "created": "Created"}.get(container.state)
+    status = "Stopped" if service.is_stopped and not container.pod else status  # its exit code is not known
     ports = service.ports if container.state == "running" else ()
     return {
         "ExitCode": container.exit_code,

@@ -16,6 +16,7 @@ from windlass_compose.status import WORKLOADS, Service, wanted_replicas
 from windlass_kinds.objects.workloads import is_gated
 
 POLL_SECONDS = 0.2
+SLOW_POLL_SECONDS = 1.0
 HANDOVER_SECONDS = 15.0
 """How long an old container may go on serving before the command returns anyway."""
 
@@ -23,9 +24,11 @@ HANDOVER_SECONDS = 15.0
 async def poll(
     target: Target, names: Collection[str], is_done: Callable[[list[Service]], bool], *, slowly: bool = False
 ) -> list[Service]:
-    """Return the services once they meet a condition."""
-    while not is_done(services := await asyncio.to_thread(target.services, names, (*WORKLOADS.values(), PODS))):  # noqa: ASYNC110
-        await asyncio.sleep(POLL_SECONDS * (5 if slowly else 1))
+    """Return the services once they meet a condition. The longer that takes, the less often it lists them."""
+    pause = SLOW_POLL_SECONDS if slowly else POLL_SECONDS
+    while not is_done(services := await asyncio.to_thread(target.services, names, (*WORKLOADS.values(), PODS))):
+        await asyncio.sleep(pause)
+        pause = min(pause * 1.25, SLOW_POLL_SECONDS)
     return services
 
 

@@ -77,6 +77,7 @@ test-reference:
 	$(if $(ARGS),,$(BIN)/pytest tests/reference)
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.cel)
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.compose)
+	$(if $(ARGS),,$(BIN)/python -m tests.reference.compose_behaviour --side compose --side docker --side process)
 	$(if $(COMPOSE_FOLDERS),$(BIN)/python -m tests.reference.compose $(COMPOSE_FOLDERS))
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.node --node kubernetes --node docker --node containerd --node process)
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.csi)

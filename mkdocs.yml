@@ -84,6 +84,7 @@ nav:  # the same groups as in the table of README.md
       - configuration.md
       - metrics.md
       - compose_keys.md
+      - compose_differences.md
       - api.md
       - plugin_hooks.md
       - plugin_types.md

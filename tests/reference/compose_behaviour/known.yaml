@@ -18,8 +18,6 @@ Improvements:
     dependencies/failed-migration: {3: "app:start 1\nexit 0"}
   An edited configuration file:
     changes/edited-configuration: {3: "app:one\napp:start\napp:stop\napp:two\napp:start"}
-  An external network that does not exist:
-    networks/missing-external: {1: exit 0}
 Limits:
   Containers of Compose that still run:
     takeover/still-running: {2: exit 1, 3: "app:start old"}
@@ -33,6 +31,8 @@ Limits:
     changes/scale: {4: "app:start\napp:start\napp:stop\napp:stop\napp:start"}
   The ports of a stopped project:
     networks/port-of-a-stopped-project: {2: exit 1}
+  An external network that does not exist:
+    networks/missing-external: {1: exit 0}
   "`network_mode: none`":
     networks/mode-none: {2: "app:lo\napp:eth0\napp:start"}
   The mode of a secret from a variable:

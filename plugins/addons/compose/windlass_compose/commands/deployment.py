@@ -15,7 +15,7 @@ from windlass.commands import show_results
 from windlass.objects import annotations_of, labels_of
 from windlass.plugin.formats import Conversion
 from windlass_compose.commands.target import Target, report
-from windlass_compose.conversion import convert_project
+from windlass_compose.conversion import Converter
 from windlass_compose.loading import Project
 from windlass_compose.markers import DOCKER_VOLUME, SERVICE_LABEL, services_of
 from windlass_compose.status import WORKLOADS
@@ -53,7 +53,7 @@ async def convert(
             reused[name] = image
         elif build is False or _has_only_an_image(service):
             pulled[name] = {"build": None, "image": service.get("image") or f"{target.name}-{name}".lower()}
-    return await convert_project(changed(project, pulled), target.writing(client), only=names, reused=reused)
+    return await Converter(changed(project, pulled), target.writing(client), names).convert(reused)
 
 
 def _has_only_an_image(service: Obj) -> bool:

@@ -5,11 +5,11 @@ from typing import Any
 
 import click
 
-from windlass_compose import conversion
 from windlass_compose.commands.deployment import changed, with_dependencies
 from windlass_compose.commands.exec import variables_of
 from windlass_compose.commands.options import flag, ignored, rejected, services_argument, value
 from windlass_compose.commands.target import Target, report
+from windlass_compose.conversion import Converter
 from windlass_compose.loading import ComposeError
 
 
@@ -35,7 +35,7 @@ def pull_command(target: Target, names: Sequence[str], *, include_deps: bool, ig
 
 
 def _pull(target: Target, names: Sequence[str]) -> None:
-    target.scope.run(lambda client: conversion.pull(target.writing(client), names))
+    target.scope.run(lambda client: Converter(target.project, target.writing(client), names).pull())
 
 
 @click.command("build")
@@ -65,4 +65,4 @@ def build_command(target: Target, /, names: Sequence[str], **given: Any) -> None
         report("warning: no services to build")
         return
     project = changed(target.project, {name: {"build": build} for name, build in builds.items()})
-    target.scope.run(lambda client: conversion.build(project, target.writing(client), chosen))
+    target.scope.run(lambda client: Converter(project, target.writing(client), chosen).build())

@@ -10,11 +10,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from windlass import Obj
-from windlass.apis.resources import PODS
 from windlass.objects import annotations_of
 from windlass.plugin.formats import FormatRequest
 from windlass_compose.loading import ComposeError
-from windlass_compose.markers import IMAGE_PREFIX, PROJECT_LABEL, services_of
+from windlass_compose.markers import IMAGE_PREFIX, services_of
 from windlass_compose.rollouts.pods import is_live, statuses_of
 from windlass_compose.survey.inspection import Inspection, inspect_images, inspecting_spec
 from windlass_compose.translation.inputs import Deployed, ImageFacts
@@ -71,12 +70,9 @@ async def pull_images(
     assert request.client is not None
     if policy and policy not in PULL_POLICIES:
         raise ComposeError(f"the option pull must be one of {', '.join(PULL_POLICIES)}")
-    projects = {workload["metadata"]["labels"][PROJECT_LABEL] for workload in deployed.workloads}
-    for project in projects:
-        pods = (await request.client.list(PODS, namespace, label_selector=f"{PROJECT_LABEL}={project}"))["items"]
-        pods = [pod for pod in pods if is_live(pod) or pod["status"]["phase"] == "Succeeded"]
-        for service in services:
-            service.pods = [pod for pod in pods if service.container["name"] in services_of(pod)]
+    pods = [pod for pod in deployed.pods if is_live(pod) or pod["status"]["phase"] == "Succeeded"]
+    for service in services:
+        service.pods = [pod for pod in pods if service.container["name"] in services_of(pod)]
     wanted = [
         (service, container, inspecting_spec(container["image"], PULL_POLICIES.get(policy) or own_policy, placement))
         for service in services

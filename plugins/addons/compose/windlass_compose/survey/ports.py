@@ -34,11 +34,9 @@ async def read_host_ports(
     # The apply updates or deletes the Services of these.
     replaced = {object_name(name) for name, source in model["services"].items() if name in only or source.get("ports")}
     claims: dict[Port, list[HostPort]] = {}
-    for port, claim in (
-        await _all_claims(client, namespace, model["name"], deployed, None if prunes else replaced)
-        if wanted - {0}
-        else ()
-    ):
+    if not wanted - {0}:
+        return claims
+    for port, claim in await _all_claims(client, namespace, model["name"], deployed, None if prunes else replaced):
         if port[0] in wanted:
             claims.setdefault(port, []).append(claim)
     return claims

@@ -168,15 +168,14 @@ class Survey:
     """The node that has this machine's files, if the project may mount them."""
     is_take_over: bool = False
     docker: Docker | None = None
-
-    def is_on(self, storage: Storage) -> bool:
-        """Return whether this machine is the node of a real path."""
-        return bool(self.node) and self.node == (storage.node or self.deployed.node_of(HOST_CLAIM) or self.node)
-
     ports: Mapping[tuple[int, str], Sequence[HostPort]] = field(default_factory=dict)
     """The claims to the ports that the project publishes, by number and protocol, the oldest first."""
     traefik: bool | None = None
     """The option `traefik`, if the user has given it."""
+
+    def is_on(self, storage: Storage) -> bool:
+        """Return whether this machine is the node of a real path."""
+        return bool(self.node) and self.node == (storage.node or self.deployed.node_of(HOST_CLAIM) or self.node)
 
 
 @dataclass(frozen=True, slots=True)

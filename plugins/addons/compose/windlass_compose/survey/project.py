@@ -1,0 +1,30 @@
+"""Surveys everything but the images, which are known only after a first translation."""
+
+from windlass.plugin.formats import FormatRequest
+from windlass_compose.loading import ComposeError, Project
+from windlass_compose.survey.deployed import read_deployed
+from windlass_compose.survey.docker import survey_docker
+from windlass_compose.survey.machine import find_node
+from windlass_compose.translation.inputs import Survey
+
+TRAEFIK_VALUES = {"": None, "true": True, "false": False}
+
+
+async def survey_project(project: Project, request: FormatRequest, namespace: str) -> Survey:
+    """Return the preliminary survey. Raises WindlassError."""
+    option = request.options.get("traefik", [""])[-1]
+    if option not in TRAEFIK_VALUES:
+        raise ComposeError(f"the option traefik must be true or false, not {option!r}")
+    if request.client is None:
+        return Survey(is_preliminary=True, traefik=TRAEFIK_VALUES[option])
+    deployed = await read_deployed(request.client, namespace, project.model["name"])
+    used = {storage.node for storage in deployed.storage.values()} | set(map(deployed.node_of, deployed.claims))
+    node = await find_node(request.client, namespace, used)
+    return Survey(
+        deployed,
+        is_preliminary=True,
+        node=node,
+        is_take_over=bool(request.apply_set and request.apply_set.take_over),
+        docker=await survey_docker(request.client, project, node),
+        traefik=TRAEFIK_VALUES[option],
+    )

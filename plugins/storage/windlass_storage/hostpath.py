@@ -6,11 +6,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from windlass import VolumeDriverError
+from windlass.objects import annotations_of
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.volume import Published, PublishRequest, VolumeAccess, VolumeUsage
 from windlass_storage.binding import file_system_usage
 from windlass_storage.ephemeral import EphemeralDriver
 
+HOST_DEVICES, DEVICE_ROOT = "windlass.dev/host-devices", "/dev/"
 CHECKS: dict[str, tuple[Callable[[int], bool], str]] = {
     "Directory": (stat.S_ISDIR, "a directory"),
     "DirectoryOrCreate": (stat.S_ISDIR, "a directory"),
@@ -34,6 +36,9 @@ class HostPathDriver(EphemeralDriver):
         path, kind = source["path"], source.get("type") or ""
         if not path.startswith("/"):
             raise VolumeDriverError(f"hostPath {path!r} must be an absolute path")
+        if path.startswith(DEVICE_ROOT) and HOST_DEVICES in annotations_of(request.pod) and not kind:
+            # A directory in a missing device's place would keep the kernel from creating it later.
+            return Published(path, readonly=request.readonly)
         try:
             await in_own_thread(check, path, kind)
         except OSError as error:

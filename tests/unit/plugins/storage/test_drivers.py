@@ -226,6 +226,15 @@ def test_hostpath_checks(tmp_path, kind, what):
     assert not (tmp_path / "absent").exists()
 
 
+@pytest.mark.parametrize(("annotations", "is_created"), [({}, True), ({hostpath.HOST_DEVICES: "a=/dev/a:r"}, False)])
+async def test_hostpath_creates_no_directory_in_place_of_a_device(tmp_path, monkeypatch, annotations, is_created):
+    monkeypatch.setattr(hostpath, "DEVICE_ROOT", f"{tmp_path}/")
+    volume = {"hostPath": {"path": str(tmp_path / "tun")}}
+    request = PublishRequest({"metadata": {"annotations": annotations}}, volume, "")
+    await hostpath.HostPathDriver().node_publish_volume(request, None)
+    assert (tmp_path / "tun").exists() == is_created
+
+
 def test_hostpath_creates_what_its_type_requires(tmp_path):
     hostpath.check(str(tmp_path / "d/e"), "DirectoryOrCreate")
     hostpath.check(str(tmp_path / "f"), "FileOrCreate")

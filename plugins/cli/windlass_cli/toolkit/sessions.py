@@ -40,6 +40,7 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
 
     `stdin` is the file descriptor to pass, and `stdout` replaces this process's. Raises WindlassError.
     """
+    output = stdout or sys.stdout.buffer
     streams = {"stdin": stdin is not None, "stdout": has_output, "stderr": has_output and not terminal, "tty": terminal}
     params = [
         ("container", container),
@@ -50,8 +51,11 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
 
     async def run(client: Client) -> Obj:
         async with open_channels(client, path, params) as channels:
+            # A caller may try again to attach, so no input is read until the node's empty first message accepts it.
+            if not command and (rejection := await _receive_output(channels, output, until_accepted=True)):
+                return rejection
             with _raw_terminal() if terminal else nullcontext():
-                return await _session(channels, stdin, stdout or sys.stdout.buffer, terminal=terminal)
+                return await _session(channels, stdin, output, terminal=terminal)
 
     return _exit_code(scope.run(run))
 
@@ -79,7 +83,7 @@ async def _session(channels: Channels, stdin: int | None, stdout: IO[bytes], *, 
     return status
 
 
-async def _receive_output(channels: Channels, stdout: IO[bytes]) -> Obj:
+async def _receive_output(channels: Channels, stdout: IO[bytes], *, until_accepted: bool = False) -> Obj:
     async for channel, data in channels:
         if channel == STATUS and data:
             return dict(orjson.loads(data))
@@ -87,6 +91,8 @@ async def _receive_output(channels: Channels, stdout: IO[bytes]) -> Obj:
             stream = stdout if channel == STDOUT else sys.stderr.buffer
             stream.write(data)
             stream.flush()
+        if until_accepted:
+            break
     return {}
 
 

@@ -28,20 +28,31 @@ def call(path, *arguments):
     return int(connection.recv(16) or 255)
 
 
-def serve(path):
+def _preload():
+    """Return the command line's main function, after a first call has imported what every command needs."""
     import gc
     import importlib
     import pkgutil
-    import select
-    import socket
+    from contextlib import redirect_stdout, suppress
 
+    import windlass.client.kubeconfig  # noqa: F401
     import windlass_compose
     from windlass.cli.main import main
 
     for module in pkgutil.walk_packages(windlass_compose.__path__, "windlass_compose."):
         importlib.import_module(module.name)
+    sys.argv = ["windlass", "compose", "version"]
+    with open(os.devnull, "w") as nowhere, redirect_stdout(nowhere), suppress(SystemExit):
+        main()
     gc.freeze()
-    children = set()
+    return main
+
+
+def serve(path):
+    import select
+    import socket
+
+    main, children = _preload(), set()
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
         listener.bind(path)
         listener.listen(128)

@@ -66,8 +66,8 @@ class Project:
                 actions[kind](argument)
             else:
                 self._observe(number, kind, argument)
-        # Idle containers of the process runtime cost less than their removal.
-        if self.machine.side != PROCESS or "healthcheck" in str(self.model):
+        # Idle containers cost less than their removal, unless they have health checks or are Docker's by the hundred.
+        if "healthcheck" in str(self.scenario) or not (self.machine.side == PROCESS or self.scenario.needs_docker):
             self._shell("compose --profile '*' down --remove-orphans --timeout 0")
         return self.outcome
 

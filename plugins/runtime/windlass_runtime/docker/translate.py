@@ -110,6 +110,10 @@ def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
         "Labels": labels,
         "HostConfig": host,
     }
+    if SHARED_PID not in labels:
+        # pause ignores SIGTERM. If it outlived containers that `docker stop` or a shutdown stops, they would seem to have
+        # exited by themselves. In a shared PID namespace, its exit would kill them.
+        body["StopSignal"] = "SIGKILL"
     if not config.host_network:
         # The kernel's new network namespace is all that a sandbox needs: the network driver does the rest, and the node gives
         # the pod its files. Docker's own part would run its program twice more for each sandbox, a fifth of a pod's start.

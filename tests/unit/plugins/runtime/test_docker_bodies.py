@@ -175,3 +175,9 @@ def test_pod_limits_are_written_and_removed(tmp_path):
     assert not list(tmp_path.glob(f"*/{group}"))
     pod_cgroups.remove("", tmp_path)
     assert (tmp_path / "blkio").is_dir()
+
+
+@pytest.mark.parametrize(("is_shared", "signal"), [(False, "SIGKILL"), (True, None)])
+def test_a_sandbox_stops_with_its_containers_unless_that_kills_them(is_shared, signal):
+    config = SandboxConfig("p", "d", "u", share_process_namespace=is_shared)
+    assert translate.sandbox_body(config, Place("n", 0)).get("StopSignal") == signal

@@ -38,13 +38,9 @@ def _is_server(draft: Draft) -> bool:
 
 def _restart_policy(draft: Draft) -> tuple[str, str, int]:
     """Return the key that has the policy, the policy in the words of `restart`, and its attempts. 0 means no limit."""
+    key, text = "restart", draft.source.get("restart") or "no"
     if section := draft.section("deploy", "restart_policy"):
         condition = section.get("condition") or "any"
-        key, policy, attempts = (
-            "deploy.restart_policy",
-            CONDITIONS.get(condition, condition),
-            str(section.get("max_attempts")),
-        )
-    else:
-        key, (policy, _, attempts) = "restart", (draft.source.get("restart") or "no").partition(":")
+        key, text = "deploy.restart_policy", f"{CONDITIONS.get(condition, condition)}:{section.get('max_attempts')}"
+    policy, _, attempts = text.partition(":")
     return key, policy, int(attempts) if policy == "on-failure" and attempts.isdecimal() else 0

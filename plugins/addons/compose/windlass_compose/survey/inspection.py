@@ -4,20 +4,22 @@ import asyncio
 import json
 import secrets
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 
 from windlass import ApiError, Obj
-from windlass.apis.resources import EVENTS, PODS
+from windlass.apis.resources import EVENTS, NODES, PODS
 from windlass.client import Client
 from windlass.plugin.interfaces.pulls import INSPECT_COMMAND
 from windlass_compose.markers import INSPECTION_LABEL
-from windlass_compose.rollouts.pods import PULL_ERRORS, is_finished, state_of, statuses_of
+from windlass_compose.rollouts.pods import PULL_ERRORS, has_condition, is_finished, state_of, statuses_of
 from windlass_compose.rollouts.pulls import RESTRICTED
 
 RESPONSE_SECONDS = 10.0
 """How long a node may take to start. The pull itself has the node's own limits."""
+BUSY_SECONDS = 120.0
+"""The same for a node that is Ready. It is only busy, or the scheduler is starting, as after a reboot."""
 QUIET_SECONDS, PROGRESS_SECONDS = 2.0, 5.0
 MIN_POLL_SECONDS, MAX_POLL_SECONDS = 0.05, 1.0
 NOTHING = {"cpu": "0", "memory": "0"}
@@ -80,14 +82,18 @@ async def _collect(
 ) -> dict[str, Inspection]:
     results: dict[str, Inspection] = {}
     reported: set[str] = set()
+    ready: set[str] | None = None
     started, report_at = time.monotonic(), QUIET_SECONDS
     while pending := sorted(names - results.keys()):
         await asyncio.sleep(min(max((time.monotonic() - started) / 10, MIN_POLL_SECONDS), MAX_POLL_SECONDS))
         seconds = time.monotonic() - started
         listed = await client.list(PODS, namespace, label_selector=f"{INSPECTION_LABEL}={run}")
         pods = {pod["metadata"]["name"]: pod for pod in listed["items"]}
+        if ready is None and seconds >= RESPONSE_SECONDS:
+            ready = await _ready_nodes(client)
         for name in pending:
-            if result := result_of(pods[name], seconds) if name in pods else Inspection(problem="its pod was deleted"):
+            pod = pods.get(name)
+            if result := result_of(pod, seconds, ready or ()) if pod else Inspection(problem="its pod was deleted"):
                 results[name] = result
         if seconds >= report_at:
             report_at = seconds + PROGRESS_SECONDS
@@ -98,6 +104,13 @@ async def _collect(
     return results
 
 
+async def _ready_nodes(client: Client) -> set[str]:
+    with suppress(ApiError):
+        nodes = (await client.list(NODES))["items"]
+        return {node["metadata"]["name"] for node in nodes if has_condition(node, "Ready")}
+    return set()
+
+
 async def _progress(client: Client, namespace: str, names: set[str]) -> list[str]:
     with suppress(ApiError):
         events = (await client.list(EVENTS, namespace, field_selector="reason=Pulling"))["items"]
@@ -105,7 +118,7 @@ async def _progress(client: Client, namespace: str, names: set[str]) -> list[str
     return []
 
 
-def result_of(pod: Obj, seconds: float) -> Inspection | None:
+def result_of(pod: Obj, seconds: float, ready_nodes: Collection[str] = ()) -> Inspection | None:
     """Return what an inspecting pod has found after some time, or None if it is worth waiting. Pure.
 
     A node of an earlier release pulls the image too, and then fails to run the command.
@@ -123,6 +136,7 @@ def result_of(pod: Obj, seconds: float) -> Inspection | None:
     for condition in status.get("conditions") or ():
         if condition.get("reason") == "Unschedulable":
             return Inspection(problem=condition.get("message", "no node is available"))
-    if not container and seconds >= RESPONSE_SECONDS:
+    may_be_busy = node in ready_nodes if node else bool(ready_nodes)
+    if not container and seconds >= (BUSY_SECONDS if may_be_busy else RESPONSE_SECONDS):
         return Inspection(node, problem=f"node {node} does not respond" if node else "no node was assigned")
     return None

@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.compose import model_of, of_kind
 from windlass_compose.survey.images import resolve_images, services_in
-from windlass_compose.survey.inspection import RESPONSE_SECONDS, Inspection, result_of
+from windlass_compose.survey.inspection import BUSY_SECONDS, RESPONSE_SECONDS, Inspection, result_of
 from windlass_compose.translation import TranslationError, translate
 from windlass_compose.translation.inputs import Deployed, Survey
 
@@ -183,6 +183,9 @@ def test_the_states_of_an_inspecting_pod():
     assert result_of(inspecting_pod(waiting={"reason": "ContainerCreating"}), 3600) is None
     assert result_of(inspecting_pod(), 0) is None
     assert result_of(inspecting_pod(), RESPONSE_SECONDS).problem == "node one does not respond"
+    assert result_of(inspecting_pod(), RESPONSE_SECONDS, {"other"}).problem == "node one does not respond"
+    assert result_of(inspecting_pod(), RESPONSE_SECONDS, {"one"}) is None
+    assert result_of(inspecting_pod(), BUSY_SECONDS, {"one"}).problem == "node one does not respond"
     unschedulable = {"spec": {}, "status": {"conditions": [{"reason": "Unschedulable", "message": "no nodes"}]}}
     assert result_of(unschedulable, 0).problem == "no nodes"
 

@@ -38,3 +38,5 @@ Limits:
   The mode of a secret from a variable:
     process/secrets:
       3: "app:key:from a file\napp:renamed:variable\napp:key 600 1000\napp:renamed 644 0\napp:denied: echo >>key\napp:start"
+  A variable of the image without a value in the file:
+    process/unset-variable-of-image: {3: "app:image\napp:start"}

@@ -63,6 +63,7 @@ class Machine:
         self.dockerd.start()
         if self.cluster:
             self.cluster.up()
+            self.cluster.wait_untainted()
 
 
 @contextmanager

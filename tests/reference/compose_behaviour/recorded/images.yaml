@@ -82,16 +82,16 @@ images/missing:
       app:start
       exit 0
 images/docker-login:
-  digest: 231a56e4fd1c
+  digest: fb7f03228ae6
   steps:
   - step: 2
     script: compose pull
     result: exit 1
   - step: 3
-    script: echo secret | docker --config login login --username ann --password-stdin ${PRIVATE%%/*}
+    script: echo secret | docker login --username ann --password-stdin ${PRIVATE%%/*}
     result: exit 0
   - step: 4
-    script: DOCKER_CONFIG=login compose up -d
+    script: compose up -d
     result: exit 0
   - step: 5
     script: show app

@@ -43,8 +43,8 @@ docker-login:
   steps:
     - push: {}
     - compose pull
-    - echo secret | docker --config login login --username ann --password-stdin ${PRIVATE%%/*}
-    - DOCKER_CONFIG=login compose up -d
+    - echo secret | docker login --username ann --password-stdin ${PRIVATE%%/*}
+    - compose up -d
     - see: show app
 
 volume-survives:

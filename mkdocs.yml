@@ -22,6 +22,8 @@ nav:  # the same groups as in the table of README.md
       - web_application.md
       - move_from_compose.md
       - compose.md
+      - compose_storage.md
+      - compose_networks.md
       - manifests.md
       - everyday_commands.md
       - dashboard.md
@@ -115,3 +117,4 @@ nav:  # the same groups as in the table of README.md
           - decisions/0019-listening-sockets.md
           - decisions/0020-rollouts.md
           - decisions/0021-registry-in-the-api-server.md
+          - decisions/0022-compose-surveys.md

@@ -6,7 +6,8 @@ from windlass.plugin.interfaces.runtime import ContainerState
 from windlass_hostagent.pods.observation import PodObservation, has_started
 
 START_AFTER = "windlass.dev/start-after"
-WAITING_FOR_CONTAINER = "WaitingForContainer"
+WAITING_FOR_CONTAINER = "PodInitializing"
+"""The reason of a container that waits for an init container. Clients would take any other for an error."""
 
 
 def awaited_by(pod: ObjView, name: str, observed: PodObservation) -> str:

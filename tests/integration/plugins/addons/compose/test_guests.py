@@ -28,7 +28,10 @@ def test_a_service_moves_behind_a_vpn_and_others_wait_for_its_container(windlass
     wait_running(cluster, "web", "web:1")
     (pod,) = pods_of(cluster, "vpn")
     states = {status["name"]: status["state"] for status in pod["status"]["containerStatuses"]}
-    assert states["never"]["waiting"]["message"] == "waiting until container app is completed"
+    assert states["never"]["waiting"] == {
+        "reason": "PodInitializing",
+        "message": "waiting until container app is completed",
+    }
     assert not [event for event in cluster.list("events") if "waiting until" in event["message"]]
     assert "running" in states["app"]
     assert {found["metadata"]["name"] for found in cluster.list("deployments")} == {"vpn", "web"}

@@ -62,7 +62,7 @@ INTERNAL = {
 }
 """Names in public modules that only built-in code uses. They are neither documented nor frozen."""
 SHOWN_IMPORT = re.compile(
-    r"^\s*from (windlass(?:(?:_kinds|_hostlib|_oci|_scheduler|_cluster|_images)?\.[\w.]+|_dashboard|_diagnosis)?) import (\([^)]*\)|.*)",
+    r"^\s*from (windlass(?:(?:_kinds|_hostlib|_oci|_scheduler|_cluster|_cli|_images)?\.[\w.]+|_dashboard|_diagnosis)?) import (\([^)]*\)|.*)",
     re.MULTILINE,
 )
 

@@ -27,7 +27,8 @@ class RuntimeFeatures:
     - `cdi`: `ContainerConfig.cdi`. The runtime applies all of it, or raises RuntimeDriverError with the reason.
     - `freezing`: `ContainerStatus.pid` is in a cgroup that has the container's ID in its name and all of its processes.
       The agent may freeze that cgroup for seconds, during which the container is still reported as running.
-    - `ulimits`: `ContainerConfig.ulimits`. Without it, a pod starts with a warning.
+    - `ulimits`: `ContainerConfig.ulimits`, the soft and hard limits by names such as `nofile`. -1 is unlimited. Without
+      this feature, a pod starts with a warning.
     """
 
     user_namespaces: bool = False

@@ -22,12 +22,19 @@ EVICTION_SECONDS = 300.0
 """How long an evicted pod is reported after its workload has replaced it."""
 REPLACEMENT_SECONDS = 15.0
 READINESS_GATE = "windlass.dev/readiness-gate"
+UNPACK_VOLUMES = "windlass.dev/unpack-volumes"
 AGAIN = "It is not restarted until it is deployed again."
 
 
 async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
     """Yield the problems of a pod, unless it is being replaced or a pod of the same controller has shown them."""
     containers = containers_of(pod)
+    if UNPACK_VOLUMES in annotations_of(pod) and (conflicts := await cluster.warnings(pod, "UnpackConflict")):
+        cause, fix = (
+            "It runs without the newest copy of your files.",
+            "Delete the conflicting files there, and restart it.",
+        )
+        yield Problem("UnpackConflict", cause, fix, [event_line(conflicts[0])], severity="warning")
     if _is_healthy(pod, containers, cluster):
         for problem in await _while_ready(pod, containers, cluster):
             yield problem

@@ -12,7 +12,7 @@ from windlass_compose.markers import HOST_ADDRESS, PROJECT_LABEL, services_of
 from windlass_compose.rollouts.pods import has_condition, is_finished, state_of, statuses_of
 from windlass_compose.switches import is_stopped
 from windlass_compose.translation.names import object_name
-from windlass_kinds.objects.pods import has_failed_for_good
+from windlass_kinds.objects.pods import has_failed_for_good, restart_limits
 
 WORKLOADS = {"Deployment": DEPLOYMENTS, "Job": JOBS, "DaemonSet": DAEMONSETS}
 RESOURCES = (*WORKLOADS.values(), PODS, SERVICES, INGRESSES)
@@ -160,13 +160,18 @@ def _container(name: str, key: str, pod: Obj, workload: Obj) -> Container:
         state, ended = "running", {}
         if "readinessProbe" in spec:
             health = "healthy" if status.get("ready") else "unhealthy" if status.get("started") else "starting"
-    elif is_finished(pod) or has_failed_for_good(pod, status):
+    elif is_finished(pod) or has_failed_for_good(pod, status) or _has_succeeded(pod, status):
         state = "exited"
     elif ended:
         state = "restarting"
     container_id = status.get("containerID", "").rpartition("/")[2]
     exit_code = ended.get("exitCode", int(pod.get("status", {}).get("phase") == "Failed"))
     return Container(name, key, spec["image"], pod, state, container_id, health, exit_code, _is_current(pod, workload))
+
+
+def _has_succeeded(pod: Obj, status: Obj) -> bool:
+    """Return whether a container has finished, while others in its pod may go on."""
+    return state_of(status, "terminated").get("exitCode") == 0 and status["name"] in restart_limits(pod)
 
 
 def _published_ports(service: Obj) -> Iterator[Port]:

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from windlass import Obj
 from windlass.objects import annotations_of, find_condition, get_controller_of, is_being_deleted
-from windlass_compose.markers import GATE, REPLACES, REVISION, services_of
+from windlass_compose.markers import FOLLOWS, GATE, REPLACES, REVISION, services_of
 from windlass_compose.rollouts.dependencies import Observed, Obstacle
 from windlass_compose.rollouts.pods import is_current, is_finished, is_live, number_of, service_of
 
@@ -39,7 +39,8 @@ def earlier_runs(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
     for other in observed.sharing(workload):
         if _supersedes(workload, other):
             yield Obstacle(f"waiting for {other['kind']} {other['metadata']['name']} to be deleted")
-    project, services = service_of(workload)[0], set(services_of(workload))
+    project = service_of(workload)[0]
+    services = {*services_of(workload), *annotations_of(workload).get(FOLLOWS, "").split()}
     for pod in (pod for (owner, _), pods in observed.pods.items() if owner == project for pod in pods):
         if services.intersection(services_of(pod)) and _is_of_another(pod, workload) and not is_finished(pod):
             yield Obstacle(f"waiting for pod {pod['metadata']['name']} of the previous run to stop")

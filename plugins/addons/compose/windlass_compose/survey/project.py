@@ -2,10 +2,12 @@
 
 from windlass.plugin.formats import FormatRequest
 from windlass_compose.loading import ComposeError, Project
+from windlass_compose.markers import services_of
 from windlass_compose.survey.deployed import read_deployed
 from windlass_compose.survey.docker import survey_docker
 from windlass_compose.survey.machine import find_node
 from windlass_compose.translation.inputs import Survey
+from windlass_compose.translation.names import object_name
 
 TRAEFIK_VALUES = {"": None, "true": True, "false": False}
 
@@ -20,9 +22,12 @@ async def survey_project(project: Project, request: FormatRequest, namespace: st
     deployed = await read_deployed(request.client, namespace, project.model["name"])
     used = {storage.node for storage in deployed.storage.values()} | set(map(deployed.node_of, deployed.claims))
     node = await find_node(request.client, namespace, used)
+    kept = set(map(object_name, (*project.model["services"], *project.disabled_services)))
+    orphans = {service for workload in deployed.workloads for service in services_of(workload)} - kept
     return Survey(
         deployed,
         is_preliminary=True,
+        pruned=orphans if request.apply_set and request.apply_set.prune else (),
         node=node,
         is_take_over=bool(request.apply_set and request.apply_set.take_over),
         docker=await survey_docker(request.client, project, node),

@@ -164,6 +164,8 @@ class Survey:
     """The images are yet to be inspected, so nothing is rejected for want of their facts."""
     renewed: Collection[str] = ()
     """The services that get empty anonymous volumes."""
+    pruned: Collection[str] = ()
+    """The object names of the services that the apply removes."""
     node: str = ""
     """The node that has this machine's files, if the project may mount them."""
     is_take_over: bool = False

@@ -2,7 +2,7 @@
 
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted, labels_of
-from windlass_compose.markers import ATTEMPT, IMAGE_IDS, REPLACES, REVISION, SERVICE_LABEL, services_of
+from windlass_compose.markers import ATTEMPT, FOLLOWS, IMAGE_IDS, REPLACES, REVISION, SERVICE_LABEL, services_of
 from windlass_compose.rollouts.pods import has_condition, has_failed, is_current, number_of
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.inputs import Deployed
@@ -73,6 +73,18 @@ def add_attempt(draft: Draft, template: Obj) -> None:
             attempt = number_of(annotations_of(deployment["spec"]["template"]).get(ATTEMPT, "1"))
             if (attempt := attempt + any(map(has_failed, pods))) > 1:
                 template["metadata"]["annotations"][ATTEMPT] = str(attempt)
+
+
+def follows(draft: Draft) -> dict[str, str]:
+    """Return the annotation that lists the removed services whose data a service writes, as after it was renamed."""
+    survey = draft.project.survey
+    sharing = (
+        found
+        for found in survey.deployed.workloads
+        if _sources(found["spec"]["template"]["spec"]) & _sources(draft.pod)
+    )
+    removed = sorted({labels_of(found)[SERVICE_LABEL] for found in sharing}.intersection(survey.pruned))
+    return {FOLLOWS: " ".join(removed)} if removed and draft.writes else {}
 
 
 def replaced_by(workload: Obj, deployed: Deployed) -> dict[str, str]:

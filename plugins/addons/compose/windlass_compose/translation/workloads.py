@@ -15,6 +15,7 @@ from windlass_compose.translation.restarts import add_restart_limit, job_retries
 from windlass_compose.translation.succession import (
     add_attempt,
     completed_job,
+    follows,
     job_name,
     replaced_by,
 )
@@ -70,7 +71,7 @@ def build_workload(draft: Draft, built: dict[str, Obj]) -> Obj:
     waits = [_dependency(draft.project.drafts[name], use, built[name]) for name, use in dependencies.items()]
     draft.charge(waits)
     annotations = workload["metadata"]["annotations"]
-    annotations |= replaced_by(workload, draft.project.survey.deployed)
+    annotations |= replaced_by(workload, draft.project.survey.deployed) | follows(draft)
     if waits or workload["kind"] == "Job" or draft.stops_first:
         annotations |= {GATE: digest_of([_revision(workload), waits]), DEPENDS_ON: json.dumps(waits)}
     return workload

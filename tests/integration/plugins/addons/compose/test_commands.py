@@ -95,6 +95,19 @@ def test_up_replaces_and_removes_only_on_request(project, monkeypatch):
     assert compose("ps -q web") != web
 
 
+def test_a_renamed_writer_waits_for_its_former_self(project, cluster):  # noqa: F811
+    writer = "services: {NAME: {image: 'db:1', volumes: ['data:/data'], SLOW}}\nvolumes: {data: {}}\nname: PROJECT\n"
+    writer = writer.replace("PROJECT", project).replace("SLOW", "annotations: {hollow.windlass.dev/stop-seconds: '1'}")
+    write("compose.yaml", writer.replace("NAME", "db"))
+    compose("up -d")
+    write("compose.yaml", writer.replace("NAME", "postgres"))
+    compose("up -d --remove-orphans --take-over")
+    running = run("get", "pods", "-n", project, "--field-selector=status.phase=Running", "-o", "name")
+    assert not [name for name in running if name.startswith("pod/db-")]
+    follows = r"jsonpath={.metadata.annotations.compose\.windlass\.dev/follows}"
+    assert run("get", "deployment/postgres", "-n", project, "-o", follows) == ["db"]
+
+
 def test_attached_up_returns_a_services_exit_code(project):
     write("compose.yaml", f"{WEB}  tests: {{image: tests, {EXITS}}}\n")
     assert invoke("compose", "up", "-t", "0", "--exit-code-from", "tests").exit_code == 7

@@ -4,6 +4,7 @@ import pytest
 
 from tests.integration.plugins.addons.compose.test_rollouts import CHECK, pods_of, wait_running
 from tests.support.compose import model_of
+from windlass_compose.status import describe
 from windlass_compose.translation import translate
 from windlass_compose.translation.inputs import Deployed, Survey
 
@@ -35,3 +36,14 @@ def test_a_service_moves_behind_a_vpn_and_others_wait_for_its_container(windlass
     assert not [event for event in cluster.list("events") if "waiting until" in event["message"]]
     assert "running" in states["app"]
     assert {found["metadata"]["name"] for found in cluster.list("deployments")} == {"vpn", "web"}
+
+
+def test_a_guest_that_has_finished_is_shown_as_exited(windlass_cluster):
+    cluster = windlass_cluster
+    exits = {"hollow.windlass.dev/run-seconds.setup": "1"}
+    setup = {"image": "setup:1", "network_mode": "service:vpn", "annotations": exits}
+    apply(cluster, vpn={"image": "vpn:1"}, setup=setup)
+    wait_running(cluster, "vpn", "vpn:1")
+    cluster.advance(5)
+    services = describe([*cluster.list("deployments"), *cluster.list("pods")])
+    assert {service.name: service.state for service in services} == {"setup": "exited", "vpn": "running"}

@@ -56,7 +56,7 @@ class Machine:
         self.dockerd.power_off()
         mounts = [line.split()[1] for line in Path("/proc/self/mounts").read_text().splitlines()]
         for mount in sorted((path for path in mounts if path.startswith(f"{self.root}/")), reverse=True):
-            subprocess.run(["umount", "--lazy", mount], check=True)
+            subprocess.run(["umount", "--lazy", mount], check=False)  # it may have gone with another
         for bridge in json.loads(subprocess.check_output(["ip", "-json", "link", "show", "type", "bridge"])):
             subprocess.run(["ip", "link", "delete", bridge["ifname"]], check=True)
         subprocess.run(["nft", "flush", "ruleset"], check=True)

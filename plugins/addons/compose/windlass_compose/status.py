@@ -8,7 +8,7 @@ from typing import NamedTuple
 from windlass import Obj
 from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, INGRESSES, JOBS, PODS, SERVICES
 from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
-from windlass_compose.markers import HOST_ADDRESS, PROJECT_LABEL, services_of
+from windlass_compose.markers import HOST_ADDRESS, PROJECT_LABEL, RESTART_LIMITS, services_of
 from windlass_compose.rollouts.pods import has_condition, is_finished, state_of, statuses_of
 from windlass_compose.switches import is_stopped
 from windlass_compose.translation.names import object_name
@@ -148,7 +148,9 @@ def _spec_of(pod: Obj, key: str) -> Obj:
 def _is_current(pod: Obj, workload: Obj) -> bool:
     if workload["kind"] == "Job":
         return bool((get_controller_of(pod) or {}).get("uid") == workload["metadata"]["uid"])
-    return annotations_of(workload["spec"]["template"]).items() <= annotations_of(pod).items()
+    own, wanted = annotations_of(pod), annotations_of(workload["spec"]["template"])
+    # The controller raises the restart limits of a pod that has run for a while.
+    return all(own.get(key) == value for key, value in wanted.items() if key != RESTART_LIMITS)
 
 
 def _container(name: str, key: str, pod: Obj, workload: Obj) -> Container:

@@ -68,7 +68,7 @@ def _exit_code(status: Obj) -> int:
         if cause.get("reason") == "ExitCode":
             return int(cause["message"])
     if "code" in status:
-        raise error_of(HttpResponse(status["code"], {}, orjson.dumps(status)))
+        raise error_of(HttpResponse(status["code"], {}, orjson.dumps(status | {"kind": "Status"})))
     raise WindlassError(status.get("message") or "the connection was closed before the command had exited")
 
 

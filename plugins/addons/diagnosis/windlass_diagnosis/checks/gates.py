@@ -20,7 +20,7 @@ def examine(workload: Obj, _cluster: ClusterReader) -> Iterator[Finding]:
         return
     annotations = annotations_of(workload)
     if failure := annotations.get(FAILED):
-        fix = f"Fix that: `windlass why -n {workload['metadata']['namespace']}` shows the cause. Old pods keep running."
+        fix = f"Fix that service, which `windlass why -n {workload['metadata']['namespace']}` also lists. Old pods keep running."
         yield Problem("GateFailed", f"Its new pods do not start: {failure}.", fix, grace_seconds=FAILURE_SECONDS)
     else:
         yield Pending(annotations.get(WAITING, UNATTENDED))

@@ -35,8 +35,5 @@ Limits:
     networks/missing-external: {1: exit 0}
   "`network_mode: none`":
     networks/mode-none: {2: "app:lo\napp:eth0\napp:start"}
-  The mode of a secret from a variable:
-    process/secrets:
-      3: "app:key:from a file\napp:renamed:variable\napp:key 600 1000\napp:renamed 644 0\napp:denied: echo >>key\napp:start"
   A variable of the image without a value in the file:
     process/unset-variable-of-image: {3: "app:image\napp:start"}

@@ -14,7 +14,8 @@ EXPOSED_PREFIX = "exposed.compose.windlass.dev/"
 ALIAS_PREFIX = "alias.compose.windlass.dev/"
 INSPECTION_LABEL = "compose.windlass.dev/inspection"
 
-# Read by the next apply.
+# Read by the next apply, and by the commands.
+UNHEALTHY_AFTER = "compose.windlass.dev/unhealthy-after"
 IMAGE_PREFIX = "image.compose.windlass.dev/"
 
 # Read by this plugin's controller.

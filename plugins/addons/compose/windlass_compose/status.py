@@ -8,8 +8,15 @@ from typing import NamedTuple
 from windlass import Obj
 from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, INGRESSES, JOBS, PODS, SERVICES
 from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
-from windlass_compose.markers import HOST_ADDRESS, PROJECT_LABEL, RESTART_LIMITS, services_of
-from windlass_compose.rollouts.pods import has_condition, is_finished, state_of, statuses_of
+from windlass_compose.markers import (
+    GATE_FAILED,
+    HOST_ADDRESS,
+    PROJECT_LABEL,
+    RESTART_LIMITS,
+    UNHEALTHY_AFTER,
+    services_of,
+)
+from windlass_compose.rollouts.pods import has_condition, is_finished, number_of, state_of, statuses_of
 from windlass_compose.switches import is_stopped
 from windlass_compose.translation.names import object_name
 from windlass_kinds.objects.pods import has_failed_for_good, restart_limits
@@ -75,6 +82,23 @@ class Service:
     def is_stopped(self) -> bool:
         """Whether a user has stopped it."""
         return is_stopped(self.workload)
+
+    @property
+    def is_finished(self) -> bool:
+        """Whether all its containers have done their work."""
+        return has_condition(self.workload, "Completed") or has_condition(self.workload, "Complete")
+
+    @property
+    def why_blocked(self) -> str:
+        """Why its new version cannot start, if it has an earlier one that can. Otherwise ''."""
+        annotations = annotations_of(self.workload)
+        return annotations.get(GATE_FAILED, "") if "deployment.kubernetes.io/revision" in annotations else ""
+
+    @property
+    def unhealthy_after_seconds(self) -> float:
+        """After how long a container that has never passed its health check is unhealthy."""
+        entries = annotations_of(self.workload).get(UNHEALTHY_AFTER, "").split()
+        return float(number_of(dict(entry.partition("=")[::2] for entry in entries).get(self.key, "")) or "inf")
 
     @property
     def is_healthy(self) -> bool:

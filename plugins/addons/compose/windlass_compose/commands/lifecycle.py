@@ -12,6 +12,7 @@ from windlass import NotFoundError, Obj, WindlassError
 from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass_compose.commands import waiting
+from windlass_compose.commands.data_checks import check_not_moved, check_unsaved
 from windlass_compose.commands.deployment import with_dependencies
 from windlass_compose.commands.docker_volumes import check_start
 from windlass_compose.commands.options import (
@@ -42,7 +43,9 @@ NODE_SECONDS = 120
 @click.pass_obj
 def stop_command(target: Target, names: Sequence[str], timeout: int | None) -> None:
     """Stop services. They stay stopped after a reboot."""
-    stop(target, enabled(target, names), timeout)
+    services = enabled(target, names)
+    check_unsaved(target, services)
+    stop(target, services, timeout)
 
 
 @click.command("kill")
@@ -54,7 +57,9 @@ def kill_command(target: Target, names: Sequence[str], signal: str) -> None:
     """Stop services without waiting for them to exit."""
     if signal.upper().removeprefix("SIG") not in ("KILL", "9"):
         raise click.UsageError(f"only SIGKILL can be sent; use `windlass compose exec SERVICE kill -s {signal} 1`")
-    stop(target, enabled(target, names), 0)
+    services = enabled(target, names)
+    check_unsaved(target, services)
+    stop(target, services, 0)
 
 
 @click.command("start")
@@ -73,6 +78,7 @@ def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_time
     idle = [
         service for service in services if service.is_stopped or (service.name in names and service.state == "exited")
     ]
+    check_not_moved(target, idle)
     _start_again(target, idle)
     if wait:
         chosen = [service.name for service in services]
@@ -96,6 +102,8 @@ def restart_command(target: Target, names: Sequence[str], timeout: int | None, *
             }
             chosen += [other for other, use in uses.items() if use.get("restart") and other not in chosen]
         services = target.services(chosen)
+    check_unsaved(target, services)
+    check_not_moved(target, services)
     if timeout is not None and services:  # a rollout would give the old containers their usual time
         stop(target, services, timeout)
         services = target.services([service.name for service in services])
@@ -120,10 +128,17 @@ def _start_again(target: Target, services: Sequence[Service]) -> None:
     check_start(target, [service for service in services if service.is_stopped])
     running = [one.workload for one in (*services, *(other for other in target.services() if not other.is_stopped))]
     for service in _by_workload(services):
-        change = starting(service.workload, running) if service.is_stopped else restarting(datetime.now(UTC))
-        patch(target, service.workload, change)
-    if names := [service.name for service in services]:
+        if service.is_stopped:
+            patch(target, service.workload, starting(service.workload, running))
+        elif service.why_blocked:  # a new template would wait behind the gate too
+            delete_pods(target, [one.pod for one in service.containers if one.pod], None)
+        else:
+            patch(target, service.workload, restarting(datetime.now(UTC)))
+    blocked = [service for service in services if service.why_blocked]
+    if names := [service.name for service in services if service not in blocked]:
         target.scope.run(lambda client: waiting.until_started(client, target, names))
+    if blocked:
+        target.scope.run(lambda _client: waiting.until_replaced(target, blocked))
 
 
 def patch(target: Target, workload: Obj, change: Obj) -> None:

@@ -67,6 +67,10 @@ class Up:
                 and workload["spec"] == service.workload["spec"]
             ):
                 patch(target, workload, restarting(datetime.now(UTC)))
+            elif (
+                service.is_finished and workload["spec"] == service.workload["spec"] and not self._is_recreated(service)
+            ):
+                report(f"Service {service.name} has already finished; --force-recreate runs it again")
 
     def _is_recreated(self, service: Service) -> bool:
         return service.key in map(object_name, self.recreated)
@@ -180,7 +184,7 @@ def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
     """Apply the services, and print their logs until they have exited or the user interrupts. Return the exit code."""
     target, source = up.target, given["exit_code_from"]
     aborts = given["abort_on_container_exit"] or source
-    earlier = [pod for pod in target.objects([PODS]) if pod["status"].get("phase") == "Running"]
+    earlier = [pod for pod in target.objects([PODS]) if pod["status"].get("phase") != "Pending"]
     up.apply()
     logs = Logs(target, target.services(shown) if shown else [], {"tailLines": "0"}, given)
     exited: dict[str, Container] = {}

@@ -2,7 +2,8 @@
 
 import asyncio
 import math
-from collections.abc import Callable, Collection, Sequence
+import time
+from collections.abc import Callable, Collection, Iterable, Sequence
 
 from windlass import Obj, WindlassError
 from windlass.aio import first
@@ -11,6 +12,7 @@ from windlass.client import Client
 from windlass.client.manifests import ObjectResult
 from windlass.client.rollout import RolloutError, wait_until_ready
 from windlass_compose.commands.target import Target, report
+from windlass_compose.markers import services_of
 from windlass_compose.rollouts.pods import is_finished, state_of, statuses_of
 from windlass_compose.status import WORKLOADS, Service, wanted_replicas
 from windlass_kinds.objects.workloads import is_gated
@@ -19,6 +21,27 @@ POLL_SECONDS = 0.2
 SLOW_POLL_SECONDS = 1.0
 HANDOVER_SECONDS = 15.0
 """How long an old container may go on serving before the command returns anyway."""
+REPORT_SECONDS = 30.0
+"""How long a busy node may take to run a health check that passes, and to report that."""
+REPLACEMENT_SECONDS = 300.0
+
+
+class HealthWatch:
+    """Times health checks from when it first sees their containers, since a node's clock may differ from this one."""
+
+    def __init__(self) -> None:
+        self._seen: dict[str, float] = {}
+
+    def check(self, services: Iterable[Service]) -> None:
+        """Raise WindlassError if a container has not passed its check in the time that Docker gives it."""
+        now = time.monotonic()
+        for service in services:
+            for one in (one for one in service.containers if one.is_current and one.health == "starting"):
+                if now - self._seen.setdefault(one.id, now) > service.unhealthy_after_seconds + REPORT_SECONDS:
+                    where = "{name} -n {namespace}".format_map(one.pod["metadata"])
+                    raise WindlassError(
+                        f"service {service.name} is unhealthy; `windlass describe pod {where}` shows why"
+                    )
 
 
 async def poll(
@@ -34,7 +57,7 @@ async def poll(
 
 async def until_started(client: Client, target: Target, names: Collection[str]) -> list[Service]:
     """Return the services when each has started its containers, whatever these do next. Raises WindlassError."""
-    services = await poll(target, names, lambda _: True)
+    services, health = await poll(target, names, lambda _: True), HealthWatch()
     async with asyncio.TaskGroup() as group:
         # These end the wait, with the cause, if a service cannot start.
         guards = {
@@ -49,6 +72,8 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
                 if guard := guards.pop(service.key, None):
                     guard.cancel()
                     report(f"Service {service.name} started")
+            # Within a pod, the node waits for a dependency's health, and sets no limit.
+            health.check(one for one in services if guards.keys() & set(services_of(one.workload)))
             for lost in guards.keys() - {service.key for service in services}:
                 raise WindlassError(f"service {lost} was removed while it was starting")
             return not guards
@@ -66,9 +91,34 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
 
 async def until_healthy(client: Client, target: Target, names: Collection[str], timeout_seconds: float) -> None:
     """Return when the services are healthy or have finished. The timeout 0 is no limit. Raises WindlassError."""
-    workloads = [service.workload for service in await poll(target, names, lambda _: True)]
-    results = list(map(_result_of, workloads))
-    await wait_until_ready(client, results, timeout_seconds=timeout_seconds or math.inf, report=report)
+    workloads = {
+        one.workload["metadata"]["uid"]: one.workload for one in await poll(target, names, lambda _: True)
+    }.values()
+    results, health = list(map(_result_of, workloads)), HealthWatch()
+
+    def has_failed(services: Sequence[Service]) -> bool:
+        health.check(services)
+        return False
+
+    ready = wait_until_ready(client, results, timeout_seconds=timeout_seconds or math.inf, report=report)
+    await first(ready, poll(target, names, has_failed, slowly=True))
+
+
+async def until_replaced(target: Target, blocked: Sequence[Service]) -> None:
+    """Return when services whose new version is blocked have new containers of an earlier one. Raises WindlassError."""
+    old = {one.id for service in blocked for one in service.containers} | {""}
+
+    def are_back(services: Sequence[Service]) -> bool:
+        return all(any(one.id not in old for one in service.containers) for service in services)
+
+    try:
+        async with asyncio.timeout(REPLACEMENT_SECONDS):
+            services = await poll(target, [service.name for service in blocked], are_back)
+    except TimeoutError:
+        raise WindlassError(f"no container has started; see `windlass why -n {target.scope.namespace}`") from None
+    for service in services:
+        note = service.why_blocked and f" with its previous version, since {service.why_blocked}"
+        report(f"Service {service.name} started{note}")
 
 
 async def until_running(client: Client, pod: Obj) -> None:

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 
 from windlass import Obj
 from windlass.objects import annotations_of, validate_qualified_name
-from windlass_compose.markers import DEPENDS_ON, GATE, REVISION
+from windlass_compose.markers import DEPENDS_ON, GATE, REVISION, UNHEALTHY_AFTER
 from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.health import unhealthy_after_seconds
+from windlass_compose.translation.health import health_command, unhealthy_after_seconds
 from windlass_compose.translation.names import digest_of
 from windlass_compose.translation.process import whole_seconds
 from windlass_compose.translation.restarts import add_restart_limit, job_retries
@@ -72,6 +72,8 @@ def build_workload(draft: Draft, built: dict[str, Obj]) -> Obj:
     draft.charge(waits)
     annotations = workload["metadata"]["annotations"]
     annotations |= replaced_by(workload, draft.project.survey.deployed) | follows(draft)
+    if checked := [member for member in (draft, *draft.guests) if health_command(member)]:
+        annotations[UNHEALTHY_AFTER] = " ".join(f"{one.object_name}={unhealthy_after_seconds(one)}" for one in checked)
     if waits or workload["kind"] == "Job" or draft.stops_first:
         annotations |= {GATE: digest_of([_revision(workload), waits]), DEPENDS_ON: json.dumps(waits)}
     return workload

@@ -108,6 +108,34 @@ def test_a_renamed_writer_waits_for_its_former_self(project, cluster):  # noqa: 
     assert run("get", "deployment/postgres", "-n", project, "-o", follows) == ["db"]
 
 
+def test_an_unhealthy_service_ends_the_wait(project, monkeypatch):
+    monkeypatch.setattr(waiting, "REPORT_SECONDS", -2.5)
+    check = "healthcheck: {test: check, interval: 1s, timeout: 1s, retries: 1}"
+    vpn = f"vpn: {{image: vpn, {check}, annotations: {{hollow.windlass.dev/exec-exit-code: '1'}}}}"
+    write("compose.yaml", f"services:\n  {vpn}\n")
+    assert "service vpn is unhealthy" in error_of("up --wait")
+    guest = "app: {image: app, network_mode: 'service:vpn', depends_on: {vpn: {condition: service_healthy}}}"
+    write("compose.yaml", f"services:\n  {vpn}\n  {guest}\n")
+    assert "service vpn is unhealthy" in error_of("up -d")
+
+
+def test_the_previous_version_restarts_after_a_failed_migration(project, monkeypatch):
+    waits = "depends_on: {migrate: {condition: service_completed_successfully}}"
+    migrate = f"  migrate: {{image: 'app:${{TAG:-1}}', {EXITS.replace('7', '${CODE:-0}')}}}\n"
+    write("compose.yaml", WEB.replace("restart:", f"{waits}, restart:") + migrate)
+    compose("up -d")
+    assert "migrate has already finished" in invoke("compose", "up", "-d").stderr
+    monkeypatch.setenv("TAG", "2")
+    monkeypatch.setenv("CODE", "1")
+    assert "service migrate, which it depends on, has failed" in error_of("up -d")
+    web = compose("ps -q web")
+    assert "web started with its previous version" in invoke("compose", "restart", "web").stderr
+    assert compose("ps -q web") not in ("", web)
+    compose("stop web")
+    compose("start")
+    assert listed()["web"] == "running"
+
+
 def test_attached_up_returns_a_services_exit_code(project):
     write("compose.yaml", f"{WEB}  tests: {{image: tests, {EXITS}}}\n")
     assert invoke("compose", "up", "-t", "0", "--exit-code-from", "tests").exit_code == 7

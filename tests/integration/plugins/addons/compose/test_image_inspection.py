@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+from pathlib import Path
 
 import pytest
 
@@ -124,3 +125,14 @@ def test_a_pin_selects_no_image_of_another_repository(cluster, tags):  # noqa: F
     pod = cluster.wait_for("pods", "pinned", lambda it: it["status"]["phase"] == "Running")
     assert pod["status"]["containerStatuses"][0]["image"] == "db:1"
     wait_until(lambda: any(event["reason"] == "ImageDiffers" for event in cluster.list("events")))
+
+
+def test_a_container_that_has_the_only_copy_of_a_volume_is_not_removed(cluster, tags):  # noqa: F811
+    write("compose.yaml", DB.format("earlier"))
+    text = Path("compose.yaml").read_text()
+    cluster.run(lambda client: apply_manifests(client, {"compose.yaml": text.encode()}))  # no image is inspected
+    run("rollout", "status", "deployment/db", "-n", "earlier")
+    pods = names(cluster, "pods", "earlier")
+    for command in ("stop", "kill", "restart"):
+        assert "only the container of service db has the data in /data" in error_of("compose", command)
+    assert pods <= names(cluster, "pods", "earlier")

@@ -4,9 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.plugins.cli.test_apply_command import cluster, names, run  # noqa: F401
+from tests.integration.plugins.cli.test_apply_command import cluster, error_of, names, run  # noqa: F401
 from tests.integration.plugins.cli.test_pruning import invoke, write
 from windlass.apis.resources import DEPLOYMENTS, NAMESPACES, SECRETS
+from windlass_compose.commands import data_checks
 from windlass_compose.survey import machine
 from windlass_compose.translation.storage import copies
 
@@ -21,7 +22,8 @@ def on_node(monkeypatch):
     async def local_nodes(_client):
         return nodes
 
-    monkeypatch.setattr(machine, "local_nodes", local_nodes)
+    for module in (machine, data_checks):
+        monkeypatch.setattr(module, "local_nodes", local_nodes)
     return nodes
 
 
@@ -43,6 +45,15 @@ def test_the_record_lasts_until_the_data_is_deleted(cluster, on_node):  # noqa: 
     assert volume_of(cluster, "real")["hostPath"]["path"] == str(Path.cwd() / "real/data")
     assert "configmap/real--storage deleted" in run("delete", "-f", "real", "--delete-data", "--no-wait")
     assert Path("real/data/records").read_text() == "precious"
+
+
+@pytest.mark.usefixtures("on_node")
+def test_a_moved_project_does_not_restart_on_an_empty_directory(cluster, monkeypatch):  # noqa: F811
+    write("before/compose.yaml", f"name: moved\n{PROJECT}")
+    write("before/data/records", "precious")
+    run("apply", "-f", "before")
+    monkeypatch.chdir(Path("before").rename("after"))
+    assert "./data has moved from" in error_of("compose", "restart")
 
 
 @pytest.mark.usefixtures("on_node")

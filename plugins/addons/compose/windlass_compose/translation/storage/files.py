@@ -19,7 +19,7 @@ MAX_BYTES = 700 * 1024
 KEY_BYTES = 16 * 1024
 MAX_PROJECT_BYTES = 16 << 20
 NEEDS_CLI = "the API server cannot read your files or variables; run `windlass apply -f FILE`"
-READ_BITS, READABLE = 0o444, 0o644
+READ_BITS = 0o444
 
 
 def add_secret(draft: Draft, key: str, values: Mapping[str, bytes]) -> str:
@@ -65,7 +65,7 @@ def digest_of_file(source: Source, previous: str) -> str:
 
 def mount_value(draft: Draft, section: str, use: Obj) -> None:
     """Mount a secret or config that is not a file of the user."""
-    key, target, mode = f"{section}.{use['source']}", target_of(section, use), mode_of(use) or READABLE
+    key, target, mode = f"{section}.{use['source']}", target_of(section, use), mode_of(use) or READ_BITS
     definition = draft.project.definition(section, use["source"])
     if not definition.get("external"):
         content = _content(draft, key, definition).encode(errors="surrogateescape")

@@ -96,3 +96,22 @@ takeover/still-running:
       app:start old
       app:stop old
       app:start new
+takeover/built-image:
+  digest: 32ca88e069c6
+  steps:
+  - step: 1
+    script: docker build --label com.docker.compose.project=$PROJECT --tag $IMAGE app && echo edited >app/text
+    result: exit 0
+  - step: 2
+    script: compose up -d
+    result: exit 0
+  - step: 3
+    script: show app
+    result: |-
+      app:running
+      app:start
+  - step: 4
+    script: docker run --rm --network none $IMAGE cat /text
+    result: |-
+      running
+      exit 0

@@ -41,3 +41,15 @@ still-running:
     - volume data && container app -d -v ${PROJECT}_data:/data -v $PWD/out:/out -e NAME=app -e V=old $BUSYBOX && await app 'start old'
     - V=new compose up -d
     - see: show app
+
+built-image:
+  source: cli/up
+  files:
+    app/Dockerfile: "FROM localhost/busybox:1\nCOPY text /text\n"
+    app/text: "running\n"
+  services: {app: {image: $IMAGE, build: app, first: cat /text}}
+  steps:
+    - docker build --label com.docker.compose.project=$PROJECT --tag $IMAGE app && echo edited >app/text
+    - compose up -d
+    - see: show app
+    - out: docker run --rm --network none $IMAGE cat /text

@@ -7,6 +7,7 @@ from contextlib import redirect_stdout
 from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from windlass import Obj
 from windlass.client import Client
@@ -19,6 +20,7 @@ from windlass_compose.conversion import Converter
 from windlass_compose.loading import Project
 from windlass_compose.markers import DOCKER_VOLUME, SERVICE_LABEL, services_of
 from windlass_compose.status import WORKLOADS
+from windlass_compose.survey.docker import is_built_by_compose
 from windlass_compose.switches import waiting_only_for
 from windlass_compose.translation.names import object_name
 
@@ -45,15 +47,22 @@ async def convert(
     client: Client, target: Target, project: Project, names: Collection[str], *, build: bool | None
 ) -> Conversion:
     """Convert a project in order to apply some services. With `build=None`, only a service without an image is built."""
-    reused, pulled = {}, {}
-    for name, service in project.model["services"].items():
-        if "build" not in service or (name in names and (build or service.get("pull_policy") == "build")):
-            continue
-        if image := await _last_build(client, target, name):
-            reused[name] = image
-        elif build is False or _has_only_an_image(service):
-            pulled[name] = {"build": None, "image": service.get("image") or f"{target.name}-{name}".lower()}
-    return await Converter(changed(project, pulled), target.writing(client), names).convert(reused)
+    reused: dict[str, str] = {}
+    changes: Obj = {}
+    with TemporaryDirectory() as no_files:
+        for name, service in project.model["services"].items():
+            if "build" not in service or (name in names and (build or service.get("pull_policy") == "build")):
+                continue
+            tag = service.get("image") or f"{target.name}-{name}".lower()
+            if image := await _last_build(client, target, name):
+                reused[name] = image
+            elif name in names and is_built_by_compose(tag):
+                # A build that adds nothing brings that very image to every node, and leaves Docker's tag as it is.
+                report(f"service {name}: using {tag}, which Docker Compose has built; --build builds it again")
+                changes[name] = {"build": {"context": no_files, "dockerfile_inline": f"FROM {tag}"}}
+            elif build is False or _has_only_an_image(service):
+                changes[name] = {"build": None, "image": tag}
+        return await Converter(changed(project, changes), target.writing(client), names).convert(reused)
 
 
 def _has_only_an_image(service: Obj) -> bool:

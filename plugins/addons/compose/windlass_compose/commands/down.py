@@ -45,8 +45,6 @@ def down_command(
     services = enabled(target, names)
     if remove_orphans and target.has_files:
         services += [service for service in target.services() if target.is_orphan(service)]
-    if not services and not names and not volumes:
-        report(f'warning: project "{target.name}" has no services to remove')
     claims = _remove(target, services, timeout, is_whole=not names)
     if rmi and target.has_files:
         _delete_builds(target, names, has_named=rmi == "all")

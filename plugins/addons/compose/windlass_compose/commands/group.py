@@ -37,6 +37,12 @@ INSTEAD = {
 }
 
 
+def _interrupt_once(*_: object) -> None:
+    """Treat SIGTERM as Ctrl-C. `timeout` sends it twice, and a second Ctrl-C would abort the cleanup."""
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    signal.raise_signal(signal.SIGINT)
+
+
 class ComposeGroup(click.Group):
     """Imports a command on first use, and exits with Compose's codes."""
 
@@ -56,7 +62,7 @@ class ComposeGroup(click.Group):
         ctx.call_on_close(
             partial(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
         )
-        terminated = signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
+        terminated = signal.signal(signal.SIGTERM, _interrupt_once)
         ctx.call_on_close(partial(signal.signal, signal.SIGTERM, terminated))
         try:
             return super().invoke(ctx)

@@ -113,6 +113,8 @@ def restart_command(target: Target, names: Sequence[str], timeout: int | None, *
 def enabled(target: Target, names: Sequence[str]) -> list[Service]:
     """Return the named services, or else those of the files whose profiles are enabled."""
     services = target.select(names)
+    if not services:
+        report(f'warning: project "{target.name}" has no deployed service{" of that name" if names else "s"}')
     keys = set(map(object_name, target.project.model["services"])) if target.has_files else None
     return [service for service in services if keys is None or service.key in keys]
 

@@ -8,8 +8,9 @@ from typing import Any
 
 import click
 
-from windlass import Obj, WindlassError, __version__
+from windlass import ForbiddenError, Obj, WindlassError, __version__
 from windlass.apis.resources import PODS
+from windlass.commands import Scope
 from windlass.documents import to_yaml
 from windlass.objects import labels_of
 from windlass_compose.commands.deployment import with_dependencies
@@ -84,9 +85,7 @@ def _row(service: Service, container: Container) -> Obj:
 def ls_command(target: Target, filters: Sequence[str], form: str, *, everything: bool, quiet: bool) -> None:
     """List projects."""
     projects = defaultdict(list)
-    for obj in (
-        obj for resource in (*WORKLOADS.values(), PODS) for obj in target.cluster.items(resource, PROJECT_LABEL)
-    ):
+    for obj in _visible_objects(target):
         projects[labels_of(obj)[PROJECT_LABEL], obj["metadata"]["namespace"]].append(obj)
     rows = []
     for (_, namespace), objects in sorted(projects.items()):
@@ -103,6 +102,16 @@ def ls_command(target: Target, filters: Sequence[str], form: str, *, everything:
         click.echo(json.dumps(rows, separators=(",", ":")))
     else:
         _print_rows(rows, form, ("Name", "Status", "Namespace"))
+
+
+def _visible_objects(target: Target) -> list[Obj]:
+    def read(scope: Scope) -> list[Obj]:
+        return [obj for resource in (*WORKLOADS.values(), PODS) for obj in scope.items(resource, PROJECT_LABEL)]
+
+    try:
+        return read(target.cluster)
+    except ForbiddenError as error:
+        raise WindlassError(f"{error}; for your own projects, run `windlass compose -n NAMESPACE ls`") from None
 
 
 def _filtered(filters: Sequence[str], key: str) -> list[str]:

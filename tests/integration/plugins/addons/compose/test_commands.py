@@ -136,6 +136,11 @@ def test_the_previous_version_restarts_after_a_failed_migration(project, monkeyp
     assert listed()["web"] == "running"
 
 
+def test_a_misspelled_project_is_reported(project):
+    for command in ("stop", "restart", "down"):
+        assert 'project "shpo" has no deployed services' in invoke("compose", "-p", "shpo", command).stderr
+
+
 def test_attached_up_returns_a_services_exit_code(project):
     write("compose.yaml", f"{WEB}  tests: {{image: tests, {EXITS}}}\n")
     assert invoke("compose", "up", "-t", "0", "--exit-code-from", "tests").exit_code == 7

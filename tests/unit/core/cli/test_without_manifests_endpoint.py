@@ -114,6 +114,7 @@ def test_files_without_objects_are_an_error(windlass):
 
 def test_a_compose_file_names_the_missing_plugin(windlass, monkeypatch):
     write("name: shop\nservices: {web: {image: app}}")
-    assert "the format of these files needs the plugin windlass-api-manifests" in windlass("apply -f app.yaml").err
+    assert "its plugin windlass-api-manifests is not loaded" in windlass("apply -f app.yaml").err
+    assert "the format of these files needs the plugin windlass-api-manifests" in windlass("diff -f app.yaml").err
     monkeypatch.setattr("windlass.cli.submission.BUILT_IN_FORMATS", "none")
     assert "a Compose file needs the plugin windlass-compose" in windlass("apply -f app.yaml").err

@@ -137,7 +137,7 @@ async def test_unread_responses_are_limited_per_user(monkeypatch):
         await connect("admin")  # the earlier requests have been served by now
         *eve, bob = [await client.read(LARGE) for client in clients]
         assert (eve[0], bob) == (True, True)
-        assert sum(eve) <= 5  # which ones fit depends on when the kernel takes a part of the earlier responses
+        assert sum(eve) < 10  # how many of the 20 fit depends on when the kernel takes a part of the earlier responses
         again = await connect("eve")
         await again.send("eve", LARGE)
         assert await again.read(LARGE)

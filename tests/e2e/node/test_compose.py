@@ -30,7 +30,7 @@ services:
 networks: {back: {internal: true}}
 volumes: {data: {}, pages: {}}
 """
-# The address is of `web` is resolved once, as nginx does. `writer` stops first, so its connections must wait.
+# The address of `web` is resolved once, as nginx does. `writer` stops first, so its connections must wait.
 LOAD = """
 web=$(busybox ping -c 1 web | busybox awk -F '[()]' '{print $2; exit}')
 urls="http://$web:7000/ http://writer:7000/ http://$GATEWAY:$PORT/"

@@ -22,6 +22,7 @@ class AgentServer(threading.Thread):
         super().__init__(daemon=True)
         pki = api.data_dir.pki
         self.runtime = LocalRuntime(labels)
+        self.held = {}
         root, clock = api.data_dir.root, SystemClock()
         stats = StatsCollector(
             node_name="one", data_dir=root, runtime=self.runtime, clock=clock, pods=self.pods, volumes=no_volumes

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
+from typing import Protocol, runtime_checkable
 
 from windlass import Clock, ConflictError, Obj, RuntimeDriverError
 from windlass.aio import first
@@ -13,6 +14,15 @@ from windlass.plugin.interfaces.runtime import ContainerStream, RuntimeDriver
 AWAITS_ATTACH = "windlass.dev/awaits-attach"
 HOLD_SECONDS = 60.0
 """The container then starts without its client."""
+
+
+@runtime_checkable
+class EarlyAttaching(Protocol):
+    """Optional for a runtime. Its `attach` rejects a container that has not started."""
+
+    async def attach_before_start(self, container_id: str, *, stdin: bool) -> ContainerStream:
+        """Connect to a created container."""
+        ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +36,9 @@ class Held:
     async def attach(self, runtime: RuntimeDriver, *, stdin: bool) -> ContainerStream:
         """Attach, and let the container start. Raises ConflictError if the runtime attaches only to running ones."""
         try:
-            stream = await runtime.attach(self.container_id, stdin=stdin)
+            if not isinstance(runtime, EarlyAttaching):
+                raise ConflictError("the container starts without a client: the runtime attaches only to running ones")
+            stream = await runtime.attach_before_start(self.container_id, stdin=stdin)
         except RuntimeDriverError as error:
             raise ConflictError(f"the container starts without a client: {error}") from error
         finally:

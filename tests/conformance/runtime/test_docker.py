@@ -76,7 +76,7 @@ class TestDocker(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
         async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
             config = self.container("printf '\\377'; echo error >&2; busybox cat", stdin=True, stdin_once=True)
             container_id = await driver.create_container(sandbox_id, config)
-            stream = await driver.attach(container_id, stdin=True)
+            stream = await driver.attach_before_start(container_id, stdin=True)
             await driver.start_container(container_id)
             await stream.write(b"input")
             await stream.close_stdin()

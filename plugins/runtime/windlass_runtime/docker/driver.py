@@ -337,9 +337,18 @@ class DockerDriver:
         return await self._processes.exec(container_id, command, stdin=stdin, tty=tty)
 
     async def attach(self, container_id: str, *, stdin: bool) -> ContainerStream:
-        """Connect to the container's first process, also before it starts."""
+        """Connect to the container's first process."""
+        return await self._attach(container_id, stdin=stdin, early=False)
+
+    async def attach_before_start(self, container_id: str, *, stdin: bool) -> ContainerStream:
+        """Connect to a created container, so that none of its output is missed."""
+        return await self._attach(container_id, stdin=stdin, early=True)
+
+    async def _attach(self, container_id: str, *, stdin: bool, early: bool) -> ContainerStream:
         attrs = await self._inventory.inspect(container_id)
-        if attrs is None or not (attrs["State"].get("Running") or attrs["State"].get("Status") == "created"):
+        if attrs is None or not (
+            attrs["State"].get("Running") or (early and attrs["State"].get("Status") == "created")
+        ):
             raise RuntimeDriverError(f"container {container_id[:12]} is not running", reason="ContainerNotRunning")
         return await self._processes.attach(
             container_id, attrs["Config"], stdin=stdin, exit_code=lambda: self._exit_code(container_id)

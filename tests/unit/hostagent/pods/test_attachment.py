@@ -24,7 +24,7 @@ async def test_the_container_waits_for_its_client(boxes, monkeypatch, client):
     lookup = Lookup(box.runtime, box.manager)
     held = lookup.held("default", "web", "main")
     if client == "attaches":
-        monkeypatch.setattr(box.runtime, "attach", lambda _id, stdin: states(box))
+        monkeypatch.setattr(box.runtime, "attach_before_start", lambda _id, stdin: states(box), raising=False)
         assert await held.attach(box.runtime, stdin=True) == [ContainerState.CREATED]
     elif client == "never comes":
         await box.advance(HOLD_SECONDS)

@@ -71,7 +71,11 @@ async def serving(listener=None):
     await server.startup([listener])
 
     async def connect(user="", source="127.0.0.1"):
-        connection = socket.create_connection(listener.getsockname(), source_address=(source, 0))
+        connection = socket.socket()
+        # Otherwise the kernel takes a varying part of an unread response off the server's budget.
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        connection.bind((source, 0))
+        connection.connect(listener.getsockname())
         connection.setblocking(False)
         clients.append(Client(connection))
         assert not user or await clients[-1].is_served(user)
@@ -137,7 +141,7 @@ async def test_unread_responses_are_limited_per_user(monkeypatch):
         await connect("admin")  # the earlier requests have been served by now
         *eve, bob = [await client.read(LARGE) for client in clients]
         assert (eve[0], bob) == (True, True)
-        assert sum(eve) < 10  # how many of the 20 fit depends on when the kernel takes a part of the earlier responses
+        assert sum(eve) <= 5  # which ones fit depends on when the kernel takes a part of the earlier responses
         again = await connect("eve")
         await again.send("eve", LARGE)
         assert await again.read(LARGE)

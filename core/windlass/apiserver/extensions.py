@@ -119,6 +119,9 @@ class Extensions:
                     run = partial(self._run_responder, owned.owner, getattr(resource, "is_long_running", False))
                     app.add_route(template, resource, suffix=suffix, run=run)
                     owners[_prefix(template)] = f"plugin {owned.owner}"
+                    if challenge := getattr(resource, "process_unauthorized", None):
+                        guarded = partial(self._run_middleware, owned.owner, "process_unauthorized", challenge)
+                        self._server.authentication.challenges[_prefix(template)] = guarded
                     if record.is_third_party:
                         third_parties[_prefix(template)] = record
                     self._plugins.note_in_use(hookspecs.register_routes, [owned])
@@ -139,6 +142,8 @@ class Extensions:
                     error = self._plugins.calls_of(plugin).failure(name, f"{name} raised {type(error).__name__}", error)
                     break
         await handle_error(req, resp, error, params)
+        if resp.status_code == 401 and (edit := self._server.authentication.challenges.get(_prefix(req.path))):
+            await edit(req, resp)
 
     @contextmanager
     def building(self, hook: Callable[[], object], plugin: str) -> Iterator[None]:
@@ -174,7 +179,7 @@ class Extensions:
             await self.call(plugin, name, partial(method, *arguments), self._plugins.config.deadline_seconds)
         except PluginCallError:
             # By `process_response` a write is committed, and an error response would hide that from the client.
-            if name not in ("process_response", "process_shutdown"):
+            if name not in ("process_response", "process_shutdown", "process_unauthorized"):
                 raise
 
     async def _run_responder(

@@ -1,6 +1,8 @@
 """Authentication and authorization middleware."""
 
-from collections.abc import Mapping, Sequence
+import base64
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 import falcon.asgi
@@ -43,6 +45,8 @@ class Authentication:
     def __init__(self, authenticators: Sequence[Authenticator], authorization: Authorization) -> None:
         self._authenticators = tuple(authenticators)
         self._authorization = authorization
+        self.challenges: dict[str, Callable[..., Awaitable[None]]] = {}
+        """What edits a 401, by first path segment. Only these paths accept a token as a Basic password."""
 
     async def process_request(self, req: ApiRequest, _resp: falcon.asgi.Response) -> None:
         """Authenticate the request and apply its impersonation headers. Raises 400, 401, 403, 405."""
@@ -51,7 +55,7 @@ class Authentication:
             context.user, context.impersonator = parent.user, parent.impersonator
         else:
             try:
-                context.user = self.identify(_credentials(req))
+                context.user = self.identify(_credentials(req, self.challenges))
             except UnauthorizedError:
                 if not _may_be_anonymous(req):
                     raise
@@ -81,12 +85,15 @@ def _may_be_anonymous(req: ApiRequest) -> bool:
     return f"{req.path}/".startswith(ANONYMOUS_PATHS)
 
 
-def _credentials(req: ApiRequest) -> Credentials:
+def _credentials(req: ApiRequest, challenges: Mapping[str, object]) -> Credentials:
     certificate: Mapping[str, Any] | None = (req.scope.get("extensions") or {}).get(PEER_CERTIFICATE)
     token = ""
     if header := req.header(b"authorization"):
         scheme, _, value = header.partition(" ")
         token = value.strip() if scheme.lower() == "bearer" else ""
+        if not token and scheme.lower() == "basic" and req.path.split("/")[1] in challenges:
+            with suppress(ValueError):
+                token = base64.b64decode(value).partition(b":")[2].decode("ascii").strip()
     if req.is_websocket:
         token = token or bearer_token(req.scope.get("subprotocols") or ())
     return Credentials(certificate or None, token)

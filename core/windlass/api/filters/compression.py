@@ -29,7 +29,7 @@ class Compression:
         is_large = isinstance(stream, LongBody) if body is None else len(body) > self._threshold_bytes
         if not is_large or "gzip" not in req.header(b"accept-encoding").lower():
             return
-        if resp.text is not None or resp.get_header("content-encoding"):
+        if resp.text is not None or resp.get_header("content-encoding") or "no-transform" in (resp.cache_control or ""):
             return
         if body is not None:
             resp.data = await _run(partial(zlib.compress, level=LEVEL, wbits=GZIP_WINDOW), body)

@@ -33,16 +33,16 @@ class PushedReference:
     digest: str = ""
 
     @classmethod
-    def parse(cls, text: str) -> Self | None:
+    def parse(cls, text: str, *, is_literal: bool = False) -> Self | None:
         """Return a reference with either a tag or a digest, or None if the text is invalid or for another registry.
 
-        The tag `sha256-HEX` stands for that digest.
+        The tag `sha256-HEX` stands for that digest, unless `is_literal`: in the protocol, it lists its referrers.
         """
         found = REFERENCE.fullmatch(text)
         if found is None or len(found[2]) > MAX_NAME_LENGTH:
             return None
         namespace, name, tag, digest = found.groups("")
-        if not digest and DIGEST.fullmatch(tag.replace("-", ":")):
+        if not digest and not is_literal and DIGEST.fullmatch(tag.replace("-", ":")):
             digest = tag.replace("-", ":")
         if digest:
             return cls(namespace, name, digest=digest)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Self
 
 from windlass_oci import platforms
@@ -19,6 +19,14 @@ MEDIA_TYPES = (
     "application/vnd.docker.distribution.manifest.list.v2+json",
     "application/vnd.docker.distribution.manifest.v2+json",
 )
+_PUSHED = {
+    **documents.MANIFEST,
+    "mediaType": str,
+    "artifactType": str,
+    "subject": documents.DESCRIPTOR,
+    "annotations": documents.DESCRIPTOR["annotations"],
+    "layers": [{**documents.DESCRIPTOR, "urls": [str]}],
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,11 +65,15 @@ class Configuration:
 
 @dataclass(frozen=True, slots=True)
 class Contents:
-    """What a manifest or an index refers to."""
+    """What a manifest or an index refers to. A registry need not have the `external` layers, or the `subject`."""
 
     media_type: str
     blobs: Sequence[Descriptor] = ()
     manifests: Sequence[Descriptor] = ()
+    external: Sequence[Descriptor] = ()
+    subject: Descriptor | None = None
+    artifact_type: str = ""
+    annotations: Mapping[str, str] = field(default_factory=dict)
 
 
 @contextmanager
@@ -73,15 +85,29 @@ def _validating(what: str) -> Iterator[None]:
         raise RegistryError(f"the image's {what} is invalid: {quoted(why)}") from error
 
 
+def _parse(data: bytes, shape: Mapping[str, Any]) -> Any:
+    found = documents.parse(data, shape)
+    if found.get("schemaVersion") == 1:
+        raise RegistryError("the image has the obsolete Docker format schema 1; push it again with a current tool")
+    return found
+
+
+def _is_manifest(entry: Mapping[str, Any]) -> bool:
+    """Return whether an entry of an index is a manifest or an index. BuildKit's cache lists layers there."""
+    return (entry.get("mediaType") or MANIFEST_TYPE) in MEDIA_TYPES
+
+
 def parse_manifest(data: bytes, machine: str = "") -> Manifest | Descriptor:
     """Return an image's manifest, or for an index the entry that suits `machine` best, by default this one."""
     with _validating("manifest"):
-        found = documents.parse(data, documents.MANIFEST)
-        if found.get("schemaVersion") == 1:
-            raise RegistryError("the image has the obsolete Docker format schema 1; push it again with a current tool")
+        found = _parse(data, {**documents.MANIFEST, "artifactType": str})
         if "manifests" in found:
-            return _best_entry([entry for entry in found["manifests"] if not is_attachment(entry)], machine)
+            entries = [entry for entry in found["manifests"] if _is_manifest(entry)]
+            if found["manifests"] and not entries:
+                raise RegistryError("this is not a container image, but an index of other content, such as a cache")
+            return _best_entry([entry for entry in entries if not is_attachment(entry)], machine)
         if (kind := found["config"].get("mediaType")) not in IMAGE_CONFIG_TYPES:
+            kind = found.get("artifactType") or kind
             raise RegistryError(f"this is not a container image, but an artifact of type {quoted(kind)}")
         layers = found.get("layers") or ()
         if len(layers) > MAX_LAYERS:
@@ -104,13 +130,20 @@ def parse_contents(data: bytes) -> Contents:
 
 
 def _contents_of(data: bytes) -> Contents:
-    found = documents.parse(data, {**documents.MANIFEST, "mediaType": str})
-    if "manifests" in found:
-        entries = [Descriptor.parse(entry) for entry in found["manifests"]]
-        return Contents(found.get("mediaType") or INDEX_TYPE, manifests=entries)
-    manifest = parse_manifest(data)
-    assert isinstance(manifest, Manifest)
-    return Contents(found.get("mediaType") or MANIFEST_TYPE, blobs=[manifest.config, *manifest.layers])
+    found = _parse(data, _PUSHED)
+    is_index = "manifests" in found or found.get("mediaType") == INDEX_TYPE  # Go writes an empty list as null
+    blobs, manifests, external = ([] if is_index else [Descriptor.parse(found["config"])]), [], []
+    for entry in found.get("manifests" if is_index else "layers", ()):
+        if is_index and _is_manifest(entry):
+            manifests.append(Descriptor.parse(entry))
+        elif entry.get("urls") or ".nondistributable." in entry.get("mediaType", ""):
+            external.append(Descriptor.parse(entry))
+        else:
+            blobs.append(Descriptor.parse(entry))
+    media_type = found.get("mediaType") or (INDEX_TYPE if is_index else MANIFEST_TYPE)
+    subject = Descriptor.parse(found["subject"]) if "subject" in found else None
+    artifact_type = found.get("artifactType") or found.get("config", {}).get("mediaType", "")
+    return Contents(media_type, blobs, manifests, external, subject, artifact_type, found.get("annotations", {}))
 
 
 def _best_entry(entries: Sequence[Mapping[str, Any]], machine: str) -> Descriptor:

@@ -1,6 +1,7 @@
 """What every API server builds. The registry itself is imported when the cluster first uses it."""
 
 import asyncio
+import json
 from collections.abc import Mapping
 from pathlib import Path
 from pkgutil import resolve_name
@@ -12,11 +13,12 @@ from windlass_images.references import PUSHED_IMAGES
 
 DIRECTORY = "pushed-images"
 CHECK_SECONDS = 30.0
+TOKEN_PATH = "/v2/_token"  # noqa: S105 - a path
+LOGIN_ADVICE = "log in with `windlass images login`, or with any user name and a current API token as the password"
 
 
 async def _build(server: ServerContext, directory: Path, target: str) -> Any:
-    build = await asyncio.to_thread(resolve_name, f"windlass_images.server.{target}")
-    return build(server, directory)
+    return await asyncio.to_thread(lambda: resolve_name(f"windlass_images.server.{target}")(server, directory))
 
 
 class LazyRoutes:
@@ -38,6 +40,17 @@ class LazyRoutes:
         await self._routes.serve(req, resp, path)
 
     on_post = on_put = on_patch = on_delete = on_get
+
+    async def process_unauthorized(self, req: Any, resp: Any) -> None:
+        """Send a client to the token endpoint. After a Basic challenge, a browser would cache the password."""
+        challenge = f'Bearer realm="{req.scheme}://{req.netloc}{TOKEN_PATH}",service="windlass"'
+        # `docker build` fetches tokens in the client, which does not read the daemon's CAs. Older versions of
+        # BuildKit identify as containerd.
+        if (req.user_agent or "").startswith(("buildkit/", "containerd/")):
+            challenge = 'Basic realm="windlass"'
+        resp.set_headers({"WWW-Authenticate": challenge, "Docker-Distribution-API-Version": "registry/2.0"})
+        errors = [{"code": "UNAUTHORIZED", "message": LOGIN_ADVICE}]
+        resp.data = json.dumps(json.loads(resp.data) | {"errors": errors}).encode()
 
 
 class LazyMaintenance:

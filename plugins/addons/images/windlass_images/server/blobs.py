@@ -1,6 +1,9 @@
 """One control plane's files: `NAMESPACE_UID/sha256-HEX` is a blob, and `NAMESPACE_UID/upload-ID` is becoming one.
 
 The server's workers share the directory, so all state is in the files. The calls block, and raise OSError.
+
+`NAMESPACE_UID.usage` has the total size and the number of these files, so that an upload need not list them. It is
+invalid during each change, so a crash leads to a new count. It is not synced, so a starting worker discards it.
 """
 
 import fcntl
@@ -26,14 +29,31 @@ from windlass_images.server.errors import InvalidContentError, NoSpaceError, Unk
 T = TypeVar("T")
 UPLOAD = "upload-"
 MAX_FILES = 20_000
-"""For each namespace. Checking its size reads all of its entries."""
-RECOUNT_BYTES = 16 << 20
-"""Parallel uploads count towards each other's limit after this much."""
+"""For each namespace. A sweep reads all of its entries."""
+USAGE = ".usage"
 
 
 async def on_disk(work: Callable[..., T], *arguments: Any) -> T:
     """Finish a blocking call, even if cancelled. A slow disk must not occupy the threads that other requests need."""
     return await shielded(in_own_thread(partial(work, *arguments)))
+
+
+@contextmanager
+def _locked(root: Path) -> Iterator[None]:
+    make_directories(root)
+    descriptor = os.open(root, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(descriptor)
+
+
+def discard_usage(root: Path) -> None:
+    """Have every namespace's files counted again when they next change."""
+    for path in root.glob(f"*{USAGE}"):
+        with _locked(root):
+            path.unlink(missing_ok=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,16 +69,6 @@ class Blobs:
         """The namespace's directory."""
         return self.root / self.owner
 
-    @contextmanager
-    def _locked(self) -> Iterator[None]:
-        make_directories(self.root)
-        descriptor = os.open(self.root, os.O_RDONLY)
-        try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX)
-            yield
-        finally:
-            os.close(descriptor)
-
     def path(self, digest: str) -> Path:
         """Return the file of a valid digest."""
         return blob_path(self.directory, digest)
@@ -70,7 +80,7 @@ class Blobs:
     def renew(self, digests: Iterable[str]) -> dict[str, int]:
         """Protect blobs from the sweeps that run during a push, and return the sizes of those that are here."""
         sizes = {}
-        with self._locked():
+        with _locked(self.root):
             for digest in digests:
                 with suppress(FileNotFoundError):
                     os.utime(self.path(digest))
@@ -84,15 +94,30 @@ class Blobs:
                 entries[path] = path.stat()
         return entries
 
-    def check_quota(self, added_bytes: int) -> None:
-        """Raise TooLargeError unless the namespace may grow by that much."""
-        sizes = [entry.st_size for entry in self._entries().values()]
+    @contextmanager
+    def _counting(self, added_bytes: int, added_files: int, *, is_limited: bool = False) -> Iterator[None]:
+        """Record the change that the block makes. The caller holds the lock. Raises TooLargeError if `is_limited`."""
+        with os.fdopen(os.open(self.root / f"{self.owner}{USAGE}", os.O_RDWR | os.O_CREAT, 0o600), "rb") as usage:
+            try:
+                size, files = map(int, usage.read().split())
+            except ValueError:
+                sizes = [entry.st_size for entry in self._entries().values()]
+                size, files = sum(sizes), len(sizes)
+                os.pwrite(usage.fileno(), b"%20d %20d" % (size, files), 0)
+            size, files = size + added_bytes, files + added_files
+            if is_limited:
+                self._check_quota(size, files)
+            os.pwrite(usage.fileno(), b"?", 0)
+            yield
+            os.pwrite(usage.fileno(), b"%20d %20d" % (size, files), 0)
+
+    def _check_quota(self, size: int, files: int) -> None:
         limit = self.config["max_namespace_bytes"]
         advice = "delete some with `windlass images delete`, which frees a layer an hour after its last transfer"
-        if sum(sizes) + added_bytes > limit:
+        if size > limit:
             raise TooLargeError(f"the namespace's images would exceed `max_namespace_bytes`, {limit}; {advice}")
-        if len(sizes) > MAX_FILES:
-            raise TooLargeError(f"the namespace's images have more than {MAX_FILES} blobs and uploads; {advice}")
+        if files > MAX_FILES:
+            raise TooLargeError(f"the namespace's images would have more than {MAX_FILES} blobs and uploads; {advice}")
 
     def check_reserve(self, added_bytes: int) -> None:
         """Raise NoSpaceError unless the disk's reserve stays free."""
@@ -104,18 +129,17 @@ class Blobs:
 
     def start_upload(self, *, is_replica: bool = False) -> "Upload":
         """Open a new upload. A replica has passed the limits on another server, so only the reserve applies to it."""
-        if not is_replica:
-            self.check_quota(0)
         path = self.directory / f"{UPLOAD}{secrets.token_hex(16)}"
-        with self._locked():
+        with _locked(self.root):
             self.check_reserve(0)
             make_directories(self.directory)
-            return Upload(self, path, path.open("x+b"), is_replica=is_replica)
+            with self._counting(0, 1, is_limited=not is_replica):
+                return Upload(self, path, path.open("x+b"), is_replica=is_replica)
 
     def resume_upload(self, identifier: str) -> "Upload":
         """Open an earlier upload. Raises UnknownContentError and ConflictError."""
         path = self.directory / f"{UPLOAD}{identifier}"
-        with self._locked():
+        with _locked(self.root):
             try:
                 os.utime(path)
             except FileNotFoundError:
@@ -123,11 +147,23 @@ class Blobs:
                 raise UnknownContentError("BLOB_UPLOAD_UNKNOWN", message) from None
             return Upload(self, path, path.open("r+b"))
 
+    def extend(self, upload: BufferedRandom, added_bytes: int, *, is_limited: bool) -> None:
+        """Enlarge an upload, so that its next piece is counted but needs no lock. Raises TooLargeError."""
+        with _locked(self.root), self._counting(added_bytes, 0, is_limited=is_limited):
+            upload.truncate(upload.tell() + added_bytes)
+
+    def discard(self, upload: Path) -> None:
+        """Remove an upload, if it still exists."""
+        with _locked(self.root), suppress(FileNotFoundError), self._counting(-upload.stat().st_size, -1):
+            upload.unlink()
+
     def add(self, upload: Path, digest: str) -> None:
         """Turn a verified upload into a blob."""
-        with self._locked():
+        with _locked(self.root):
             os.utime(upload)
-            upload.replace(self.path(digest))
+            replaced = [path.stat().st_size for path in [self.path(digest)] if path.exists()]
+            with self._counting(-sum(replaced), -len(replaced)):
+                upload.replace(self.path(digest))
             sync_directory(self.directory)
 
     def is_receiving(self, since: float, until: float) -> bool:
@@ -143,13 +179,17 @@ class Blobs:
         kept = set(map(self.path, needed))
         freed = 0
         for path in self._entries().keys() - kept:
-            with self._locked(), suppress(FileNotFoundError):
+            with _locked(self.root), suppress(FileNotFoundError):
                 entry = path.stat()
                 if entry.st_mtime < cutoff:
                     path.unlink()
                     freed += entry.st_size
-        with self._locked(), suppress(OSError):
-            self.directory.rmdir()  # only if it is empty
+        with _locked(self.root), suppress(OSError):
+            (self.root / f"{self.owner}{USAGE}").unlink(missing_ok=True)
+            if self._entries():
+                with self._counting(0, 0):  # count now, so that no upload has to
+                    return freed
+            self.directory.rmdir()
         return freed
 
 
@@ -168,29 +208,19 @@ class Upload:
         self._is_replica = is_replica
         self.identifier = path.name.removeprefix(UPLOAD)
         self.size = file.seek(0, os.SEEK_END)
-        self._recount_at = 0
 
     def write(self, data: bytes) -> None:
         """Append a piece. Raises TooLargeError and NoSpaceError."""
         self._blobs.check_reserve(len(data))
-        if not self._is_replica:
-            self._check_limits(len(data))
+        if not self._is_replica and self.size + len(data) > (limit := self._blobs.config["max_image_bytes"]):
+            raise TooLargeError(f"a layer exceeds `max_image_bytes`, {limit}")
+        self._blobs.extend(self._file, len(data), is_limited=not self._is_replica)
         self._file.write(data)
         self._file.flush()
         self.size += len(data)
 
-    def _check_limits(self, added_bytes: int) -> None:
-        limit = self._blobs.config["max_image_bytes"]
-        if self.size + added_bytes > limit:
-            raise TooLargeError(f"a layer exceeds `max_image_bytes`, {limit}")
-        if self.size >= self._recount_at:
-            self._blobs.check_quota(added_bytes)
-            self._recount_at = self.size + RECOUNT_BYTES
-
     def complete(self, digest: str) -> None:
         """Verify the content, and return when the blob is on the disk. Raises InvalidContentError and TooLargeError."""
-        if not self._is_replica:
-            self._blobs.check_quota(0)
         self._file.seek(0)
         found = f"sha256:{hashlib.file_digest(self._file, 'sha256').hexdigest()}"
         if found != digest:
@@ -200,6 +230,6 @@ class Upload:
 
     def close(self, *, discard: bool = False) -> None:
         """Release the upload, and with `discard` remove it."""
-        if discard:
-            self._path.unlink(missing_ok=True)
-        self._file.close()
+        with self._file:
+            if discard:
+                self._blobs.discard(self._path)

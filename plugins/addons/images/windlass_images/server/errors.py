@@ -22,12 +22,11 @@ class UnknownContentError(NotFoundError):
         self.oci_code = oci_code
 
 
-class OutOfOrderError(ApiError):
-    """416: a chunk does not continue its upload."""
+class RangeError(InvalidContentError):
+    """416: a chunk does not continue its upload, or a range is outside its blob."""
 
     code = 416
     reason = "RangeNotSatisfiable"
-    oci_code = "BLOB_UPLOAD_INVALID"
 
 
 class NoSpaceError(ApiError):

@@ -19,6 +19,8 @@ from windlass.kinds import (
 from windlass_images.references import DIGEST, PUSHED_IMAGES, PushedReference
 
 OPENAPI_PREFIX = "dev.windlass.images.v1"
+SUBJECT = "images.windlass.dev/subject"
+"""The digest that a signature or an attestation is about. It is an annotation, because older servers drop new fields."""
 
 
 class PushedImageSpec(ObjectSchema):
@@ -68,7 +70,7 @@ class PushedImageStrategy(Strategy):
         spec, reference = obj["spec"], reference_of(obj)
         wrong = [digest for digest in (spec["digest"], *spec["blobs"]) if not DIGEST.fullmatch(digest)]
         errors = [invalid("spec", digest, "must be a sha256 digest") for digest in wrong]
-        if PushedReference.parse(str(reference)) != reference:
+        if PushedReference.parse(str(reference), is_literal=True) != reference:
             errors.append(invalid("spec", str(reference), "must be a valid image name"))
         if obj["metadata"]["name"] != reference.record_name:
             errors.append(invalid("metadata.name", obj["metadata"]["name"], f"must be {reference.record_name}"))

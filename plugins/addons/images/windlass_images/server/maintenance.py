@@ -96,7 +96,7 @@ class Maintenance:
         """Remove abandoned uploads, and the blobs of deleted images and namespaces."""
         now = self._server.clock.now().timestamp()  # first: a later push has newer files
         needed = await self._needed_blobs()
-        for directory in await on_disk(lambda: list(self._root.glob("*"))):
+        for directory in await on_disk(lambda: list(self._root.glob("*/"))):
             blobs = Blobs(self._root, directory.name, self._server.config)
             if await on_disk(blobs.is_receiving, now - STALL_SECONDS, now + PUSH_SECONDS):
                 continue  # on a slow link, the first layers of a push can be older than any limit

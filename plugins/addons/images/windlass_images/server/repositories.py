@@ -1,27 +1,31 @@
 """The images of a namespace: their PushedImages and their blobs. The caller has authorized each operation."""
 
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from windlass import AlreadyExistsError, ConflictError, NotFoundError, Obj, ObjView, TooLargeError, UnavailableError
+from windlass import AlreadyExistsError, ConflictError, NotFoundError, Obj, TooLargeError, UnavailableError
 from windlass.apis.resources import NAMESPACES
 from windlass.clock import rfc3339
+from windlass.objects import annotations_of
 from windlass.plugin.apiserver import ServerContext
 from windlass_images.image import digest_of
 from windlass_images.references import PUSHED_IMAGES, PushedReference
 from windlass_images.server.blobs import Blobs, on_disk
+from windlass_images.server.catalog import Catalog
 from windlass_images.server.errors import InvalidContentError, UnknownContentError
-from windlass_images.server.kinds import reference_of
+from windlass_images.server.kinds import SUBJECT, reference_of
 from windlass_images.server.manifests import MAX_MANIFEST_BYTES, contents_of
 from windlass_images.server.replicas import Replicas
 from windlass_images.server.uploads import as_chunks, receive
 from windlass_images.server.usage import find_references
-from windlass_oci.content import Descriptor
+from windlass_oci.content import Contents, Descriptor
 
 MAX_BLOBS = 1000
 """For one image with all its platforms. A PushedImage lists them."""
+MAX_INDEXED_BYTES = 32 << 20
+"""For all manifests below one index, because a push parses each."""
 MAX_RECORDS = 2000
 """For each namespace, because the store keeps them in memory."""
 
@@ -56,14 +60,25 @@ class Repositories:
         listed = await self.server.client.list(PUSHED_IMAGES, self.namespace)
         return [record for record in listed["items"] if record["spec"]["repository"] == name]
 
-    def _cached_records(self) -> Sequence[ObjView]:
-        return self.server.reader.list(PUSHED_IMAGES.qualified, self.namespace)
+    async def referrers(self, subject: PushedReference, after: str) -> AsyncIterator[Obj]:
+        """Yield the descriptors of the manifests that are about a digest, in the order of their own digests."""
+        records = await self.records(subject.name)
+        found = {
+            record["spec"]["digest"] for record in records if annotations_of(record).get(SUBJECT) == subject.digest
+        }
+        for digest in sorted(digest for digest in found if digest > after):
+            manifest = await self._read_document(digest)
+            contents = await on_disk(contents_of, manifest)
+            entry = {"mediaType": contents.media_type, "digest": digest, "size": len(manifest)}
+            optional = {"artifactType": contents.artifact_type, "annotations": contents.annotations}
+            yield entry | {key: value for key, value in optional.items() if value}
 
     async def blob_file(self, digest: str) -> Path:
         """Return a blob's file, after fetching it from another server if necessary."""
         if not await self._replicas.fetch(self.blobs, [digest]):
             return self.blobs.path(digest)
-        if any(digest in record["spec"]["blobs"] for record in self._cached_records()):
+        records = self.server.reader.list(PUSHED_IMAGES.qualified, self.namespace)
+        if any(digest in record["spec"]["blobs"] for record in records):
             raise UnavailableError(
                 f"no running control plane has blob {digest}; start the others, or push the image again"
             )
@@ -74,9 +89,8 @@ class Repositories:
         if record := await self.record(reference):
             return await self._read_document(record["spec"]["digest"])
         # An index keeps the manifests of its platforms after their own PushedImages have been collected.
-        for other in await self.records(reference.name):
-            if reference.digest in other["spec"]["blobs"]:
-                return await self._read_document(reference.digest)
+        if self.server.shared(Catalog).count(f"{self.namespace}/{reference.name}@{reference.digest}"):
+            return await self._read_document(reference.digest)
         message = f"image {reference} not found; push it with `windlass images push -n {self.namespace}`"
         raise UnknownContentError("MANIFEST_UNKNOWN", message)
 
@@ -86,16 +100,16 @@ class Repositories:
             raise InvalidContentError("MANIFEST_INVALID", f"blob {digest} is too large for a manifest")
         return await on_disk(path.read_bytes)
 
-    async def push(self, reference: PushedReference, manifest: bytes) -> str:
+    async def push(self, reference: PushedReference, manifest: bytes, contents: Contents) -> str:
         """Store a manifest whose blobs are uploaded, replicate them, and publish it. Return its digest."""
         digest = digest_of(manifest)
         if reference.digest not in ("", digest):
             raise InvalidContentError("DIGEST_INVALID", f"manifest {reference.digest} has the digest {digest}")
-        sizes = {digest: len(manifest)} | await self._gather(manifest)
+        sizes = {digest: len(manifest)} | await self._gather(contents)
         total, limit = sum(sizes.values()), self.server.config["max_image_bytes"]
         if total > limit:
             raise TooLargeError(f"the image has {total} bytes, and `max_image_bytes` is {limit}")
-        if len(self._cached_records()) >= MAX_RECORDS:
+        if self.server.shared(Catalog).count(self.namespace) >= MAX_RECORDS:
             raise TooLargeError(
                 f"the namespace has {MAX_RECORDS} tags and digests; delete some with `windlass images delete`"
             )
@@ -105,25 +119,30 @@ class Repositories:
         pushed_at = rfc3339(self.server.clock.now())
         spec = {"digest": digest, "sizeBytes": total, "blobs": list(sizes), "pushedAt": pushed_at}
         for published in dict.fromkeys((reference.pinned(digest), reference)):
-            await self._write_record(published, spec)
+            await self._write_record(published, spec, contents.subject)
         return digest
 
-    async def _gather(self, manifest: bytes) -> dict[str, int]:
+    async def _gather(self, contents: Contents) -> dict[str, int]:
         """Return the size of every blob below a manifest or an index. They are all on this server afterwards."""
         sizes: dict[str, int] = {}
-        unread = [manifest]
+        manifests: dict[str, int] = {}
         followed: set[str] = set()
-        while unread:
-            contents = await on_disk(contents_of, unread.pop())
+        while True:
             entries = [*contents.blobs, *contents.manifests]
             sizes |= {entry.digest: entry.size for entry in entries}
-            if len(sizes) > MAX_BLOBS:
+            if len(sizes) + len(contents.external) > MAX_BLOBS:
                 raise TooLargeError(f"the image has more than {MAX_BLOBS} blobs")
             await self._check_uploaded(entries)
-            for digest in {entry.digest for entry in contents.manifests} - followed:
-                followed.add(digest)
-                unread.append(await self._read_document(digest))
-        return sizes
+            if external := {entry.digest for entry in contents.external}:  # they are kept if they were uploaded
+                await self._replicas.fetch(self.blobs, external)
+                sizes |= await on_disk(self.blobs.renew, external)
+            manifests |= {entry.digest: entry.size for entry in contents.manifests}
+            if sum(manifests.values()) > MAX_INDEXED_BYTES:
+                raise TooLargeError(f"the index's manifests have more than {MAX_INDEXED_BYTES} bytes; split it")
+            if not (digest := min(manifests.keys() - followed, default="")):
+                return sizes
+            followed.add(digest)
+            contents = await on_disk(contents_of, await self._read_document(digest))
 
     async def _check_uploaded(self, entries: Sequence[Descriptor]) -> None:
         digests = {entry.digest for entry in entries}
@@ -136,10 +155,11 @@ class Repositories:
                 message = f"blob {entry.digest} has {stored[entry.digest]} bytes, but the manifest states {entry.size}"
                 raise InvalidContentError("MANIFEST_INVALID", message)
 
-    async def _write_record(self, reference: PushedReference, spec: Obj) -> None:
+    async def _write_record(self, reference: PushedReference, spec: Obj, subject: Descriptor | None) -> None:
         """Replace a PushedImage. That clears `unusedSince`, so a collection that is under way cannot delete it."""
         tag = {"tag": reference.tag} if reference.tag else {}
-        metadata = {"name": reference.record_name, "namespace": self.namespace}
+        annotations = {SUBJECT: subject.digest} if subject else {}
+        metadata = {"name": reference.record_name, "namespace": self.namespace, "annotations": annotations}
         record = {"metadata": metadata, "spec": {**spec, **tag, "repository": reference.name}}
         try:
             await self.server.client.update(PUSHED_IMAGES, record)

@@ -1,5 +1,6 @@
 """The OCI distribution protocol. The repository `NAMESPACE/NAME` is authorized as `pushedimages` in that namespace."""
 
+import base64
 import errno
 import re
 from collections import Counter
@@ -7,6 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlencode
 
 import orjson
 
@@ -16,6 +18,7 @@ from windlass import (
     ForbiddenError,
     MethodNotAllowedError,
     NotFoundError,
+    Obj,
     RequestTimeoutError,
     UnavailableError,
     UserInfo,
@@ -26,11 +29,12 @@ from windlass_images.image import digest_of
 from windlass_images.references import CONTENT, DIGEST, PUSHED_IMAGES, PushedReference
 from windlass_images.remote import DIGEST_HEADER, OWNER_HEADER, read_limited, repository_path, without_stalls
 from windlass_images.server.access import is_node, node_needs
-from windlass_images.server.blobs import Blobs, Upload, on_disk
+from windlass_images.server.activation import TOKEN_PATH
+from windlass_images.server.blobs import Blobs, Upload, discard_usage, on_disk
 from windlass_images.server.errors import (
     InvalidContentError,
     NoSpaceError,
-    OutOfOrderError,
+    RangeError,
     UnknownContentError,
     body_of,
 )
@@ -41,12 +45,14 @@ from windlass_images.server.uploads import read_pieces, receive
 
 ENDPOINT = re.compile(
     r"(?P<namespace>[^/]+)/(?P<name>[^:@]+)/(?:"
-    r"manifests/(?P<manifest>[^/@]+)|blobs/(?P<blob>sha256:[^/]+)|blobs/(?P<uploads>uploads)"
-    r"|blobs/uploads/(?P<upload>[0-9a-f]{32})|tags/(?P<tags>list))"
+    r"manifests/(?P<manifest>[^/@]+)|blobs/(?P<blob>[^/:]+:[^/]+)|blobs/(?P<uploads>uploads)"
+    r"|blobs/uploads/(?P<upload>[0-9a-f]{32})|tags/(?P<tags>list)|referrers/(?P<subject>[^/]+))"
 )
 REPLICA = re.compile(rf"_replicas/([0-9a-zA-Z-]{{1,64}})(?:/({DIGEST.pattern}))?")
+RANGE = re.compile(r"bytes=(?:([0-9]{1,18})-([0-9]{0,18})|-([0-9]{1,18}))")
+INDEX_TYPE = "application/vnd.oci.image.index.v1+json"
 MAX_REQUESTS_PER_USER = 32
-"""These requests hold no seat of flow control, and an upload buffers a megabyte."""
+"""These requests hold no seat of flow control, and an upload buffers a megabyte, or a whole manifest."""
 ADMIN_GROUP = "system:masters"
 
 
@@ -70,6 +76,11 @@ class Call:
         self.resp.status = 201
         self.resp.set_headers({"Location": f"{self.path}/{kind}/{digest}", DIGEST_HEADER: digest})
 
+    def link_next_page(self, last: str) -> None:
+        """Report where a list continues."""
+        query = urlencode({**self.req.params, "last": last}, doseq=True)
+        self.resp.set_header("Link", f'<{self.req.path}?{query}>; rel="next"')
+
     def respond_progress(self, status: int, upload: Upload) -> None:
         """Report where an upload continues."""
         self.resp.status = status
@@ -92,12 +103,15 @@ async def _get_manifest(call: Call) -> None:
     manifest = await call.repositories.read_manifest(call.reference)
     call.resp.content_type = (await on_disk(contents_of, manifest)).media_type
     call.resp.set_headers({DIGEST_HEADER: digest_of(manifest), OWNER_HEADER: call.repositories.blobs.owner})
-    call.resp.data = manifest
+    call.resp.data, call.resp.cache_control = manifest, ["no-transform"]  # clients need the uncompressed length
 
 
 async def _put_manifest(call: Call) -> None:
     manifest = await read_limited(_body(call.req), MAX_MANIFEST_BYTES, "the manifest")
-    call.respond_created("manifests", await call.repositories.push(call.reference, manifest))
+    contents = await on_disk(contents_of, manifest)
+    call.respond_created("manifests", await call.repositories.push(call.reference, manifest, contents))
+    if contents.subject:
+        call.resp.set_header("OCI-Subject", contents.subject.digest)
 
 
 async def _delete_manifest(call: Call) -> None:
@@ -106,9 +120,32 @@ async def _delete_manifest(call: Call) -> None:
 
 
 async def _list_tags(call: Call) -> None:
+    limit, after = call.req.get_param("n") or "", call.req.get_param("last") or ""
+    if not re.fullmatch(r"[0-9]{0,18}", limit):
+        raise InvalidContentError("UNSUPPORTED", "the parameter `n` must be a number of tags")
     records = await call.repositories.records(call.reference.name)
-    tags = sorted(record["spec"]["tag"] for record in records if record["spec"].get("tag"))
-    call.resp.media = {"name": f"{call.reference.namespace}/{call.reference.name}", "tags": tags}
+    tags = sorted(record["spec"]["tag"] for record in records if record["spec"].get("tag", "") > after)
+    page = tags[: int(limit)] if limit else tags
+    if 0 < len(page) < len(tags):
+        call.link_next_page(page[-1])
+    call.resp.media = {"name": f"{call.reference.namespace}/{call.reference.name}", "tags": page}
+
+
+async def _list_referrers(call: Call) -> None:
+    page: list[Obj] = []
+    free_bytes = MAX_MANIFEST_BYTES - 1024  # clients read no more than a manifest
+    if wanted := call.req.get_param("artifactType"):
+        call.resp.set_header("OCI-Filters-Applied", "artifactType")
+    async for entry in call.repositories.referrers(call.reference, call.req.get_param("last") or ""):
+        if wanted and entry.get("artifactType") != wanted:
+            continue
+        free_bytes -= len(orjson.dumps(entry)) + 1
+        if page and free_bytes < 0:
+            call.link_next_page(page[-1]["digest"])
+            break
+        page.append(entry)
+    call.resp.content_type = INDEX_TYPE
+    call.resp.data = orjson.dumps({"schemaVersion": 2, "mediaType": INDEX_TYPE, "manifests": page})
 
 
 async def _head_blob(call: Call) -> None:
@@ -116,18 +153,27 @@ async def _head_blob(call: Call) -> None:
     await _describe_blob(call.resp, call.repositories.blobs, call.reference.digest)
 
 
-async def _describe_blob(resp: Any, blobs: Blobs, digest: str) -> None:
+async def _describe_blob(resp: Any, blobs: Blobs, digest: str) -> int:
     sizes = await on_disk(blobs.renew, [digest])
     if not sizes:
         raise UnknownContentError("BLOB_UNKNOWN", f"blob {digest} not found")
     resp.content_type, resp.content_length = "application/octet-stream", sizes[digest]
-    resp.set_header(DIGEST_HEADER, digest)
+    resp.set_headers({DIGEST_HEADER: digest, "Accept-Ranges": "bytes"})
+    return sizes[digest]
 
 
 async def _get_blob(call: Call) -> None:
     path = await call.repositories.blob_file(call.reference.digest)
-    await _describe_blob(call.resp, call.repositories.blobs, call.reference.digest)
-    call.resp.stream = read_pieces(path)
+    size = await _describe_blob(call.resp, call.repositories.blobs, call.reference.digest)
+    start, end = 0, size
+    if wanted := RANGE.fullmatch(call.req.get_header("Range") or ""):  # HTTP lets a server ignore other forms
+        first, last, suffix = wanted.groups()
+        start, end = max(size - int(suffix), 0) if suffix else int(first), min(int(last or size) + 1, size)
+        if start >= end:
+            call.resp.set_headers({"Content-Range": f"bytes */{size}", "Content-Type": "application/json"})
+            raise RangeError("SIZE_INVALID", f"the range is empty, or outside the blob's {size} bytes")
+        call.resp.status, call.resp.content_range, call.resp.content_length = 206, (start, end - 1, size), end - start
+    call.resp.stream = read_pieces(path, start, end)
 
 
 async def _start_upload(call: Call) -> None:
@@ -135,6 +181,8 @@ async def _start_upload(call: Call) -> None:
     blobs = call.repositories.blobs
     mounted = _digest_parameter(call.req, "mount")
     digest = _digest_parameter(call.req, "digest")
+    if call.req.get_param("digest-algorithm") not in (None, "sha256"):
+        raise InvalidContentError("DIGEST_INVALID", "the parameter `digest-algorithm` must be sha256")
     found = await on_disk(blobs.renew, [mounted]) if mounted else {}
     if mounted in found:
         call.respond_created("blobs", mounted)
@@ -149,7 +197,9 @@ async def _continue_upload(call: Call) -> None:
     if start not in ("", str(upload.size)):
         upload.close()
         call.respond_progress(416, upload)
-        raise OutOfOrderError(f"the upload has {upload.size} bytes, so the next chunk must start there")
+        raise RangeError(
+            "BLOB_UPLOAD_INVALID", f"the upload has {upload.size} bytes, so the next chunk must start there"
+        )
     await _receive(call, upload, digest)
 
 
@@ -174,6 +224,7 @@ OPERATIONS: dict[tuple[str, str | None], tuple[tuple[str, str], Callable[[Call],
     ("PUT", "manifest"): (PUSH, _put_manifest),
     ("DELETE", "manifest"): (("delete", ""), _delete_manifest),
     ("GET", "tags"): (("list", ""), _list_tags),
+    ("GET", "subject"): (PULL, _list_referrers),
     ("HEAD", "blob"): (PULL, _head_blob),
     ("GET", "blob"): (PULL, _get_blob),
     ("POST", "uploads"): (PUSH, _start_upload),
@@ -185,13 +236,25 @@ OPERATIONS: dict[tuple[str, str | None], tuple[tuple[str, str], Callable[[Call],
 """By method and endpoint: the verb and the subresource that are authorized, and the handler."""
 
 
-def _reference_in(endpoint: re.Match[str]) -> PushedReference:
-    version = endpoint["manifest"] or endpoint["blob"] or "latest"
-    tag, digest = ("", version) if ":" in version else (version, "")
-    reference = PushedReference.parse(str(PushedReference(endpoint["namespace"], endpoint["name"], tag, digest)))
-    if reference is None:
-        raise InvalidContentError("NAME_INVALID", "the namespace, the name, the tag or the sha256 digest is invalid")
+def _reference_in(endpoint: re.Match[str], *, is_push: bool) -> PushedReference:
+    version = endpoint["manifest"] or endpoint["blob"] or endpoint["subject"] or "latest"
+    tag, digest = ("", version) if ":" in version or endpoint["subject"] else (version, "")
+    if digest and not DIGEST.fullmatch(digest):
+        raise InvalidContentError("DIGEST_INVALID", "the digest in the path must be a sha256 digest")
+    reference = PushedReference(endpoint["namespace"], endpoint["name"], tag, digest)
+    if PushedReference.parse(str(reference), is_literal=True) != reference:
+        error = InvalidContentError if is_push else UnknownContentError
+        raise error("NAME_INVALID", "the namespace, the name or the tag is invalid")
     return reference
+
+
+def _return_token(req: Any, resp: Any) -> None:
+    """Return the password, which is an API token already. The client then sends it as a bearer token."""
+    try:
+        _, token = base64.b64decode((req.auth or "").partition(" ")[2]).decode(errors="replace").split(":", 1)
+    except ValueError:
+        raise InvalidContentError("UNSUPPORTED", "send any user name, and an API token as the password") from None
+    resp.media, resp.cache_control = {"token": token.strip()}, ["no-store"]
 
 
 class Routes:
@@ -201,6 +264,7 @@ class Routes:
         self._server = server
         self._root = root
         self._open_requests = Counter[str]()
+        discard_usage(root)
 
     async def serve(self, req: Any, resp: Any, path: str) -> None:
         """Respond to a request for `/v2/PATH`."""
@@ -231,6 +295,8 @@ class Routes:
     async def _dispatch(self, req: Any, resp: Any, path: str) -> None:
         if not path:
             resp.media = {}
+        elif req.path == TOKEN_PATH:
+            _return_token(req, resp)
         elif replica := REPLICA.fullmatch(path):
             await self._serve_peer(req, resp, *replica.groups(""))
         elif endpoint := ENDPOINT.fullmatch(path):
@@ -242,7 +308,7 @@ class Routes:
         if (req.method, endpoint.lastgroup) not in OPERATIONS:
             raise MethodNotAllowedError(f"the registry does not allow the method {req.method} on this path")
         permission, handle = OPERATIONS[req.method, endpoint.lastgroup]
-        reference = _reference_in(endpoint)
+        reference = _reference_in(endpoint, is_push=permission == PUSH)
         await self._authorize(req.context.user, permission, reference)
         repositories = await Repositories.of(self._server, self._root, reference.namespace)
         await handle(Call(req, resp, repositories, reference, endpoint["upload"]))
@@ -265,8 +331,8 @@ class Routes:
             raise ForbiddenError("only API servers may replicate images")
         blobs = Blobs(self._root, owner, self._server.config)
         if digest:
-            await _describe_blob(resp, blobs, digest)
-            resp.stream = read_pieces(blobs.path(digest)) if req.method == "GET" else None
+            size = await _describe_blob(resp, blobs, digest)
+            resp.stream = read_pieces(blobs.path(digest), 0, size) if req.method == "GET" else None
             return
         digests = _parse_digests(await read_limited(_body(req), MAX_MANIFEST_BYTES, "the list of blobs"))
         await on_disk(blobs.renew, digests)

@@ -27,10 +27,11 @@ async def receive(upload: Upload, chunks: AsyncIterator[bytes], digest: str = ""
         await on_disk(lambda: upload.close(discard=has_failed))
 
 
-async def read_pieces(path: Path) -> AsyncIterator[bytes]:
-    """Yield a file's content."""
+async def read_pieces(path: Path, start: int, end: int) -> AsyncIterator[bytes]:
+    """Yield a file's content from `start` to before `end`."""
     with await on_disk(lambda: path.open("rb")) as file:
-        while piece := await on_disk(file.read, PIECE_BYTES):
+        file.seek(start)
+        while piece := await on_disk(file.read, min(PIECE_BYTES, end - file.tell())):
             yield piece
 
 

@@ -1,13 +1,15 @@
 """Which images of a namespace are in use."""
 
 import asyncio
+from collections import defaultdict
 from collections.abc import Collection, Sequence
 
 from windlass import NotFoundError, Obj
 from windlass.client import Client
 from windlass.errors import HIDDEN_OBJECTS
+from windlass.objects import annotations_of
 from windlass_images.references import REFERENCE, PushedReference
-from windlass_images.server.kinds import reference_of
+from windlass_images.server.kinds import SUBJECT, reference_of
 
 WORKLOADS = {
     "/apis/batch/v1": ("cronjobs", "jobs"),
@@ -41,8 +43,20 @@ def _references_in(document: bytes) -> set[PushedReference]:
 
 
 def used_records(records: Sequence[Obj], references: Collection[PushedReference]) -> list[Obj]:
-    """Return the PushedImages of each digest that is referred to, directly or through one of its tags. Pure."""
-    used = {_pinned(record) for record in records if reference_of(record) in references}
+    """Return the PushedImages of each digest that is referred to, directly or through a tag, and of its referrers. Pure."""
+    referrers = defaultdict(list)
+    for record in records:
+        # Without the referrers API, tools attach with the tag `sha256-HEX`, and cosign with `sha256-HEX.sig`.
+        by_tag = record["spec"].get("tag", "").partition(".")[0].replace("-", ":")
+        for subject in {by_tag, annotations_of(record).get(SUBJECT, "")}:
+            referrers[record["spec"]["repository"], subject].append(record)
+    used = set()
+    pending = [record for record in records if reference_of(record) in references]
+    while pending:
+        record = pending.pop()
+        used.add(_pinned(record))
+        for digest in record["spec"]["blobs"]:
+            pending += referrers.pop((record["spec"]["repository"], digest), ())
     return [record for record in records if _pinned(record) in used]
 
 

@@ -3,6 +3,9 @@
 import asyncio
 import json
 import random
+from collections import Counter
+from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -17,6 +20,7 @@ from windlass_images.pulling import PushedRepository
 from windlass_images.pushing import push_image
 from windlass_images.references import PUSHED_IMAGES
 from windlass_images.server import routes
+from windlass_images.server.maintenance import Maintenance
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 ROLEBINDINGS = Resource("rbac.authorization.k8s.io", "v1", "rolebindings")
@@ -106,7 +110,7 @@ async def test_invalid_manifests_are_rejected(admin, namespace, tmp_path):
         ("1", image.manifest.replace(b"sha256:", b"../"), (400, "MANIFEST_INVALID")),
         ("1", wrong_size, (400, "MANIFEST_INVALID")),
         ("1", absent.manifest, (400, "MANIFEST_BLOB_UNKNOWN")),
-        ("1", b" " * 300_000, (413, "SIZE_INVALID")),
+        ("1", b" " * ((4 << 20) + 1), (413, "SIZE_INVALID")),
         (absent.digest, image.manifest, (400, "DIGEST_INVALID")),
         ("-", image.manifest, (400, "NAME_INVALID")),
     ):
@@ -229,3 +233,38 @@ async def test_only_the_registry_authorizes_itself(plane):
     assert (await call(stranger, "GET", "/v2/")).status == 200
     for path in ("/v2x", "/metrics", "/api/v1/secrets"):
         assert (await call(stranger, "GET", path)).status == 403
+
+
+async def test_a_push_costs_the_same_in_a_fuller_namespace(plane, admin, namespace, tmp_path, monkeypatch):
+    owner = (await admin.get(NAMESPACES, namespace))["metadata"]["uid"]
+    operations = Counter()
+    monkeypatch.setattr(Maintenance, "_needed_blobs", AsyncMock(side_effect=OSError))  # it runs in the background
+
+    def count(target, name, applies):
+        original = getattr(target, name)
+
+        def counted(*arguments, **options):
+            operations[name] += applies(arguments)
+            return original(*arguments, **options)
+
+        monkeypatch.setattr(target, name, counted)
+
+    async def cost_of_push(content):
+        image, path = image_of(tmp_path, content), f"/v2/{namespace}/web/manifests"
+        await call(admin, "HEAD", f"{path}/absent")  # it reads the earlier pushes from the cache
+        operations.clear()
+        assert (await call(admin, "HEAD", f"{path}/{image.digest}")).status == 404
+        await push_image(admin, namespace, "web", image, tag=content)
+        return +operations
+
+    for name in ("stat", "glob", "iterdir"):
+        count(Path, name, lambda arguments: owner in arguments[0].parts)
+    for reader in (type(plane.server.reader), type(admin)):
+        count(reader, "list", lambda arguments: "pushedimages" in str(arguments[1]) and namespace in arguments)
+    await cost_of_push("first")
+    before = await cost_of_push("second")
+    for number in range(10):
+        await push_image(admin, namespace, "web", image_of(tmp_path, f"other-{number}"), tag=str(number))
+        await call(admin, "POST", f"/v2/{namespace}/web/blobs/uploads/", b"unfinished")
+    assert await cost_of_push("last") == before
+    assert set(before) == {"stat"}

@@ -129,13 +129,13 @@ class Kubeconfig:
     def reader(self) -> BlockingReader:
         """A reader that authenticates as the context's user."""
         tls = self._tls() if self.server.startswith("https://") else None
-        return BlockingReader(self.server, tls, self._token, self.options)
+        return BlockingReader(self.server, tls, self.token, self.options)
 
     def transport(self) -> "HttpTransport":
         """Return a transport that authenticates as the context's user. It picks up changed certificates."""
         from windlass.client.transport import HttpTransport  # noqa: PLC0415 - `reader` does not need aiohttp
 
-        transport = HttpTransport(self.server, None, self._token, options=self.options)
+        transport = HttpTransport(self.server, None, self.token, options=self.options)
         if self.server.startswith("https://"):
             files = self._cluster.files("certificate-authority") + self._user.files("client-certificate", "client-key")
             transport.reloader = Reloader(lambda: files, self._reload_tls)
@@ -146,14 +146,15 @@ class Kubeconfig:
         return self._entry("users", self._context.get("user"))
 
     @property
-    def _token(self) -> str:
+    def token(self) -> str:
+        """The user's `token` or the content of its `tokenFile`, or ''."""
         token = str(self._user.settings.get("token") or self._user.text("tokenFile")).strip()
         with self._checking(f"user {self._context.get('user')!r}"):
             return fields.one_line({"token": token}, "token")
 
     def _plugin(self, user: _Entry) -> ExecPlugin | None:
         """As in kubectl, a token or a certificate in the file takes precedence."""
-        if user.settings.get("exec") is None or self._token or user.text("client-certificate"):
+        if user.settings.get("exec") is None or self.token or user.text("client-certificate"):
             return None
         return ExecPlugin(user.settings["exec"], user.file.parent, self._cluster_info(), self._tls)
 

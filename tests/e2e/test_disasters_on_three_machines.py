@@ -195,6 +195,8 @@ def test_a_new_machine_replaces_all_control_planes(machines, first_pod):
     shutil.rmtree(machines.root / "1/windlass")
     machines("run", 2, "down", "--grace", "0")
     follow(machines, 1, "backup.md", "Replace the only control plane")
+    (subset,) = machines.cluster(1).get("endpoints", "kubernetes")["subsets"]
+    assert subset["addresses"] == [{"ip": f"{SUBNET}.1"}]
     follow(machines, 1, *REMOVE, node="machine2")
     join(machines, 2)
     machines("run", 1, "remove", "machine3")

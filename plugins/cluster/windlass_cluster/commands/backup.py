@@ -26,6 +26,7 @@ from windlass.store.backup.files import collect_keys, open_backup, save_backup
 from windlass.store.backup.format import Summary
 from windlass.store.interface import SkipsUnreadable, Store
 from windlass.store.sqlite.file import move_aside
+from windlass_api.services.server_leases import forget_servers
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.zookeeper import stop_member
 from windlass_cluster.processes import ProcessTable
@@ -166,7 +167,10 @@ def reset_identity(store: str, data_dir: DataDir, config_path: Path | None) -> N
 
 
 def _restore_objects(access: StoreAccess, file: IO[bytes], label: str, *, force: bool) -> None:
-    work = partial(transfer.restore, file=file, force=force)
+    async def work(store: Store) -> None:
+        await transfer.restore(store, file, force=force)
+        await forget_servers(store)
+
     try:
         access.run(work)
     except CorruptStoreError:

@@ -17,6 +17,7 @@ from windlass.errors import BackupError, ConfigError, CorruptStoreError, Unusabl
 from windlass.store.backup import encryption
 from windlass.store.identity import IDENTITY
 from windlass.store.sqlite import SqliteStore
+from windlass_api.services.server_leases import LABELS, PREFIX
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.processes import ProcessTable
 
@@ -70,6 +71,15 @@ def test_there_and_back(filled, tmp_path):
         run("restore", file, "--data-dir", tmp_path / "new")
     told = run("restore", file, "--data-dir", tmp_path / "new", "--force", "--store", "sqlite").output
     assert told.endswith("start the cluster with `windlass up` and the same --store\n")
+
+
+def test_the_api_servers_of_a_backup_are_not_restored_as_endpoints(filled, tmp_path):
+    wanted = keys(filled)
+    lease = {"metadata": {"name": "apiserver-lost", "labels": LABELS}, "spec": {"holderIdentity": "192.0.2.2:6443"}}
+    in_store(filled, lambda store: store.create(f"{PREFIX}lost", orjson.dumps(lease)))
+    run("backup", tmp_path / "f", "--data-dir", filled)
+    run("restore", tmp_path / "f", "--data-dir", tmp_path / "new")
+    assert keys(tmp_path / "new") == wanted
 
 
 def test_a_failed_backup_leaves_nothing(tmp_path):

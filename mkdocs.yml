@@ -28,6 +28,7 @@ nav:  # the same groups as in the table of README.md
       - everyday_commands.md
       - dashboard.md
       - images.md
+      - builds.md
       - registries.md
       - tools.md
   - Resources:

@@ -20,6 +20,8 @@ from windlass.errors import WindlassError
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.config import validate_section
 from windlass.plugin.loading.manager import PluginManager
+from windlass_images.building.packages import Document
+from windlass_images.building.settings import Settings
 from windlass_scheduler.framework.profiles import load_frameworks
 
 ROOT = Path(__file__).parents[2]
@@ -109,6 +111,9 @@ def test_every_toml_example_is_valid(tmp_path):
     for place, text in found:
         if "[project" in text:  # a plugin's pyproject.toml
             assert tomllib.loads(text)
+            continue
+        if "[tool.windlass.build]" in text:
+            assert Settings.read(Document.parse(tmp_path, text), {}) != Settings()
             continue
         (tmp_path / "windlass.toml").write_text(text, encoding="utf-8")
         try:

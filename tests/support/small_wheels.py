@@ -1,7 +1,10 @@
 """Write wheels without a build backend, and describe machines that could install them."""
 
+import gzip
+import inspect
 import zipfile
 
+from tests.support.saved_images import entry, layer
 from windlass.version import __version__
 
 
@@ -17,14 +20,41 @@ def write_wheel(directory, name, version, *requirements, tag="py3-none-any", plu
         f"{module}.py": plugin or "",
         f"{info}/METADATA": "\n".join(fields) + "\n",
         f"{info}/WHEEL": f"Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: {tag}\n",
-        f"{info}/RECORD": "",
     }
     if plugin is not None:
         files[f"{info}/entry_points.txt"] = f"[windlass]\n{name} = {module}\n"
+    files[f"{info}/RECORD"] = "".join(f"{filename},,\n" for filename in (*files, f"{info}/RECORD"))
     path = directory / f"{module}-{version}-{tag}.whl"
     with zipfile.ZipFile(path, "w") as wheel:
         for filename, text in files.items():
             wheel.writestr(zipfile.ZipInfo(filename), text)
+    return path
+
+
+def source_files(name, version, *, build=""):
+    """Return the files of a package whose own backend needs no other. `build` is Python code that may set `tag`."""
+    backend = f"""
+import os, pathlib, subprocess
+from small_wheels import write_wheel
+
+def build_wheel(directory, config_settings=None, metadata_directory=None):
+    tag = "py3-none-any"
+    {build}
+    return write_wheel(pathlib.Path(directory), {name!r}, {version!r}, tag=tag).name
+"""
+    return {
+        "PKG-INFO": f"Metadata-Version: 2.2\nName: {name}\nVersion: {version}\n",
+        "pyproject.toml": '[build-system]\nrequires = []\nbuild-backend = "backend"\nbackend-path = ["."]\n',
+        "backend.py": backend,
+        "small_wheels.py": f"import zipfile\n{inspect.getsource(write_wheel)}",
+    }
+
+
+def write_sdist(directory, name, version, *, build=""):
+    """Write the source distribution of `source_files`."""
+    files = source_files(name, version, build=build).items()
+    path = directory / f"{name}-{version}.tar.gz"
+    path.write_bytes(gzip.compress(layer(*(entry(f"{name}-{version}/{file}", text.encode()) for file, text in files))))
     return path
 
 

@@ -53,7 +53,7 @@ async def build_images(
     services = model["services"]
     names = sorted(name for name, service in services.items() if service.get("build"))
     with Builder.opened(client, report) as builder:
-        builds = _Builds(project, builder, report)
+        builds = _Builds(project, builder, report, namespace if push else "")
         built = {name: await builds.image_of(name) for name in names if name not in (skipped or ())}
         # A repository for each service keeps its reference unchanged when a service with the same build is removed.
         references = dict(skipped or {}) | {
@@ -101,11 +101,12 @@ def _tagged(image: str) -> str:
 
 @dataclass(slots=True)
 class _Builds:
-    """The images of one project. Services with equal settings share a build."""
+    """The images of one project. Services with equal settings share a build. Without `namespace`, it is a preview."""
 
     project: Project
     builder: Builder
     report: Callable[[str], None]
+    namespace: str
     _images: dict[str, Image] = field(default_factory=dict)
 
     async def image_of(self, name: str, dependents: tuple[str, ...] = ()) -> Image:
@@ -156,18 +157,23 @@ class _Builds:
 
     def _python_build(self, name: str, build: Table) -> PythonBuild:
         directory = Path(build["context"]).resolve()
-        if not any((directory / file).is_file() for file in ("pyproject.toml", "requirements.txt", "pylock.toml")):
-            raise ComposeError(f"{directory} has no {DOCKERFILE}, pyproject.toml or requirements.txt")
         for key in sorted(build):
             if key not in PYTHON_KEYS and not key.startswith("x-"):
                 self.report(f"warning: services.{name}.build.{key} has no effect without a Dockerfile")
-        base = _base_of(build)
+        settings = build.get(EXTENSION) or {}
+        base = settings.get("base", "") if isinstance(settings, dict) else None
+        if not isinstance(base, str):
+            raise ComposeError(f"{EXTENSION} must be a mapping, such as `{{base: IMAGE}}`")
         return PythonBuild(
             directory,
             archive_path(base, directory) or base,
             pull=build.get("pull", False),
             no_cache=build.get("no_cache", False),
             excluded=private_files(self.project),
+            settings={key: value for key, value in settings.items() if key != "base"},
+            namespace=self.namespace,
+            create_namespace=True,
+            is_preview=not self.namespace,
         )
 
     def _name_options(self, name: str) -> Iterator[str]:
@@ -232,14 +238,6 @@ def _platform_of(service: Table) -> str:
     if len(platforms) > 1:
         raise ComposeError("an image is built for only one of its `platforms`; choose it with the service's `platform`")
     return str(platforms[0])
-
-
-def _base_of(build: Table) -> str:
-    settings = build.get(EXTENSION) or {}
-    base = settings.get("base", "") if isinstance(settings, dict) else None
-    if not isinstance(base, str) or set(settings) - {"base"}:
-        raise ComposeError(f"{EXTENSION} must have the form `{{base: IMAGE}}`")
-    return base
 
 
 def _options(build: Table) -> Iterator[str]:

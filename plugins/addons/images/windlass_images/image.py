@@ -103,7 +103,7 @@ def _layer_type(layer: Blob) -> str:
     return f"{LAYER_TYPE}+{compression}" if compression else LAYER_TYPE
 
 
-class _HashingWriter:
+class HashingWriter:
     """Hashes what it passes on to another stream."""
 
     def __init__(self, target: IO[bytes] | gzip.GzipFile) -> None:
@@ -112,15 +112,18 @@ class _HashingWriter:
         self._size = 0
 
     def write(self, data: bytes) -> int:
+        """Write to the other stream."""
         self._hash.update(data)
         self._size += len(data)
         return self._target.write(data)
 
     def tell(self) -> int:
+        """Return the bytes written."""
         return self._size
 
     @property
     def digest(self) -> str:
+        """The digest of what was written."""
         return f"sha256:{self._hash.hexdigest()}"
 
 
@@ -138,9 +141,9 @@ class LayerWriter:
         with tempfile.TemporaryDirectory(prefix=".", dir=self._directory) as scratch:
             unnamed = Path(scratch, "layer")
             with unnamed.open("wb") as file:
-                packed = _HashingWriter(file)
+                packed = HashingWriter(file)
                 with gzip.GzipFile("", "wb", GZIP_LEVEL, cast("IO[bytes]", packed), mtime=0) as compressor:
-                    plain = _HashingWriter(compressor)
+                    plain = HashingWriter(compressor)
                     yield cast("IO[bytes]", plain)
             path = unnamed.replace(blob_path(self._directory, packed.digest))
         self.layer = Layer(Blob(packed.digest, packed.tell(), path), plain.digest)

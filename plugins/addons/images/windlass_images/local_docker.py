@@ -1,16 +1,18 @@
-"""The user's Docker, reached through the `docker` command so that contexts, logins and builders apply. The calls block."""
+"""The user's Docker, reached through the `docker` command so that contexts, logins and builders apply. Most calls block."""
 
+import asyncio
 import json
 import os
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 from windlass.errors import WindlassError
+from windlass_images.image import Image, write_archive
 from windlass_oci.content import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive
 
 INSPECT_SECONDS = 30
@@ -47,6 +49,47 @@ def _run(*arguments: str, timeout_seconds: float) -> str:
 def inspect_image(name: str) -> Mapping[str, Any]:
     """Return what `docker image inspect` prints for an image. Raises DockerError, also if Docker does not have it."""
     return dict(json.loads(_run("image", "inspect", "--", name, timeout_seconds=INSPECT_SECONDS))[0])
+
+
+def check_daemon() -> None:
+    """Raise DockerError unless the user can reach a daemon."""
+    _run("version", timeout_seconds=INSPECT_SECONDS)
+
+
+@asynccontextmanager
+async def loaded_image(image: Image, name: str) -> AsyncIterator[str]:
+    """Put an image into Docker under a new name until the block ends, and yield its reference. Raises DockerError."""
+    reference = f"{name}:latest"
+    try:
+        with tempfile.NamedTemporaryFile(prefix="windlass-") as file:
+            await asyncio.to_thread(write_archive, image, reference, file)
+            file.flush()
+            await asyncio.to_thread(_run, "image", "load", f"--input={file.name}", timeout_seconds=SAVE_SECONDS)
+        yield reference
+    finally:
+        with suppress(DockerError):
+            _run("image", "rm", reference, timeout_seconds=SAVE_SECONDS)
+
+
+async def run_container(
+    name: str, arguments: Sequence[str], text: bytes, output: IO[bytes], log: Callable[[bytes], None]
+) -> int:
+    """Run `docker run` with `text` as its input, and return its status. The container is always removed."""
+    command = [find_docker(), "run", f"--name={name}", "--interactive", "--log-driver=none", *arguments]
+    process = await asyncio.create_subprocess_exec(
+        *command, stdin=subprocess.PIPE, stdout=output, stderr=subprocess.PIPE
+    )
+    assert process.stdin is not None
+    assert process.stderr is not None
+    try:
+        process.stdin.write(text)
+        process.stdin.close()
+        while data := await process.stderr.read(1 << 16):
+            log(data)
+        return await process.wait()
+    finally:
+        with suppress(DockerError):
+            _run("container", "rm", "--force", name, timeout_seconds=SAVE_SECONDS)
 
 
 def build_image(arguments: Sequence[str], text: str, variables: Mapping[str, str]) -> str:

@@ -35,7 +35,7 @@ async def push_image(
     """
     reference = parse_reference(namespace, f"{name}:{tag}" if tag else f"{name}@{image.digest}")
     if create_namespace:
-        await _ensure_namespace(client, namespace)
+        await ensure_namespace(client, namespace)
     path = repository_path(namespace, name)
     slots = asyncio.Semaphore(PARALLEL_BLOBS)
     sent = [len(image.manifest)]
@@ -64,7 +64,8 @@ def parse_reference(namespace: str, name: str) -> PushedReference:
     return reference
 
 
-async def _ensure_namespace(client: Client, namespace: str) -> None:
+async def ensure_namespace(client: Client, namespace: str) -> None:
+    """Create a namespace if it is missing and the user may. Raises ApiError."""
     # A tenant may be allowed to push without being allowed to read its namespace.
     with suppress(ForbiddenError, AlreadyExistsError):
         try:

@@ -1,160 +1,167 @@
-"""Puts a base image, the dependency layer and the code layer together."""
+"""Stacks the layers of a Python project: the base image, Debian packages, dependencies, results of commands, and code."""
 
 import asyncio
+import os
 import posixpath
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from windlass.errors import WindlassError
 from windlass_images.building.bases import Bases
-from windlass_images.building.cache import Cache, Entry
-from windlass_images.building.declarations import PYPROJECT, find_declaration, fingerprint
-from windlass_images.building.errors import BuildError, Report
-from windlass_images.building.interpreter import DEFAULT_PATH, ENVIRONMENT, PYTHON, Interpreter, find_interpreter
-from windlass_images.building.layers import CREATED, Directory, Member, write_layer
-from windlass_images.building.packages import Package, normalized
+from windlass_images.building.cache import Entry
+from windlass_images.building.declarations import find_declaration, find_project, fingerprint
+from windlass_images.building.errors import BuildError, OtherPythonError
+from windlass_images.building.interpreter import Interpreter, find_interpreter
+from windlass_images.building.layers import Directory, Member
+from windlass_images.building.packages import PYPROJECT, Package
+from windlass_images.building.running.steps import Steps
+from windlass_images.building.scripts import imported_names
+from windlass_images.building.settings import PLACES, Settings
 from windlass_images.building.sources import select_files
-from windlass_images.image import Blob, Image, Layer, canonical_json
-from windlass_oci import platforms
+from windlass_images.building.stack import WORKING_DIRECTORY, Stack, variables_of
+from windlass_images.building.startup import default_command
+from windlass_images.image import Image, Layer
 from windlass_oci.content import parse_base_configuration
 
-WORKING_DIRECTORY = "/app"
-MAIN_MODULES = ("main.py", "app.py")
+if TYPE_CHECKING:
+    from windlass_images.building.running.containers import Containers
+
+WORKSPACE_DIRECTORY = "/workspace"
+"""Where the image has the other members of a uv workspace."""
+CONFIGURATION_VARIABLES = ("UV_CONFIG_FILE", "PIP_CONFIG_FILE", "NETRC")
 
 
 @dataclass(frozen=True, slots=True)
 class PythonBuild:
-    """What to build. Paths are resolved. `base` is an image's name or an archive, and `excluded` are files to leave out."""
+    """What to build. Paths are resolved. `base` is an image's name or an archive, and `excluded` are files to leave out.
+
+    `script` names a file in `directory` for the image to run. `settings` override the keys of `[tool.windlass.build]`.
+    Steps that need a container run in a pod of `namespace`, or else in the local Docker. If neither works, `is_preview`
+    skips them. With `create_namespace`, such a step creates a missing namespace.
+    """
 
     directory: Path
     base: str | Path = ""
     pull: bool = False
     no_cache: bool = False
     excluded: Collection[Path] = ()
+    script: str = ""
+    settings: Mapping[str, Any] = field(default_factory=dict)
+    namespace: str = ""
+    create_namespace: bool = False
+    is_preview: bool = False
 
 
 async def build_python(build: PythonBuild, machine: str, bases: Bases, scratch: Path) -> Image:
     """Build an image, whose own blobs are written to `scratch`. Raises BuildError and OSError."""
-    project = Package(build.directory)
-    declaration = find_declaration(project, bases.report)
-    base_name = build.base or _default_base(project)
-    try:
-        base = await bases.fetch(base_name, machine, pull=build.pull)
-        config = _read_config(base.blobs[0], machine)
-        interpreter = await asyncio.to_thread(_interpreter_of, base, config, machine, bases.cache)
-    except WindlassError as error:
-        advice = "" if build.base else "; choose another with --base, or with `build.x-windlass.base` in a Compose file"
-        raise BuildError(f"cannot use the base image {base_name}: {error}{advice}") from error
-    steps = _Steps(build, project, interpreter, bases.cache, bases.report)
-    dependencies = await asyncio.to_thread(steps.dependency_layer, declaration)
-    code = await asyncio.to_thread(steps.code_layer, dependencies.facts["local_packages"], scratch)
-    layers = {"dependencies": Layer(dependencies.blobs[0], dependencies.facts["diff_id"]), "code": code}
-    config = _extended(config, layers, _default_command(project), machine)
-    config_blob = Blob.stored(canonical_json(config), scratch)
-    return Image.of(config_blob, [*base.blobs[1:], *(layer.blob for layer in layers.values())])
+    return await _Build(build, machine, bases, scratch).run()
 
 
-def _default_base(project: Package) -> str:
-    from windlass_images.building.versions import default_base  # noqa: PLC0415 - `packaging` is slow to import
+class _Build:
+    def __init__(self, build: PythonBuild, machine: str, bases: Bases, scratch: Path) -> None:
+        self._build, self._machine, self._bases, self._scratch = build, machine, bases, scratch
+        self._cache, self._report = bases.cache, bases.report
+        self._project = find_project(build.directory, build.script)
+        self._settings = Settings.read(self._project.pyproject, build.settings)
+        self._declaration = find_declaration(self._project, self._settings, self._report)
+        self._fingerprint = fingerprint(self._declaration)
+        self._steps = Steps(self._containers, self._cache, scratch, self._report, build.no_cache, build.is_preview)
 
-    return default_base(project)
+    async def run(self) -> Image:
+        base, dependencies = await self._base_and_dependencies()
+        code = await asyncio.to_thread(self._code, dependencies.facts["local_packages"], base.interpreter)
+        packages = dict.fromkeys([*self._settings.debian_packages, *dependencies.facts["debian_packages"]])
+        stack = await self._steps.add_packages(base, list(packages))
+        named = zip(dependencies.blobs, dependencies.facts["diff_ids"], strict=True)
+        stack = stack.with_layers(**{name: Layer(blob, diff_id) for blob, (name, diff_id) in named})
+        stack = await self._steps.add_code(stack, code, self._settings)
+        return stack.image(self._scratch, default_command(self._project, base.interpreter.shell, self._report))
 
+    def _containers(self) -> "Containers":
+        from windlass_images.building.running.containers import Containers  # noqa: PLC0415 - few builds run a step
 
-def _read_config(blob: Blob, machine: str) -> dict[str, Any]:
-    try:
-        return parse_base_configuration(blob.path.read_bytes(), machine)
-    except ValueError as error:
-        raise BuildError(str(error)) from error
+        places = [self._settings.run_in] if self._settings.run_in else PLACES
+        return Containers(self._bases.client, self._build.namespace, places, self._report, self._build.create_namespace)
 
+    def _load(self, key: object) -> Entry | None:
+        return None if self._build.no_cache else self._cache.load(key)
 
-def _variables_of(config: Mapping[str, Any]) -> dict[str, str]:
-    assignments = (text.partition("=") for text in config["config"].get("Env") or ())
-    return {name: value for name, _, value in assignments}
+    async def _base_and_dependencies(self) -> tuple[Stack, Entry]:
+        """Return both. The default base image has another Python version if that has a wheel that is missing."""
+        if self._build.base:
+            base = await self._base(self._build.base)
+            return base, await self._dependencies(base, ())
+        from windlass_images.building.versions import python_versions  # noqa: PLC0415 - `packaging` is slow to import
 
+        untried = python_versions(self._declaration)
+        key = ["version", list(untried), self._machine, self._fingerprint]
+        version = entry.facts["version"] if (entry := self._load(key)) else untried[0]
+        while True:
+            untried.remove(version)
+            base = await self._base(f"python:{version}-slim")
+            try:
+                return base, await self._dependencies(base, untried)
+            except OtherPythonError as other:
+                self._report(f"{other}; to choose another, write it to .python-version")
+                version = other.version
+                self._cache.save(key, Entry(facts={"version": version}))
 
-def _interpreter_of(base: Entry, config: Mapping[str, Any], machine: str, cache: Cache) -> Interpreter:
-    key = ["interpreter", base.blobs[0].digest, machine]
-    if entry := cache.load(key):
-        return Interpreter(**entry.facts)
-    interpreter = find_interpreter(base.blobs[1:], _variables_of(config), machine)
-    cache.save(key, Entry(facts=asdict(interpreter)))
-    return interpreter
+    async def _base(self, name: str | Path) -> Stack:
+        try:
+            entry = await self._bases.fetch(name, self._machine, pull=self._build.pull)
+            return await asyncio.to_thread(self._read_base, entry)
+        except WindlassError as error:
+            advice = "; choose another with --base, or with `build.x-windlass.base` in a Compose file"
+            raise BuildError(f"cannot use the base image {name}: {error}{advice * (not self._build.base)}") from error
 
+    def _read_base(self, base: Entry) -> Stack:
+        config_blob, *layers = base.blobs
+        try:
+            config = parse_base_configuration(config_blob.path.read_bytes(), self._machine)
+        except ValueError as error:
+            raise BuildError(str(error)) from error
+        key = ["interpreter and programs", config_blob.digest, self._machine]
+        if (entry := self._cache.load(key)) is None:
+            interpreter = find_interpreter(layers, variables_of(config), self._machine)
+            entry = self._cache.save(key, Entry(facts=asdict(interpreter)))
+        return Stack(config, layers, Interpreter(**entry.facts))
 
-@dataclass(frozen=True, slots=True)
-class _Steps:
-    """The two layers of a build. The calls block."""
-
-    build: PythonBuild
-    project: Package
-    interpreter: Interpreter
-    cache: Cache
-    report: Report
-
-    def dependency_layer(self, declaration: Path) -> Entry:
-        key = ["dependencies", asdict(self.interpreter), fingerprint(self.project, declaration)]
-        if not self.build.no_cache and (entry := self.cache.load(key)):
+    async def _dependencies(self, base: Stack, other_versions: Sequence[str]) -> Entry:
+        packages = self._settings.debian_packages
+        key = ["dependencies", asdict(base.interpreter), packages, self._fingerprint]
+        if entry := self._load(key):
             return entry
-        from windlass_images.building.dependencies import build_dependencies  # noqa: PLC0415 - it is slow to import
+        from windlass_images.building.installing.dependencies import install_dependencies  # noqa: PLC0415 - it is slow
 
-        self.report(f"installing {declaration} for Python {self.interpreter.version} on {self.interpreter.machine}")
-        if declaration.name == PYPROJECT and self.project.pyproject.find("project.dependencies"):
-            self.report("warning: without a lock file, another build may get newer versions; create one with `uv lock`")
-        entry = build_dependencies(self.project, declaration, self.interpreter, self.cache.directory)
-        return self.cache.save(key, entry)
+        entry = await install_dependencies(self._declaration, base, self._steps, packages, other_versions)
+        return self._cache.save(key, entry)
 
-    def code_layer(self, local_packages: Sequence[str], scratch: Path) -> Layer:
-        excluded = {*self.build.excluded, self.cache.directory}
-        if isinstance(self.build.base, Path):
-            excluded.add(self.build.base)
-        files = select_files(self.build.directory, excluded, self.report)
-        members: dict[str, Member] = {f"{WORKING_DIRECTORY}/{name}": member for name, member in files.items()}
-        members[WORKING_DIRECTORY] = Directory()
-        site_packages = self.interpreter.site_packages()
+    def _code(self, local_packages: Sequence[str], interpreter: Interpreter) -> dict[str, Member]:
+        """Return the files of the project, and those that install it and its local packages. Blocks."""
+        project, site_packages = self._project, interpreter.site_packages()
+        is_alone = self._build.script and project.pyproject.path.name != PYPROJECT  # its directory may be anything
+        only = imported_names(project.directory / project.script) if is_alone else ()
+        members = self._files(project.directory, WORKING_DIRECTORY, only)
+        if project.script and f"{WORKING_DIRECTORY}/{project.script}" not in members:
+            raise BuildError(f"the script {project.directory / project.script} is excluded by an ignore file")
         for path in local_packages:
-            location = f"{WORKING_DIRECTORY}/{path}"
+            directory, location = Path(os.path.normpath(project.directory / path)), f"{WORKING_DIRECTORY}/{path}"
+            if not directory.is_relative_to(project.directory):
+                location = posixpath.normpath(f"{WORKSPACE_DIRECTORY}/{directory.relative_to(project.workspace)}")
+                members |= self._files(directory, location)
+            elif only:
+                members |= self._files(directory, location)
             if not any(name.startswith(f"{location}/") for name in members):
-                raise BuildError(f"the dependency {self.build.directory / path} is excluded by an ignore file")
-            members |= Package(self.build.directory / path).installed_files(location, site_packages)
-        members |= self.project.installed_files(WORKING_DIRECTORY, site_packages)
-        return write_layer(members, scratch)
+                raise BuildError(f"the dependency {directory} is excluded by an ignore file")
+            members |= Package(directory).installed_files(location, site_packages)
+        return members | project.installed_files(WORKING_DIRECTORY, site_packages)
 
-
-def _default_command(project: Package) -> list[str]:
-    """Return the project's only script, or the one with its name, or its main module. It is empty without any."""
-    for name in project.scripts:
-        if len(project.scripts) == 1 or normalized(name) == normalized(project.name):
-            return [name]
-    return next((["python", name] for name in MAIN_MODULES if (project.directory / name).is_file()), [])
-
-
-def _extended(base: Mapping[str, Any], layers: Mapping[str, Layer], command: list[str], machine: str) -> dict[str, Any]:
-    """Return the configuration of an image that adds layers to a base."""
-    variables = _variables_of(base)
-    variables["PATH"] = f"{ENVIRONMENT}/bin:{variables.get('PATH', DEFAULT_PATH)}"
-    variables["VIRTUAL_ENV"] = ENVIRONMENT
-    variables.setdefault("PYTHONUNBUFFERED", "1")  # or logs would arrive late
-    defaults = base["config"] | {
-        "Env": [f"{name}={value}" for name, value in variables.items()],
-        "WorkingDir": WORKING_DIRECTORY,
-    }
-    entrypoint = defaults.get("Entrypoint")
-    if entrypoint and PYTHON.fullmatch(posixpath.basename(entrypoint[0])):
-        del defaults["Entrypoint"]  # as in distroless images; it would bypass the virtual environment
-    if command:
-        defaults["Cmd"] = command
-    diff_ids = [*base["rootfs"].get("diff_ids", ()), *(layer.diff_id for layer in layers.values())]
-    config = {
-        "os": "linux",
-        "architecture": platforms.native(machine).removeprefix("linux/"),
-        **base,
-        "created": CREATED,
-        "config": defaults,
-        "rootfs": {"type": "layers", "diff_ids": diff_ids},
-    }
-    if base.get("history"):  # it needs an entry for every layer, or none at all
-        added = [{"created": CREATED, "created_by": f"windlass images build: {name}"} for name in layers]
-        config["history"] = [*base["history"], *added]
-    return config
+    def _files(self, directory: Path, location: str, only: Collection[str] = ()) -> dict[str, Member]:
+        configurations = [Path(os.environ[name]) for name in CONFIGURATION_VARIABLES if os.environ.get(name)]
+        excluded = {*self._build.excluded, self._cache.directory, *configurations}
+        if isinstance(self._build.base, Path):
+            excluded.add(self._build.base)
+        files = select_files(directory, excluded, self._report, only)
+        return {location: Directory(), **{f"{location}/{name}": member for name, member in files.items()}}

@@ -2,6 +2,8 @@
 
 import asyncio
 import functools
+import json
+import shlex
 from collections.abc import Callable
 from dataclasses import dataclass, fields
 from pathlib import Path
@@ -14,7 +16,9 @@ from windlass.commands import Connection, plugin_options
 from windlass.plugin.hostfs.files import atomic_file
 from windlass_images.building.bases import archive_path
 from windlass_images.building.builder import PythonBuild
+from windlass_images.building.scripts import inline_metadata
 from windlass_images.building.session import Builder, image_name
+from windlass_images.building.settings import PLACES
 from windlass_images.image import write_archive
 from windlass_images.options import namespace_option, reference_for
 from windlass_images.pushing import parse_reference, push_image
@@ -23,7 +27,7 @@ from windlass_images.references import PushedReference
 
 @dataclass(frozen=True, slots=True)
 class _Options:
-    directory: Path
+    path: Path
     tag: str
     base: str
     platform: str
@@ -31,10 +35,31 @@ class _Options:
     pull: bool
     no_cache: bool
     namespace: str
+    commands: tuple[str, ...]
+    debian_packages: tuple[str, ...]
+    no_collectstatic: bool
+    dependencies: Path | None
+    extras: tuple[str, ...]
+    groups: tuple[str, ...]
+    run_in: str | None
 
     @property
     def name(self) -> str:
-        return self.tag or image_name(self.directory.name)
+        return self.tag or image_name(self.path.stem if self.path.is_file() else self.path.name)
+
+    @property
+    def settings(self) -> dict[str, Any]:
+        """The keys of `[tool.windlass.build]` that the command line overrides."""
+        given = {
+            "commands": list(self.commands),
+            "debian-packages": list(self.debian_packages),
+            "dependencies": self.dependencies and str(self.dependencies),
+            "extras": list(self.extras),
+            "groups": list(self.groups),
+            "run-in": self.run_in,
+        }
+        values: dict[str, Any] = {key: value for key, value in given.items() if value}
+        return values | ({"collectstatic": False} if self.no_collectstatic else {})
 
 
 def _checked_output(_context: click.Context, _option: click.Parameter, path: Path | None) -> Path | None:
@@ -62,7 +87,7 @@ def _connecting_on_demand(command: Callable[..., None]) -> Callable[..., None]:
 
 
 @click.command()
-@click.argument("directory", type=click.Path(path_type=Path, exists=True, file_okay=False, resolve_path=True))
+@click.argument("path", type=click.Path(path_type=Path, exists=True, resolve_path=True))
 @click.option("-t", "--tag", default="", metavar="NAME[:TAG]", help="Name of the image.  [default: the directory's]")
 @click.option(
     "--base",
@@ -84,15 +109,24 @@ def _connecting_on_demand(command: Callable[..., None]) -> Callable[..., None]:
     help="Write an archive instead of pushing.",
 )
 @click.option("--pull", is_flag=True, help="Check the registry for a newer base image.")
-@click.option("--no-cache", is_flag=True, help="Install the dependencies again.")
+@click.option("--no-cache", is_flag=True, help="Install the dependencies and run the commands again.")
+@click.option(
+    "--dependencies", type=click.Path(path_type=Path), help="Lock or requirements file, relative to the project."
+)
+@click.option("--extra", "extras", multiple=True, metavar="NAME", help="Install an extra. Repeatable.")
+@click.option("--group", "groups", multiple=True, metavar="NAME", help="Install a dependency group. Repeatable.")
+@click.option("--debian-package", "debian_packages", multiple=True, metavar="NAME", help="Add a package. Repeatable.")
+@click.option("--run", "commands", multiple=True, metavar="COMMAND", help="Run a command in the image. Repeatable.")
+@click.option("--no-collectstatic", is_flag=True, help="Do not collect a Django project's static files.")
+@click.option("--run-in", type=click.Choice(PLACES), help="Where commands run.  [default: the first that works]")
 @namespace_option
 @_connecting_on_demand
 @plugin_options("windlass-images")
 async def build(client: Client, connection: Connection, options: _Options) -> None:
     """Build an image of a Python project.
 
-    DIRECTORY has a pyproject.toml or a requirements.txt. Needs no Docker. Pushes the image to the cluster, and prints
-    its reference by digest, which is the same for the same input.
+    PATH is a directory with a pyproject.toml, a lock file or a requirements.txt, or it is a script. Needs no Docker.
+    Pushes the image to the cluster, and prints its reference by digest.
     """
     await _build(options, client, reference_for(options.name, options.namespace, connection))
 
@@ -102,9 +136,23 @@ async def _build(options: _Options, client: Client | None, reference: PushedRefe
         raise click.BadParameter("a digest cannot be chosen; use NAME or NAME:TAG", param_hint="--tag")
     base = archive_path(options.base, Path.cwd()) or options.base
     excluded = [options.output] if options.output else []
-    project = PythonBuild(options.directory, base, pull=options.pull, no_cache=options.no_cache, excluded=excluded)
+    directory, script = (options.path.parent, options.path.name) if options.path.is_file() else (options.path, "")
+    if script and not script.endswith(".py") and inline_metadata(options.path) is None:
+        raise click.BadParameter(f"{options.path} is neither a directory nor a Python script", param_hint="PATH")
+    project = PythonBuild(
+        directory,
+        base,
+        pull=options.pull,
+        no_cache=options.no_cache,
+        excluded=excluded,
+        script=script,
+        settings=options.settings,
+        namespace=reference.namespace,
+    )
     with Builder.opened(client, functools.partial(click.echo, err=True)) as builder:
         image = await builder.from_python(project, options.platform)
+        command = json.loads(image.blobs[0].path.read_bytes())["config"].get("Cmd") or ()
+        click.echo(f"default command: {shlex.join(command).encode('unicode_escape').decode() or 'none'}", err=True)
         if options.output:
             with atomic_file(options.output, mode=0o644) as file:
                 write_archive(image, f"{reference.name}:{reference.tag}", file)

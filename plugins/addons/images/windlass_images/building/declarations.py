@@ -2,66 +2,109 @@
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
+from enum import Enum, auto
 from pathlib import Path
 
 from windlass_images.building.errors import BuildError, Report
-from windlass_images.building.packages import Document, Package
+from windlass_images.building.installing.indexes import RESOLVER_VARIABLES, index_variables
+from windlass_images.building.packages import PYPROJECT, Document, Package
+from windlass_images.building.scripts import find_script, inline_metadata, script_project
+from windlass_images.building.settings import Settings
 from windlass_images.building.sources import read_text
 from windlass_images.image import digest_of
 
-UV_LOCK = "uv.lock"
-PYLOCK = "pylock.toml"
-REQUIREMENTS = "requirements.txt"
-PYPROJECT = "pyproject.toml"
-OTHER_LOCKS = {
-    "poetry.lock": "poetry export --output requirements.txt",
-    "pdm.lock": "pdm export --prod --output requirements.txt",
-    "Pipfile.lock": "pipenv requirements --hash > requirements.txt",
-    "requirements.lock": "cp requirements.lock requirements.txt",
-    "pylock.*.toml": "cp pylock.NAME.toml pylock.toml",
-}
-"""The lock files that are not read, and the command that converts each."""
+UV_LOCK, PYLOCK, REQUIREMENTS = "uv.lock", "pylock.toml", "requirements.txt"
+POETRY_LOCK, PDM_LOCK, PIPENV_LOCK = EXPORTED = "poetry.lock", "pdm.lock", "Pipfile.lock"
+PRECEDENCE = (UV_LOCK, PYLOCK, REQUIREMENTS, *EXPORTED, "requirements.lock")
+LOCKS = (UV_LOCK, "pylock*.toml", *EXPORTED, "requirements.lock", "pixi.lock", "conda-lock.yml")
+CHOOSE = "choose a file with --dependencies, or with `dependencies` in [tool.windlass.build]"
 INCLUDE = re.compile(r"^\s*(?:-[rc]|--requirement|--constraint)[=\s]*(\S+)", re.MULTILINE)
 LOCAL_PATH = re.compile(
     r"""^\s*(?:(?:-[ef]|--editable|--find-links)[=\s]*|\S+\s*@\s*)?(?:file:(?://)?)?([^\s#;\[]+)"""
-    r"""|\b(?:path|registry|editable|directory|url)\s*=\s*["']([^"':]+)["']""",
+    r"""|\b(?:path|registry|editable|directory|url|file)["']?\s*[=:]\s*["']([^"':]+)["']""",
     re.MULTILINE,
 )
-"""What may be a path: the start of a line of requirements, or a value in TOML."""
+"""What may be a path: the start of a line of requirements, or a value in TOML or JSON."""
+ARCHIVES = (".whl", ".tar.gz", ".zip")
 FIND_LINKS = re.compile(r"find-links\s*=\s*\[([^\]]*)\]")
-RESOLVER_VARIABLES = re.compile(
-    r"UV_(\w*INDEX(_URL|_STRATEGY)?|FIND_LINKS|EXCLUDE_NEWER|CONSTRAINT|OVERRIDE|TORCH_BACKEND)"
-)
 
 
-def find_declaration(project: Package, report: Report) -> Path:
-    """Return the file that the dependencies are installed from. Raises BuildError."""
-    directory = project.directory
-    candidates = [_uv_lock(directory), directory / PYLOCK, directory / REQUIREMENTS, directory / PYPROJECT]
-    chosen = next((path for path in candidates if path.is_file()), None)
-    if chosen is None:
-        raise BuildError(f"{directory} has neither {PYPROJECT} nor {REQUIREMENTS}")
-    if chosen.name == UV_LOCK and (directory / PYLOCK).is_file():
-        report(f"warning: {directory / PYLOCK} is not read; the dependencies come from {UV_LOCK}")
-    for pattern, command in OTHER_LOCKS.items():
-        for lock in directory.glob(pattern):
-            if chosen.name == PYPROJECT:
-                raise BuildError(f"{lock} is not supported; convert it with `{command}`")
-            report(f"warning: {lock} is not read; the dependencies come from {chosen.name}")
-    if chosen.name == PYPROJECT:
+class Format(Enum):
+    """How a declaration is read."""
+
+    UV_LOCK = auto()
+    PYLOCK = auto()
+    EXPORTED = auto()
+    REQUIREMENTS = auto()
+    UNLOCKED = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Declaration:
+    """The file that a project's dependencies are installed from, and the optional ones that are chosen."""
+
+    project: Package
+    path: Path
+    extras: Sequence[str] = ()
+    groups: Sequence[str] = ()
+
+    def selection(self, extra_option: str = "--extra", group_option: str = "--group") -> list[str]:
+        """Return a tool's options for the extras and the groups."""
+        return [f"{extra_option}={name}" for name in self.extras] + [f"{group_option}={name}" for name in self.groups]
+
+    @property
+    def format(self) -> Format:
+        """The format, by the file's name."""
+        name = self.path.name
+        if self.path == self.project.pyproject.path:
+            return Format.UNLOCKED
+        if name in (UV_LOCK, f"{self.project.pyproject.path.name}.lock"):
+            return Format.UV_LOCK
+        if name in EXPORTED:
+            return Format.EXPORTED
+        return Format.PYLOCK if self.path.match("pylock*.toml") else Format.REQUIREMENTS
+
+
+def find_project(directory: Path, script: str) -> Package:
+    """Return the project in a directory. A script with inline metadata or outside a project is its own. Raises BuildError."""
+    if script and inline_metadata(directory / script) is not None:
+        return script_project(directory / script)
+    project = Package(directory, script=script)
+    if project.pyproject.find("project") is not None or any((directory / name).is_file() for name in PRECEDENCE):
+        return project
+    path = directory / script if script else find_script(directory)
+    return script_project(path) if path else project
+
+
+def find_declaration(project: Package, settings: Settings, report: Report) -> Declaration:
+    """Return the chosen file, or else the first that the project has. Raises BuildError."""
+    directory, own, chosen = project.directory, project.pyproject.path, settings.dependencies
+    if chosen and not (directory / chosen).is_file():
+        raise BuildError(f"the file of dependencies {directory / chosen} does not exist")
+    if own.name == PYPROJECT:
+        candidates = [directory / UV_LOCK, project.workspace / UV_LOCK, *(directory / name for name in PRECEDENCE)]
+        locks = [lock for pattern in LOCKS for lock in sorted(directory.glob(pattern))]
+    else:
+        candidates = locks = [lock for lock in [own.with_name(f"{own.name}.lock")] if lock.is_file()]
+    path = directory / chosen if chosen else next((path for path in (*candidates, own) if path.is_file()), None)
+    if path in (None, own) and locks and not chosen:
+        raise BuildError(f"{locks[0]} is not read by default; {CHOOSE}")
+    if path is None:
+        raise BuildError(
+            f"{directory} has neither {PYPROJECT} nor {REQUIREMENTS}, nor a script with inline metadata; {CHOOSE}, "
+            "or write a Dockerfile"
+        )
+    for lock in () if chosen else (lock for lock in locks if lock != path):
+        report(f"warning: {lock} is not read; the dependencies come from {path.name}. To change that, {CHOOSE}")
+    if path == own:
         _check_static(project.pyproject)
-    return chosen
-
-
-def _uv_lock(directory: Path) -> Path:
-    """Return where the project's uv.lock would be: in the workspace that it is a member of, or else in its directory."""
-    for parent in directory.parents:
-        member = re.escape(directory.relative_to(parent).as_posix())
-        if re.search(rf'^source = {{ (editable|virtual) = "{member}" }}', read_text(parent / UV_LOCK), re.MULTILINE):
-            return directory / UV_LOCK if (directory / UV_LOCK).is_file() else parent / UV_LOCK
-    return directory / UV_LOCK
+    declaration = Declaration(project, path, settings.extras, settings.groups)
+    if declaration.selection() and path.name not in (UV_LOCK, POETRY_LOCK, PDM_LOCK, PYPROJECT):
+        raise BuildError(f"`extras` and `groups` do not apply to {path}; add the packages to it, or {CHOOSE}")
+    return declaration
 
 
 def _check_static(pyproject: Document) -> None:
@@ -71,23 +114,28 @@ def _check_static(pyproject: Document) -> None:
     )
     if is_dynamic or (has_other_source and pyproject.find("project") is None):
         raise BuildError(
-            f"{pyproject.path} does not list the dependencies; add project.dependencies or a {REQUIREMENTS}"
+            f"{pyproject.path} does not list the dependencies; add project.dependencies, a lock file or a {REQUIREMENTS}"
         )
 
 
-def fingerprint(project: Package, declaration: Path) -> dict[str, str]:
+def fingerprint(declaration: Declaration) -> dict[str, str]:
     """Return a value that changes whenever the same installation could give other packages, except by a new release."""
-    found = {name: value for name, value in os.environ.items() if RESOLVER_VARIABLES.fullmatch(name)}
-    pending = [declaration, project.pyproject.path, project.directory / "uv.toml"]
+    project = declaration.project
+    found = {name: value for name, value in index_variables().items() if RESOLVER_VARIABLES.fullmatch(name)}
+    pending = [declaration.path, project.pyproject.path, project.workspace / PYPROJECT]
+    pending += [project.directory / "uv.toml", project.directory / "Pipfile"]
+    pending += [Path(name) for key in ("UV_CONSTRAINT", "UV_OVERRIDE") for name in found.get(key, "").split()]
+    found["declaration"] = " ".join([os.path.relpath(declaration.path, project.directory), *declaration.selection()])
     while pending:
         path = Path(os.path.normpath(pending.pop()))
-        name = os.path.relpath(path, project.directory)
+        name = f"./{os.path.relpath(path, project.directory)}"
         if name in found:
             continue
-        if path.suffix == ".whl":
+        if path.name.endswith(ARCHIVES):
             found[name] = f"{path.stat().st_size} {path.stat().st_ctime_ns}"
             continue
-        text = os.path.expandvars(read_text(path))
+        is_script = path.name == project.script
+        text = os.path.expandvars((inline_metadata(path) or "") if is_script else read_text(path))
         found[name] = digest_of(os.fsencode(text))
         pending += [path.parent / included for included in INCLUDE.findall(text)]
         pending += _local_inputs(text, {path.parent, project.directory})
@@ -95,14 +143,14 @@ def fingerprint(project: Package, declaration: Path) -> dict[str, str]:
 
 
 def _local_inputs(text: str, bases: set[Path]) -> Iterator[Path]:
-    """Yield the wheels and pyproject.toml files that a declaration refers to, directly or by their directory."""
+    """Yield the archives and pyproject.toml files that a declaration refers to, directly or by their directory."""
     mentioned = {first or second for first, second in LOCAL_PATH.findall(text)}
     for array in FIND_LINKS.findall(text):
         mentioned.update(re.findall(r"""["']([^"']+)["']""", array))
     for path in (base / name for base in bases for name in mentioned):
         with suppress(OSError, ValueError):  # most are no paths, and some are too long for one
-            if path.suffix == ".whl" and path.is_file():
+            if path.name.endswith(ARCHIVES) and path.is_file():
                 yield path
             elif path.is_dir():
-                yield from path.glob("*.whl")
+                yield from (one for one in path.iterdir() if one.name.endswith(ARCHIVES))
                 yield path / PYPROJECT

@@ -10,3 +10,15 @@ Report = Callable[[str], None]
 
 class BuildError(WindlassError):
     """An image cannot be built. The message names the file or image, and what to do."""
+
+
+class NoContainerError(BuildError):
+    """A step could not run in any container. That is not the fault of its commands."""
+
+
+class OtherPythonError(BuildError):
+    """A dependency has a wheel only for another `version` of Python that the project accepts."""
+
+    def __init__(self, requirement: str, version: str) -> None:
+        super().__init__(f"{requirement} has a wheel for Python {version}, so the image gets that version")
+        self.version = version

@@ -16,6 +16,7 @@ ENVIRONMENT = "/venv"
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 PYTHON = re.compile(r"python(3(\.\d+)?)?")
 GLIBC = re.compile(r"libc\.so\.6|libc-2\.\d+\.so")
+OTHER_FILES = ("pyvenv.cfg", "bash", "apt-get")
 ELF_HEADER_BYTES = 4096
 """The name of a program's dynamic loader is within these."""
 MAX_GLIBC_BYTES = 32 << 20
@@ -28,7 +29,7 @@ OPAQUE = ".wh..wh..opq"
 class Interpreter:
     """The CPython of an image. `patch` is None if the image does not state it, and `glibc_minor` is None with musl.
 
-    `outer_environment` is the virtual environment that the image has on its PATH, if any.
+    `outer_environment` is the virtual environment that the image has on its PATH, if any. `shell` is bash if it has that.
     """
 
     path: str
@@ -37,6 +38,8 @@ class Interpreter:
     machine: str
     glibc_minor: int | None
     outer_environment: str = ""
+    shell: str = "/bin/sh"
+    has_apt: bool = False
 
     @property
     def version(self) -> str:
@@ -47,10 +50,26 @@ class Interpreter:
         """Return the directory of a virtual environment's packages."""
         return f"{environment}/lib/python3.{self.minor}/site-packages"
 
+    def markers(self, extra: str = "") -> dict[str, str]:
+        """Return the values that the environment markers of requirements are evaluated with."""
+        full_version = f"3.{self.minor}.{self.patch or 0}"
+        return {
+            "extra": extra,
+            "implementation_name": "cpython",
+            "implementation_version": full_version,
+            "os_name": "posix",
+            "platform_machine": self.machine,
+            "platform_python_implementation": "CPython",
+            "platform_system": "Linux",
+            "python_full_version": full_version,
+            "python_version": f"3.{self.minor}",
+            "sys_platform": "linux",
+        }
+
 
 @dataclass(frozen=True, slots=True)
 class _File:
-    """What is remembered of a symlink, a Python, a C library or a pyvenv.cfg."""
+    """What is remembered of a symlink, a Python, a C library or one of `OTHER_FILES`."""
 
     link: str = ""
     uses_musl: bool = False
@@ -78,6 +97,8 @@ def find_interpreter(layers: Sequence[Blob], variables: Mapping[str, str], machi
         machine=machine,
         glibc_minor=None if files[path].uses_musl else _glibc_minor(files),
         outer_environment=prefix if f"{prefix}/pyvenv.cfg" in files else "",
+        shell="/bin/bash" if _resolve(files, "/bin/bash") in files else "/bin/sh",
+        has_apt="/usr/bin/apt-get" in files,
     )
 
 
@@ -120,7 +141,7 @@ def _describe(entry: Entry, name: str, read: Callable[[int], bytes], earlier: Ma
         # Wheels need symbol versions, so the newest of those is what counts.
         versions = re.findall(rb"GLIBC_2\.(\d{1,3})\b", read(min(entry.size, MAX_GLIBC_BYTES)))
         return _File(glibc_minor=max(map(int, versions), default=0))
-    return _File() if name == "pyvenv.cfg" else None
+    return _File() if name in OTHER_FILES else None
 
 
 def _resolve(files: Mapping[str, _File], path: str) -> str:

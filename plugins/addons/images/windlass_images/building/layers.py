@@ -8,8 +8,9 @@ import tarfile
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
+from typing import IO, cast
 
-from windlass_images.image import Layer, LayerWriter
+from windlass_images.image import HashingWriter, Layer, LayerWriter
 
 MTIME = 315_619_200
 """1980-01-02. Python cannot put an older file into a zip archive."""
@@ -40,23 +41,37 @@ Member = Path | Directory | Link | Generated
 """A path stands for a copy of that regular file."""
 
 
-def write_layer(members: Mapping[str, Member], directory: Path) -> Layer:
+def write_layer(members: Mapping[str, Member], directory: Path, owner: int = 0) -> Layer:
     """Write a layer to a directory of blobs. The keys are absolute paths in the image."""
+    writer = LayerWriter(directory)
+    with writer.opened() as stream:
+        _write_tar(members, stream, owner)
+    return writer.layer
+
+
+def diff_id_of(members: Mapping[str, Member]) -> str:
+    """Return the `diff_id` that `write_layer` would give. That is many times faster than compressing the layer."""
+    with Path(os.devnull).open("wb") as nowhere:
+        stream = HashingWriter(nowhere)
+        _write_tar(members, cast("IO[bytes]", stream), 0)
+    return stream.digest
+
+
+def _write_tar(members: Mapping[str, Member], stream: IO[bytes], owner: int) -> None:
     complete = dict(members)
     for name in members:
         parent = posixpath.dirname(name)
         while parent != "/" and parent not in complete:
             complete[parent] = Directory()
             parent = posixpath.dirname(parent)
-    writer = LayerWriter(directory)
-    with writer.opened() as stream, tarfile.open(fileobj=stream, mode="w", encoding="utf-8") as tar:
+    with tarfile.open(fileobj=stream, mode="w", encoding="utf-8") as tar:
         for name in sorted(complete):
-            _add(tar, name, complete[name])
-    return writer.layer
+            _add(tar, name, complete[name], owner)
 
 
-def _add(tar: tarfile.TarFile, name: str, member: Member) -> None:
+def _add(tar: tarfile.TarFile, name: str, member: Member, owner: int) -> None:
     info = tarfile.TarInfo(name.removeprefix("/"))
+    info.uid = info.gid = owner
     info.mtime = MTIME
     info.mode = 0o755
     match member:

@@ -4,11 +4,13 @@ They are installed in place, as with `pip install -e`, but without a build backe
 dependency layer, and takes no time.
 """
 
+import os
 import posixpath
 import re
 import tomllib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
@@ -18,6 +20,8 @@ from windlass_images.building.layers import Generated
 from windlass_images.building.sources import read_text
 
 T = TypeVar("T")
+PYPROJECT = "pyproject.toml"
+MAIN_MODULES = ("main.py", "app.py")
 SHEBANG = f"#!{ENVIRONMENT}/bin/python\n"
 COMPILING_BACKENDS = ("maturin", "mesonpy", "scikit_build_core")
 NAME = re.compile(r"\w[\w.+-]*")
@@ -34,8 +38,13 @@ class Document:
     @classmethod
     def read(cls, path: Path) -> Self:
         """Parse a file. Raises BuildError and OSError."""
+        return cls.parse(path, read_text(path))
+
+    @classmethod
+    def parse(cls, path: Path, text: str) -> Self:
+        """Parse a text from a file. Raises BuildError."""
         try:
-            return cls(path, tomllib.loads(read_text(path)))
+            return cls(path, tomllib.loads(text))
         except tomllib.TOMLDecodeError as error:
             raise BuildError(f"{path} is invalid: {error}") from error
 
@@ -62,17 +71,28 @@ def normalized(name: str) -> str:
 
 
 class Package:
-    """A directory of the project, with or without a pyproject.toml."""
+    """A directory of the project, with or without a pyproject.toml. `script` is the name of a file that the image runs."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, pyproject: Document | None = None, script: str = "") -> None:
         self.directory = directory
-        self.pyproject = Document.read(directory / "pyproject.toml")
+        self.pyproject = pyproject or Document.read(directory / PYPROJECT)
+        self.script = script
         self.name = self._field("name", "")
         if self.name and not NAME.fullmatch(self.name):
             raise BuildError(f"{self.pyproject.path}: {self.name!r} is not a valid project name")
         backend = self.pyproject.get("build-system.build-backend", "")
         if backend.startswith(COMPILING_BACKENDS):
             raise BuildError(f"{self.pyproject.path}: the backend {backend} compiles code, which needs a Dockerfile")
+
+    @cached_property
+    def workspace(self) -> Path:
+        """The root of the uv workspace around the directory, or else the directory. Local dependencies must be in it."""
+        for parent in self.directory.parents:
+            if "tool.uv.workspace" in read_text(parent / PYPROJECT):
+                members = Document.read(parent / PYPROJECT).get("tool.uv.workspace.members", list[str]())
+                if any(self.directory.match(os.path.normpath(parent / str(pattern))) for pattern in members):
+                    return parent
+        return self.directory
 
     def _field(self, key: str, default: T) -> T:
         return self.pyproject.get(f"project.{key}", default) or self.pyproject.get(f"tool.poetry.{key}", default)

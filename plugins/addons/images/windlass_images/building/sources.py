@@ -17,7 +17,8 @@ MAX_DEPTH = 200
 """Nodes reject a layer with more than 256 levels."""
 MAX_TEXT_BYTES = 32 << 20
 """The limit of an ignore file, a pyproject.toml or a lock file."""
-NEVER = re.compile(r"\.env(rc|[._~-].*)?|.*\.env|\.git|\.hg|\.svn|\.venv|__pycache__", re.IGNORECASE | re.DOTALL)
+CREDENTIALS = r"\.env(rc|[._~-].*)?|.*\.env|[._]netrc|\.pypirc|pip\.(conf|ini)|uv\.toml|pdm\.toml"
+NEVER = re.compile(rf"{CREDENTIALS}|\.git|\.hg|\.svn|\.venv|__pycache__", re.IGNORECASE | re.DOTALL)
 ENVIRONMENT_MARKERS = ("pyvenv.cfg", "conda-meta")
 UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
@@ -38,14 +39,17 @@ def read_text(path: Path) -> str:
     return data.decode("utf-8-sig", errors="surrogateescape")
 
 
-def select_files(root: Path, excluded: Collection[Path], report: Report) -> dict[str, Member]:
+def select_files(
+    root: Path, excluded: Collection[Path], report: Report, only: Collection[str] = ()
+) -> dict[str, Member]:
     """Return the members of the code layer by their paths in `root`, which is resolved.
 
-    The files and directories in `excluded` are left out under every name that they have.
+    The files and directories in `excluded` are left out under every name that they have. With `only`, so is everything
+    else in `root`.
     """
     prefix, outer_rules = _enclosing_rules(root, report)
     walk = _Walk(root, prefix, excluded, report)
-    return dict(walk.members_of((), outer_rules))
+    return dict(walk.members_of((), outer_rules, only))
 
 
 def _read_gitignore(directory: Path, report: Report) -> bytes:
@@ -91,14 +95,16 @@ class _Walk:
         self._file_count = 0
         self._total_bytes = 0
 
-    def members_of(self, parent: Parts, outer_rules: Sequence[GitRules]) -> Iterator[tuple[str, Member]]:
+    def members_of(
+        self, parent: Parts, outer_rules: Sequence[GitRules], only: Collection[str] = ()
+    ) -> Iterator[tuple[str, Member]]:
         directory = self._root.joinpath(*parent)
         if len(parent) > MAX_DEPTH:
             raise BuildError(f"{directory} is more than {MAX_DEPTH} levels deep; add it to .dockerignore")
         own = _read_gitignore(directory, self._report)
         rules = [*outer_rules, GitRules(own, len(self._prefix) + len(parent))] if own else outer_rules
         with os.scandir(directory) as listing:
-            entries = list(listing)
+            entries = [entry for entry in listing if not only or entry.name in only]
         for entry in entries:
             path = (*parent, entry.name)
             if self._is_left_out(entry, path, rules):

@@ -4,43 +4,61 @@ import re
 
 from packaging.specifiers import InvalidSpecifier, SpecifierSet
 
+from windlass_images.building.declarations import Declaration, Format
 from windlass_images.building.errors import BuildError
 from windlass_images.building.interpreter import Interpreter
 from windlass_images.building.packages import Document, Package
 from windlass_images.building.sources import read_text
 
-DEFAULT_VERSION = "3.13"
-PREFERRED_MINORS = (*range(11, 30), 10, 9, 8)
+DEFAULT_FIRST = (13, 12, 11, 10, 9, *range(14, 30))
+OLDEST_FIRST = (*range(11, 15), 10, 9, 8, *range(15, 30))
 """A project's pinned packages most likely have wheels for its oldest version. Those before 3.11 get no more fixes."""
+MAX_CHOICES = 6
 LAST_PATCH = 99
 
 
-def default_base(project: Package) -> str:
-    """Return the official slim image for the project's Python version. Raises BuildError."""
-    return f"python:{_pinned_version(project) or _accepted_version(project.pyproject)}-slim"
+def python_versions(declaration: Declaration) -> list[str]:
+    """Return the versions for the default base image, the preferred one first. Raises BuildError."""
+    project, is_exported = declaration.project, declaration.format is Format.EXPORTED
+    if pinned := _pinned_version(project) or (is_exported and _pipfile_version(project)):
+        return [pinned]
+    required = _specifiers(project.pyproject, "project.requires-python")
+    accepted = required or _poetry_specifiers(project.pyproject)
+    if exact := re.fullmatch(r"==(3\.\d+\.\d+)", str(accepted)):
+        return [exact[1]]
+    minors = OLDEST_FIRST if required or is_exported else DEFAULT_FIRST
+    if versions := [f"3.{minor}" for minor in minors if _accepts_minor(accepted, minor)]:
+        return versions[:MAX_CHOICES]
+    raise BuildError(f"{project.pyproject.path}: no default base image has Python {accepted}; choose a base image")
 
 
 def _pinned_version(project: Package) -> str:
-    path = project.directory / ".python-version"
-    found = re.search(r"^(?:c?python[@-]?)?(3\.\d+(?:\.\d+)?)\b", read_text(path), re.MULTILINE)
+    text = "\n".join(read_text(directory / ".python-version") for directory in (project.directory, project.workspace))
+    found = re.search(r"^(?:c?python[@-]?)?(3\.\d+(?:\.\d+)?)\b", text, re.MULTILINE)
     return found[1] if found else ""
 
 
-def _accepted_version(pyproject: Document) -> str:
-    accepted = _specifiers(pyproject, "project.requires-python")
-    if not accepted:
-        return DEFAULT_VERSION
-    if exact := re.fullmatch(r"==(3\.\d+\.\d+)", str(accepted)):
-        return exact[1]
-    for minor in PREFERRED_MINORS:
-        if _accepts_minor(accepted, minor):
-            return f"3.{minor}"
-    raise BuildError(f"{pyproject.path}: no default base image has Python {accepted}; choose a base image")
+def _pipfile_version(project: Package) -> str:
+    pipfile = Document.read(project.directory / "Pipfile")
+    found = re.match(
+        r"3\.\d+", pipfile.get("requires.python_version", "") or pipfile.get("requires.python_full_version", "")
+    )
+    return found[0] if found else ""
+
+
+def _poetry_specifiers(pyproject: Document) -> SpecifierSet:
+    """Return the versions in Poetry's own notation, or all if that has a form without an equivalent."""
+    text = str(pyproject.find("tool.poetry.dependencies.python") or "").strip()
+    text = re.sub(r"^\^", ">=", re.sub(r"^~?(3\.\d+)(\.[\d*]+)?$", r"==\1.*", text))
+    try:
+        return SpecifierSet(text)
+    except InvalidSpecifier:
+        return SpecifierSet()
 
 
 def check_version(document: Document, key: str, interpreter: Interpreter) -> None:
-    """Raise BuildError if the specifiers at a key exclude the base image's Python."""
-    accepted = _specifiers(document, key)
+    """Raise BuildError if the specifiers at a key, or else Poetry's, exclude the base image's Python."""
+    accepted = _specifiers(document, key) or _poetry_specifiers(document)
     is_accepted = (
         _accepts_minor(accepted, interpreter.minor) if interpreter.patch is None else interpreter.version in accepted
     )

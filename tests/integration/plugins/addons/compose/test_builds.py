@@ -74,6 +74,14 @@ async def test_services_share_an_image_that_changes_only_with_the_code(build, pr
     assert await build({"web": web}, secrets=secrets) != {"web": first["web"]}
 
 
+async def test_a_preview_skips_a_command_that_no_container_runs(build, reported, monkeypatch):
+    monkeypatch.setenv("PATH", "")
+    plain = await build({"web": {"build": PYTHON_BUILD}})
+    settings = PYTHON_BUILD["x-windlass"] | {"commands": ["make"]}
+    assert await build({"web": {"build": PYTHON_BUILD | {"x-windlass": settings}}}) == plain
+    assert "this preview lacks a step of the build: running the commands needs a container" in reported[-1]
+
+
 async def test_keys_that_need_a_dockerfile_are_reported(build, reported):
     await build({"web": {"build": PYTHON_BUILD | {"args": {"A": "1"}}}})
     assert "warning: services.web.build.args has no effect without a Dockerfile" in reported
@@ -82,8 +90,9 @@ async def test_keys_that_need_a_dockerfile_are_reported(build, reported):
 @pytest.mark.parametrize(
     ("settings", "message"),
     [
-        ({"context": "empty"}, "has no Dockerfile, pyproject.toml or requirements.txt"),
-        ({"x-windlass": {"image": "a"}}, "must have the form"),
+        ({"context": "empty"}, "has neither pyproject.toml nor requirements.txt.* or write a Dockerfile"),
+        ({"x-windlass": {"image": "a"}}, "image is not a setting of builds"),
+        ({"x-windlass": "a"}, "must be a mapping"),
         ({"x-windlass": {"base": "missing.tar"}}, "missing.tar: No such file"),
         ({"dockerfile_inline": "FROM a"}, "applies only without a Dockerfile"),
         ({"platforms": ["linux/amd64", "linux/arm64"]}, "only one of its `platforms`"),

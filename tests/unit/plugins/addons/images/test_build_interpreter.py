@@ -6,11 +6,12 @@ import pytest
 
 from tests.support.python_images import python_base, write_files
 from tests.support.saved_images import entry, layer
+from windlass_images.building.declarations import Declaration
 from windlass_images.building.errors import BuildError
-from windlass_images.building.installing import uv_platform
+from windlass_images.building.installing.uv import uv_platform
 from windlass_images.building.interpreter import find_interpreter
 from windlass_images.building.packages import Package
-from windlass_images.building.versions import default_base
+from windlass_images.building.versions import python_versions
 from windlass_images.image import Blob
 
 
@@ -77,4 +78,19 @@ def test_an_unusable_base_image_is_explained(find, files, message):
 )
 def test_the_default_base_image_has_the_projects_version(tmp_path, required, pinned, expected):
     write_files(tmp_path, {"pyproject.toml": f'[project]\nrequires-python = "{required}"', ".python-version": pinned})
-    assert default_base(Package(tmp_path)) == f"python:{expected}-slim"
+    assert python_versions(Declaration(Package(tmp_path), tmp_path / "uv.lock"))[0] == expected
+
+
+@pytest.mark.parametrize(
+    ("lock", "files", "expected"),
+    [
+        ("poetry.lock", {"pyproject.toml": "tool.poetry.dependencies.python = '^3.10'"}, "3.11 3.12 3.13 3.14 3.10"),
+        ("poetry.lock", {"pyproject.toml": "tool.poetry.dependencies.python = '~3.12'"}, "3.12"),
+        ("poetry.lock", {"pyproject.toml": "tool.poetry.dependencies.python = '>=3.9,<3.11'"}, "3.10 3.9"),
+        ("requirements.txt", {"pyproject.toml": "tool.poetry.dependencies.python = '^3.11'"}, "3.13 3.12 3.11 3.14"),
+        ("Pipfile.lock", {"Pipfile": "requires.python_version = '3.10'"}, "3.10"),
+    ],
+)
+def test_poetry_and_pipenv_state_the_version_in_their_own_way(tmp_path, lock, files, expected):
+    versions = python_versions(Declaration(Package(write_files(tmp_path, files)), tmp_path / lock))
+    assert [version for version in versions if int(version[2:]) <= 14] == expected.split()

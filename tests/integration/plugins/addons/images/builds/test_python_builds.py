@@ -1,74 +1,21 @@
-"""Builds of Python projects with the real uv, from wheels in a directory."""
+"""What a built image contains, and what its cache keeps."""
 
 import hashlib
 import os
 import shutil
 import subprocess
 import sys
-import zipfile
+from unittest import mock
 
 import pytest
-from uv import find_uv_bin
 
-from tests.support.python_images import SITE_PACKAGES, BuiltImage, python_base, write_files
+from tests.support.python_images import NATIVE_TAGS, PROJECT, SITE_PACKAGES, python_base, uv, write_files
 from tests.support.registries import fake_registry
-from tests.support.saved_images import docker_archive, oci_archive
+from tests.support.saved_images import oci_archive
 from tests.support.small_wheels import write_wheel
 from windlass_images.building import cache
 from windlass_images.building.errors import BuildError
-from windlass_images.public import Builder, PythonBuild
-
-PROJECT = '[project]\nname = "my-app"\nversion = "1.2"\nrequires-python = ">=3.11"\ndependencies = [{}]\n'
-NATIVE_TAGS = ("manylinux_2_28_x86_64", "manylinux_2_39_x86_64", "manylinux_2_17_aarch64", "musllinux_1_2_aarch64")
-
-
-@pytest.fixture(autouse=True)
-def wheels(tmp_path, monkeypatch):
-    directory = tmp_path / "wheels"
-    directory.mkdir()
-    for version in ("1", "2"):
-        with zipfile.ZipFile(write_wheel(directory, "tool", version, 'plain; extra == "more"'), "a") as wheel:
-            wheel.writestr(f"tool-{version}.dist-info/entry_points.txt", "[console_scripts]\ntool = tool:main\n")
-    write_wheel(directory, "plain", "1")
-    for tag in NATIVE_TAGS:
-        write_wheel(directory, "native", "1", tag=f"cp312-cp312-{tag}")
-    (tmp_path / "uv.toml").write_text(f'no-index = true\nfind-links = ["{directory}"]\n')
-    monkeypatch.setenv("UV_CONFIG_FILE", str(tmp_path / "uv.toml"))
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.delenv("SUDO_UID", raising=False)
-    monkeypatch.setenv("PATH", "")  # no Docker
-    return directory
-
-
-@pytest.fixture
-def reported():
-    return []
-
-
-@pytest.fixture
-def project(tmp_path):
-    return tmp_path / "project"
-
-
-@pytest.fixture
-def build(tmp_path, project, reported):
-    default_base = tmp_path / "base.tar"
-    default_base.write_bytes(docker_archive(python_base(architecture="amd64")))
-
-    async def build(files=(), *, directory=project, base=default_base, platform="linux/amd64", **options):
-        write_files(directory, dict(files))
-        with Builder.opened(None, reported.append) as builder:
-            return BuiltImage(await builder.from_python(PythonBuild(directory, base, **options), platform))
-
-    return build
-
-
-def uv(directory, *arguments):
-    subprocess.run([find_uv_bin(), *arguments, "-q", "--python", sys.executable], cwd=directory, check=True)
-
-
-def installed(image):
-    return {name.split("/")[-2].removesuffix(".dist-info") for name in image.dependencies if name.endswith("/METADATA")}
+from windlass_images.building.installing import environment
 
 
 async def test_an_image_has_an_environment_with_scripts_and_the_project_in_it(build, tmp_path):
@@ -114,7 +61,7 @@ async def test_only_a_change_of_the_dependencies_installs_them_again(build, repo
     assert first.layer_digests[:-1] == second.layer_digests[:-1]
     assert first.layer_digests[-1] != second.layer_digests[-1]
     assert second.config["config"]["Cmd"] == ["python", "app.py"]
-    assert installed(await build({"more/base.txt": "tool==2"})) == {"tool-2"}
+    assert (await build({"more/base.txt": "tool==2"})).installed == {"tool-2"}
 
 
 async def test_a_damaged_cache_is_repaired_and_unused_files_expire(build):
@@ -143,7 +90,7 @@ async def test_wheels_and_markers_are_for_the_image(build, tmp_path, architectur
     files = {"requirements.txt": "native\nplain; python_version == '3.12'\ntool; python_version != '3.12'"}
     image = await build(files, base=tmp_path / "both.tar", platform=f"linux/{architecture}")
     assert image.config["architecture"] == architecture
-    assert installed(image) == {"native-1", "plain-1"}
+    assert image.installed == {"native-1", "plain-1"}
     assert tag in image.dependencies[f"{SITE_PACKAGES}/native-1.dist-info/WHEEL"]
 
 
@@ -152,7 +99,7 @@ async def test_a_lock_file_decides_the_versions_until_it_is_out_of_date(build, p
     pyproject = PROJECT + '[dependency-groups]\ndev = ["plain"]\n'
     write_files(project, {"pyproject.toml": pyproject.format('"tool<2"')})
     uv(project, *(["lock"] if lock == "uv.lock" else ["pip", "compile", "pyproject.toml", "-o", lock]))
-    assert installed(await build({"pyproject.toml": pyproject.format('"tool"')})) == {"tool-1"}
+    assert (await build({"pyproject.toml": pyproject.format('"tool"')})).installed == {"tool-1"}
     for requirement, missing in (("tool>=2", "tool>=2"), ("tool[more]", "plain")):
         with pytest.raises(BuildError, match=f"{lock} is out of date: .* needs {missing}"):
             await build({"pyproject.toml": pyproject.format(f'"{requirement}"')})
@@ -164,7 +111,7 @@ async def test_hashes_are_verified(build, wheels):
         "pyproject.toml": PROJECT.format('"tool"'),
         "requirements.txt": f"-e .\ntool==1 \\\n  --hash=sha256:{digest}",
     }
-    assert installed(await build(files)) == {"tool-1"}
+    assert (await build(files)).installed == {"tool-1"}
     with pytest.raises(BuildError, match="Hash mismatch"):
         await build({"requirements.txt": f"tool==1 --hash=sha256:{'0' * 64}"})
 
@@ -177,22 +124,94 @@ async def test_a_package_inside_the_project_is_part_of_the_code(build, project, 
     if declaration == "uv.lock":
         uv(project, "lock")
     image = await build({declaration: "-e ./libs/part"} if declaration == "requirements.txt" else {})
-    assert installed(image) == {"plain-1"}
+    assert image.installed == {"plain-1"}
     assert image.code[f"{SITE_PACKAGES}/_part.pth"].startswith("/app/libs/part/src\n")
 
 
 async def test_a_member_of_a_workspace_uses_its_lock_file(build, project):
     write_files(project, {"pyproject.toml": '[tool.uv.workspace]\nmembers = ["web"]\n'})
     uv(write_files(project / "web", {"pyproject.toml": PROJECT.format('"tool<2"')}), "lock")
-    assert installed(await build({"pyproject.toml": PROJECT.format('"tool"')}, directory=project / "web")) == {"tool-1"}
+    assert (await build({"pyproject.toml": PROJECT.format('"tool"')}, directory=project / "web")).installed == {
+        "tool-1"
+    }
 
 
-@pytest.mark.parametrize("lock", ["poetry.lock", "pdm.lock", "Pipfile.lock", "pylock.prod.toml"])
-async def test_other_lock_files_are_not_ignored_in_silence(build, reported, lock):
-    with pytest.raises(BuildError, match=f"{lock} is not supported; convert it with `"):
-        await build({"pyproject.toml": PROJECT.format(""), lock: ""})
-    await build({"requirements.txt": ""})
-    assert any(f"{lock} is not read" in line for line in reported)
+async def test_a_workspaces_other_members_are_added_if_they_are_needed(build, project):
+    member = PROJECT.format('"part"') + "[tool.uv.sources]\npart = { workspace = true }\n"
+    files = {"pyproject.toml": '[tool.uv.workspace]\nmembers = ["libs/*", "web"]\n', "web/pyproject.toml": member}
+    for name in ("part", "unused"):
+        files[f"libs/{name}/pyproject.toml"] = f'[project]\nname = "{name}"\nversion = "1"\ndependencies = ["plain"]\n'
+    uv(write_files(project, files | {"libs/part/src/part.py": "", "libs/part/.env": "A=1"}), "lock")
+    image = await build(directory=project / "web")
+    assert image.installed == {"plain-1"}
+    assert image.code[f"{SITE_PACKAGES}/_part.pth"].startswith("/workspace/libs/part/src\n")
+    outside = {name for name in image.code if name.startswith("workspace/")}
+    assert outside == {"workspace/libs/part/pyproject.toml", "workspace/libs/part/src/part.py"}
+    with pytest.raises(BuildError, match="is outside the project"):
+        await build({"requirements.txt": "-e ../libs/part"}, directory=project / "no-member")
+
+
+async def test_a_large_package_keeps_its_own_layer_when_others_change(build, wheels, monkeypatch):
+    monkeypatch.setattr(environment, "LARGE_BYTES", 1000)
+    write_wheel(wheels, "large", "1", plugin="#" * 1000)
+    first = await build({"requirements.txt": "large"})
+    compressed = mock.Mock(wraps=environment.write_layer)
+    monkeypatch.setattr(environment, "write_layer", compressed)
+    second = await build({"requirements.txt": "large\ntool"})
+    assert compressed.call_count == 1
+    assert first.layer_digests[:3] == second.layer_digests[:3]
+    assert {name.split("/")[4] for name in second.added[0]} == {"large.py", "large-1.dist-info"}
+    assert not second.added[0].keys() & second.added[1].keys()
+    assert second.installed == {"large-1", "tool-2"}
+
+
+@pytest.mark.parametrize(
+    ("procfile", "variables", "output"),
+    [
+        ("\ufeffworker: echo no\r\nweb: echo 0.0.0.0:$PORT\r\n", {}, "0.0.0.0:8000\n"),
+        ("# web: echo no\nweb: echo one; echo two && echo $PORT", {"PORT": "81"}, "one\ntwo\n81\n"),
+        ("release: echo no\nworker: A=b /bin/sh -c 'echo $A'", {}, "b\n"),
+    ],
+)
+async def test_a_procfile_gives_the_command(build, reported, procfile, variables, output):
+    image = await build({"requirements.txt": "", "Procfile": procfile, "app.py": ""})
+    command = image.config["config"]["Cmd"]
+    assert subprocess.check_output(command, env={"PATH": os.defpath, **variables}, text=True) == output
+    assert any("does not run `release`" in line for line in reported) == ("release" in procfile)
+
+
+async def test_a_procfiles_command_receives_the_containers_signals(build):
+    image = await build({"requirements.txt": "", "Procfile": "web: /bin/sh -c 'echo $$'"})
+    with subprocess.Popen(image.config["config"]["Cmd"], stdout=subprocess.PIPE) as process:
+        assert int(process.stdout.read()) == process.pid
+
+
+SCRIPT = '# /// script\n# requires-python = ">=3.11"\n# dependencies = [{}]\n# ///\n'
+
+
+async def test_a_script_has_its_inline_dependencies_and_only_the_modules_that_it_imports(build, reported):
+    files = {"near.py": "from deep.a import b", "deep/a.py": "", "deep/data.txt": "", "other.py": "", "id_rsa": ""}
+    script = SCRIPT.format('"tool<2"') + "import os, near as n\n"
+    image = await build(files | {"job.py": script, "requirements.txt": "plain"}, script="job.py")
+    assert (image.installed, image.config["config"]["Cmd"]) == ({"tool-1"}, ["python", "job.py"])
+    sent = {name.removeprefix("app/") for name in image.code if name.startswith("app/")}
+    assert sent == {"job.py", "near.py", "deep/a.py", "deep/data.txt"}
+    reported.clear()
+    await build({"job.py": f"{script}print()"}, script="job.py")
+    assert not reported
+    assert (await build({"job.py": SCRIPT.format('"tool"')}, script="job.py")).installed == {"tool-2"}
+    assert (await build(script="other.py")).installed == {"plain-1"}
+    with pytest.raises(BuildError, match=r"the script .* is excluded by an ignore file"):
+        await build({".gitignore": "job.py"}, script="job.py")
+
+
+async def test_a_directory_with_one_script_is_built_from_its_lock(build, project):
+    uv(write_files(project, {"job.py": SCRIPT.format('"tool<2"'), "data.txt": ""}), "lock", "--script=job.py")
+    image = await build({"job.py": SCRIPT.format('"tool"')})
+    assert (image.installed, image.config["config"]["Cmd"]) == ({"tool-1"}, ["python", "job.py"])
+    assert "app/data.txt" in image.code
+    with pytest.raises(BuildError, match="several scripts with inline metadata"):
+        await build({"second.py": SCRIPT.format("")})
 
 
 @pytest.mark.parametrize(
@@ -206,12 +225,23 @@ async def test_other_lock_files_are_not_ignored_in_silence(build, reported, lock
         ({"pyproject.toml": '[project]\ndynamic = ["dependencies"]'}, "does not list the dependencies"),
         ({"pyproject.toml": '[build-system]\nbuild-backend = "maturin"'}, "needs a Dockerfile"),
         ({"requirements.txt": "-e ../wheels"}, "is outside the project"),
-        ({"requirements.txt": "source"}, r"(?s)has no wheel for Python 3.12.4 on x86_64-manylinux_2_36.*source"),
+        ({"pyproject.toml": "[tool.windlass.build]\nrun = []"}, "build.run is not a setting"),
+        ({"pyproject.toml": "[tool.windlass.build]\ncommands = 'make'"}, "commands must be a list of shell commands"),
+        ({"pyproject.toml": "[tool.windlass.build]\ndebian-packages = ['-oA=b']"}, "must be a list of package names"),
+        ({"pyproject.toml": "[tool.windlass.build]\ndebian-packages = ['git']"}, "needs a base image with apt-get"),
+        ({"pyproject.toml": "[tool.windlass.build]\ndependencies = 'a.txt'"}, "a.txt does not exist"),
+        (
+            {"pyproject.toml": "[tool.windlass.build]\ncommands = ['make']"},
+            "needs a container.*`docker` is not on the PATH",
+        ),
+        (
+            {"pyproject.toml": "[tool.poetry.dependencies]\npython = '~3.11'", "requirements.txt": ""},
+            "requires Python ==3.11",
+        ),
         ({"pylock.toml": "packages = [1]"}, "pylock.toml is invalid"),
     ],
 )
-async def test_a_project_that_cannot_be_built_is_explained(build, wheels, files, message):
-    (wheels / "source-1.tar.gz").write_bytes(b"")
+async def test_a_project_that_cannot_be_built_is_explained(build, files, message):
     with pytest.raises(BuildError, match=message):
         await build(files)
 

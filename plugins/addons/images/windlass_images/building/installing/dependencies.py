@@ -1,0 +1,80 @@
+"""Installs the dependencies, and finds a way for each that needs a compiler."""
+
+import asyncio
+import os
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+
+from windlass_images.building.cache import Entry
+from windlass_images.building.declarations import Declaration, Format
+from windlass_images.building.errors import BuildError, OtherPythonError
+from windlass_images.building.installing.compiling import LIBRARIES, compile_wheel, unpack_wheel
+from windlass_images.building.installing.environment import write_environment
+from windlass_images.building.installing.installer import Installer, UnbuiltError
+from windlass_images.building.packages import Package
+from windlass_images.building.running.steps import Steps
+from windlass_images.building.stack import Stack
+from windlass_images.building.versions import DEFAULT_FIRST, MAX_CHOICES
+
+
+async def install_dependencies(
+    declaration: Declaration, base: Stack, steps: Steps, debian_packages: Sequence[str], other_versions: Sequence[str]
+) -> Entry:
+    """Return the layers. Their facts are their `diff_ids` by name, the `local_packages` and `debian_packages` they lack.
+
+    Raises OtherPythonError if one of `other_versions` has a wheel that would have to be compiled, and BuildError.
+    """
+    project, interpreter = declaration.project, base.interpreter
+    steps.report(f"installing {declaration.path} for Python {interpreter.version} on {interpreter.machine}")
+    if declaration.format is Format.UNLOCKED and project.pyproject.find("project.dependencies"):
+        command = "uv lock" if project.pyproject.path.suffix == ".toml" else f"uv lock --script {project.script}"
+        steps.report(f"warning: without a lock file, another build may get newer versions; create one with `{command}`")
+    with tempfile.TemporaryDirectory(prefix=".", dir=steps.cache.directory) as scratch:
+        installer = Installer(declaration, interpreter, Path(scratch), steps.report)
+        while True:
+            try:
+                local = [
+                    Package(path) for path in await asyncio.to_thread(installer.install) if path != project.directory
+                ]
+                break
+            except UnbuiltError as unbuilt:
+                if version := await asyncio.to_thread(_version_with_wheel, installer, unbuilt, other_versions):
+                    raise OtherPythonError(unbuilt.requirement, version) from None
+                installer.compiled[unbuilt.name] = await _compile(installer, unbuilt, base, steps, debian_packages)
+        layers = await asyncio.to_thread(write_environment, installer, local, steps.cache)
+    facts = {
+        "diff_ids": [[name, layer.diff_id] for name, layer in layers.items()],
+        "local_packages": [_relative(package, project) for package in local],
+        "debian_packages": [
+            LIBRARIES[name][1] for name in installer.compiled if name in LIBRARIES and interpreter.has_apt
+        ],
+    }
+    return Entry([layer.blob for layer in layers.values()], facts)
+
+
+def _relative(package: Package, project: Package) -> str:
+    return os.path.relpath(package.directory, project.directory)
+
+
+def _version_with_wheel(installer: Installer, unbuilt: UnbuiltError, versions: Sequence[str]) -> str:
+    return next((one for one in versions if installer.has_wheel(unbuilt.requirement, int(one.split(".")[1]))), "")
+
+
+async def _compile(
+    installer: Installer, unbuilt: UnbuiltError, base: Stack, steps: Steps, debian_packages: Sequence[str]
+) -> Path:
+    try:
+        source = await asyncio.to_thread(installer.source_of, unbuilt)
+        layer = await compile_wheel(unbuilt.name, source, base, steps, debian_packages)
+        return await asyncio.to_thread(unpack_wheel, layer, installer.wheel_directory)
+    except BuildError as error:
+        versions = [f"3.{minor}" for minor in DEFAULT_FIRST[:MAX_CHOICES] if minor != base.interpreter.minor]
+        version = await asyncio.to_thread(_version_with_wheel, installer, unbuilt, versions)
+        ways = [f"use Python {version}, for which it has one"] * bool(version)
+        ways += ["depend on psycopg2-binary"] * (unbuilt.name == "psycopg2")
+        ways += ["name the libraries that it needs in `debian-packages`", "provide a wheel with `find-links`"]
+        raise BuildError(
+            f"{installer.declaration.path}: {unbuilt.requirement} has no wheel for Python {base.interpreter.version} on "
+            f"{base.interpreter.machine}: {error}\nTo build the image, {'; '.join(ways)}; or write a Dockerfile"
+        ) from error

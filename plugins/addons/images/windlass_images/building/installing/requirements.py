@@ -1,0 +1,64 @@
+"""Prepares a text in the format of requirements.txt for uv, which reads it in the project's directory."""
+
+import os
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+from urllib.parse import unquote
+
+from windlass_images.building.declarations import INCLUDE
+from windlass_images.building.packages import Package, normalized
+
+DIRECTORY_LINE = re.compile(
+    r"\s*(?:(?:-e|--editable)[=\s]*)?(?:[\w.-]+(?P<own_extras>\[.*\])?\s*@\s*)?(?:file:(?://)?)?"
+    r"(?P<path>[./][^\s\[#;]*|[\w-]+/[^\s\[#;]*)(?P<extras>\[.*?\])?\s*([#;].*)?"
+)
+INDEX_LINE = re.compile(r"^\s*(?:-[if]|--(?:extra-)?index-url|--find-links|--no-index)\b.*", re.MULTILINE)
+HASH = re.compile(r"^[^#\n]*--hash\b", re.MULTILINE)
+
+
+def split_directories(text: str, directory: Path) -> tuple[str, dict[Path, str]]:
+    """Return the text without the lines that name a directory, and those directories with their extras."""
+    lines = []
+    directories = {}
+    for line in text.splitlines():
+        found = DIRECTORY_LINE.fullmatch(line)
+        if found and (path := directory / unquote(found["path"])).is_dir():
+            directories[path] = found["extras"] or found["own_extras"] or ""
+            lines.append("")  # uv's errors have line numbers
+        else:
+            lines.append(line)
+    return "\n".join(lines), directories
+
+
+def with_includes_from(text: str, own_directory: Path, directory: Path) -> str:
+    """Return the text of a file in `own_directory`, with the paths after `-r` and `-c` relative to `directory`."""
+
+    def moved(found: re.Match[str]) -> str:
+        is_url = "://" in found[1]
+        return found[0] if is_url else found[0].replace(found[1], os.path.relpath(own_directory / found[1], directory))
+
+    return INCLUDE.sub(moved, text)
+
+
+def with_hash(text: str, name: str, digest: str) -> str:
+    """Return the text with one more allowed hash for a pinned package, if it has hashes."""
+    spellings = re.escape(name).replace(r"\-", "[-_.]+")
+    pinned = re.compile(rf"^\s*{spellings}(?:\[.*\])?\s*==(?:\\\n|[^#\n])*?(?=--hash)", re.IGNORECASE | re.MULTILINE)
+    return pinned.sub(lambda found: f"{found[0]}--hash={digest} ", text)
+
+
+def declared_requirements(extras_by_package: Mapping[Package, str]) -> list[str]:
+    """Return what local packages, with extras such as `[postgres,redis]`, need from an index."""
+    requirements: list[str] = []
+    # An index may have a stranger's package of the same name.
+    from_elsewhere: set[str] = set()
+    for package, extras in extras_by_package.items():
+        from_elsewhere.update(
+            map(normalized, [package.name, *package.pyproject.get("tool.uv.sources", dict[str, Any]())])
+        )
+        requirements += map(str, package.pyproject.get("project.dependencies", list[Any]()))
+        for extra in re.findall(r"[\w-]+", extras):
+            requirements += map(str, package.pyproject.get(f"project.optional-dependencies.{extra}", list[Any]()))
+    return [text for text in requirements if normalized(re.split(r"[^\w.-]", text.strip())[0]) not in from_elsewhere]

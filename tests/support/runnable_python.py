@@ -1,0 +1,62 @@
+"""A base image with this machine's Python and BusyBox. Its apt-get and pip only imitate the real ones."""
+
+import re
+import shutil
+import subprocess
+import sys
+import sysconfig
+import tarfile
+from pathlib import Path
+
+from tests.support.saved_images import Saved, docker_archive, entry, folder, layer
+
+PACKAGES = (
+    "collections",
+    "ctypes",
+    "encodings",
+    "importlib",
+    "json",
+    "pathlib",
+    "re",
+    "urllib",
+    "zipfile",
+    "compression",
+)
+EXTENSIONS = re.compile(
+    r"_?(ctypes|json|struct|posixsubprocess|select|math|zlib|binascii|random|sha\d*|bisect|fcntl|grp)\."
+)
+APT_GET = b'#!/bin/sh\n[ "$1" != install ] || { mkdir -p /usr/share; echo "$@" >>/usr/share/installed; }\n'
+PIP = b"""import os, sys, tarfile
+tarfile.open(sys.argv[-1]).extractall("/source")
+os.chdir("/source/" + os.listdir("/source")[0])
+os.makedirs("/wheels")
+sys.path.insert(0, ".")
+import backend
+backend.build_wheel("/wheels")
+"""
+
+
+def runnable_base():
+    """Return the image as an archive."""
+    python, library = Path(sys._base_executable).resolve(), Path(sysconfig.get_path("stdlib"))
+    extensions = [path for path in library.glob("lib-dynload/*.so") if EXTENSIONS.match(path.name)]
+    programs = [python, Path(shutil.which("busybox")), *extensions]
+    linked = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=False).stdout
+    files = {*programs, *map(Path, re.findall(r"(/\S+) \(0x", linked)), *library.glob("*.py")}
+    files.update(path for name in PACKAGES for path in (library / name).rglob("*.py"))
+    members = [entry(str(path)[1:], path.read_bytes(), mode=0o755) for path in sorted(files)]
+    members += [
+        entry(f"tools/{name}", kind=tarfile.SYMTYPE, link=str(programs[1]))
+        for name in ("cat", "id", "mkdir", "rm", "sleep")
+    ]
+    members += [
+        entry("bin/sh", kind=tarfile.SYMTYPE, link=str(programs[1])),
+        entry("tools/python3", kind=tarfile.SYMTYPE, link=str(python)),
+        entry("usr/bin/apt-get", APT_GET, mode=0o755),
+        entry(f"{str(library)[1:]}/pip.py", PIP),
+        entry("etc/obsolete"),
+        folder("tmp", 0o1777),
+    ]
+    return docker_archive(
+        Saved([layer(*members)], config={"Env": ["PATH=/tools:/usr/bin:/bin"], "Volumes": {"/data": {}}})
+    )

@@ -95,10 +95,10 @@ class Installer:
         except UvError as error:
             raise self._explain(str(error)) from error
         for name, package in self.installed().items():
-            # Some packages find a compiler in spite of `NO_COMPILER`.
-            if name not in {*self._only_wheels, *self.compiled} and LOCAL_PLATFORM.search(
+            may_be_built_here = name not in self._only_wheels and name not in self.compiled
+            if may_be_built_here and LOCAL_PLATFORM.search(
                 package.read_text("WHEEL") or ""
-            ):
+            ):  # in spite of `NO_COMPILER`
                 raise UnbuiltError(f"{name}=={package.version}", "it has built a wheel for this machine")
         return [self._local(directory) for directory in directories]
 
@@ -110,18 +110,15 @@ class Installer:
     def has_wheel(self, requirement: str, minor: int) -> bool:
         """Return whether an index has a wheel of a pinned package for a version of Python."""
         interpreter = replace(self.interpreter, minor=minor, patch=None)
-        return "==" in requirement and bool(
-            self._look_up(requirement, interpreter, "--only-binary=:all:").get("wheels")
-        )
+        return "==" in requirement and "wheels" in self._look_up(requirement, interpreter, "--only-binary=:all:")
 
     def source_of(self, unbuilt: UnbuiltError) -> Mapping[str, Any]:
         """Return a package's source archive, described as in pylock.toml."""
         package = self._locked.get(unbuilt.requirement) or self._locked.get(unbuilt.name)
         package = package or self._look_up(unbuilt.requirement, self.interpreter)
         source: Mapping[str, Any] = package.get("sdist") or package.get("archive") or {}
-        is_permitted = (
-            not requirements.HASH.search(self._text) or source.get("hashes", {}).get("sha256", "") in self._text
-        )
+        digest = source.get("hashes", {}).get("sha256")
+        is_permitted = not requirements.HASH.search(self._text) or f"sha256:{digest}" in self._text
         if not source or not is_permitted or unbuilt.name in self.compiled:
             raise BuildError(f"it cannot be compiled in a container. uv reported:\n{unbuilt.output}")
         return source
@@ -228,10 +225,8 @@ class Installer:
 
     def _install(self, *arguments: str, text: str = "") -> None:
         placement = (f"--prefix={self.prefix}", "--link-mode=hardlink", "--no-compile-bytecode")
-        is_locked = self.declaration.format is not Format.REQUIREMENTS
-        self._pip(
-            self._uv.without_constraints() if is_locked else self._uv, "install", *placement, *arguments, text=text
-        )
+        uv = self._uv if self.declaration.format is Format.REQUIREMENTS else self._uv.without_constraints()
+        self._pip(uv, "install", *placement, *arguments, text=text)
 
     def _pip(self, uv: Uv, command: str, *arguments: str, text: str = "") -> None:
         only_wheels = [":all:"] if uv.is_set("UV_NO_BUILD") else sorted(self._only_wheels)

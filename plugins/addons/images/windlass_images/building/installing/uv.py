@@ -18,7 +18,7 @@ from windlass_images.building.interpreter import Interpreter
 UV_SECONDS = 3600
 CONSTRAINTS = ("UV_CONSTRAINT", "UV_OVERRIDE", "UV_EXCLUDE")
 BUILDING = re.compile(r"^ *Building ([\w.=+!-]+)", re.MULTILINE)
-PROGRESS = re.compile(r"\A.*?^(?=error: | *× )", re.MULTILINE | re.DOTALL)
+PROGRESS = re.compile(r"\A.*?^(?=error: | *\N{MULTIPLICATION SIGN} )", re.MULTILINE | re.DOTALL)
 """What comes before the error."""
 MANYLINUX_MINORS = (17, 28, *range(31, 41))
 """The versions of glibc that uv's `--python-platform` has."""

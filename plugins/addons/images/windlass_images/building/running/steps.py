@@ -7,18 +7,18 @@ project has the same file names, and the files that the step opened or changed h
 import asyncio
 import hashlib
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from windlass_images.building.cache import Cache, Entry
 from windlass_images.building.errors import BuildError, NoContainerError, Report
-from windlass_images.building.layers import Member, write_layer
+from windlass_images.building.layers import Link, Member, write_layer
 from windlass_images.building.running import Outcome, Step
 from windlass_images.building.settings import Settings
 from windlass_images.building.stack import WORKING_DIRECTORY, Stack
-from windlass_images.image import Layer
+from windlass_images.image import Layer, canonical_json, digest_of
 
 if TYPE_CHECKING:
     from windlass_images.building.running.containers import Containers
@@ -27,6 +27,8 @@ APT = (
     'apt-get update -qq; apt-get install -qq --no-install-recommends -o Dpkg::Use-Pty=0 "$@" >/dev/null '
     "&& apt-get clean && rm -rf /var/lib/apt/lists/*"
 )
+NAMES = "names"
+"""Among the paths that a result depends on, this stands for the list of all of them."""
 MANAGE = re.compile(rf"{WORKING_DIRECTORY}/([^/]+/){{0,2}}manage\.py")
 STATIC_SETTINGS = re.compile(rb"STATIC|[Ss]taticfiles|INSTALLED_APPS|STORAGES|SETTINGS_MODULE")
 PLACEHOLDERS = {"SECRET_KEY": "build", "DJANGO_SECRET_KEY": "build", "DATABASE_URL": "sqlite://:memory:"}
@@ -79,26 +81,16 @@ class Steps:
         """Return the complete image: the code, and the results of the project's commands and of collectstatic."""
         project = _Code(lower, code, self.scratch)
         if settings.commands:
-            commands = [["/bin/sh", "-c", command] for command in settings.commands]
             try:
-                if failure := await self._on_code(
-                    "commands", Step("running the commands", commands, needs_root=False), project
-                ):
-                    raise BuildError(failure)
+                await self._run_commands(settings.commands, project)
             except NoContainerError as error:
                 self._skip(error)
         if manage := settings.wants_collectstatic and _find_manage(code):
-            step = Step(
-                "running collectstatic",
-                [["python", manage, "collectstatic", "--noinput"]],
-                PLACEHOLDERS,
-                needs_root=False,
-            )
             try:
-                failure = await self._on_code("collectstatic", step, project)
+                failure = await self._collect_static_files(manage, project)
             except NoContainerError as error:
                 failure = str(error)
-            if failure:  # the user did not ask for it, and the image may work without
+            if failure:  # the user did not request it, and the image may work without
                 self.report(f"warning: Django's static files are not collected: {failure}. {COLLECTSTATIC_ADVICE}")
         return await asyncio.to_thread(project.stack)
 
@@ -107,69 +99,96 @@ class Steps:
             raise error
         self.report(f"warning: this preview lacks a step of the build: {error}")
 
-    async def _on_code(self, name: str, step: Step, project: "_Code") -> str:
-        """Add a step's result to the project, and return '' or else why it failed."""
-        is_optional = name == "collectstatic"
-        relevant = await asyncio.to_thread(project.paths, _may_affect_static_files if is_optional else None)
-        key = [name, step.commands, project.lower.diff_ids, [one.diff_id for one in project.results.values()], relevant]
-        entry = None if self.no_cache else self.cache.load(key)
-        if entry is None or await asyncio.to_thread(project.digests, entry.facts["inputs"]) != entry.facts["inputs"]:
-            digests = await asyncio.to_thread(project.digests, project.members)  # before an edit can come between
-            outcome = await self._run(step, project.stack)
-            used = digests.keys() if outcome.opened is None else digests.keys() & {*outcome.opened, *outcome.changed}
+    async def _run_commands(self, commands: Sequence[str], project: "_Code") -> None:
+        step = Step("running the commands", [["/bin/sh", "-c", command] for command in commands], needs_root=False)
+        key = project.key(step, project.members)
+        if (entry := await self._still_valid(key, project)) is None:
+            outcome, inputs = await self._run_on_code(step, project)
             if outcome.layer is None:
-                command = step.commands[outcome.position]
-                shown = " ".join(command) if is_optional else command[-1]
-                failure = f"`{shown}` exited with {outcome.status}: {outcome.last_line}".removesuffix(": ")
-                if not is_optional:
-                    return failure
-                entry = Entry(facts={"failure": failure})
+                raise BuildError(_failure(commands[outcome.position], outcome))
+            entry = self.cache.save(key, project.entry(outcome.layer, outcome.changed, inputs))
+        project.add("commands", entry)
+
+    async def _collect_static_files(self, manage: str, project: "_Code") -> str:
+        """Return why collectstatic fails, or ''. A failure is cached too, or every build would wait for it."""
+        command = ["python", manage, "collectstatic", "--noinput"]
+        step = Step("running collectstatic", [command], PLACEHOLDERS, needs_root=False)
+        relevant = await asyncio.to_thread(_affecting_static_files, project.members)
+        key = project.key(step, relevant)
+        if (entry := await self._still_valid(key, project)) is None:
+            outcome, inputs = await self._run_on_code(step, project)
+            if outcome.layer is None:
+                entry = Entry(facts={"failure": _failure(" ".join(command), outcome), "inputs": inputs})
             else:
-                overrides = project.covers(outcome.changed)
-                entry = Entry([outcome.layer.blob], {"diff_id": outcome.layer.diff_id, "overrides": overrides})
-                used &= {*relevant, *outcome.changed}
-            entry = self.cache.save(
-                key, Entry(entry.blobs, {**entry.facts, "inputs": {path: digests[path] for path in used}})
-            )
+                inputs = {path: inputs[path] for path in inputs.keys() & {*relevant, *outcome.changed}}
+                entry = project.entry(outcome.layer, outcome.changed, inputs)
+            self.cache.save(key, entry)
         if entry.blobs:
-            project.results[name] = Layer(entry.blobs[0], entry.facts["diff_id"])
-            project.is_overridden |= entry.facts["overrides"]
+            project.add("collectstatic", entry)
         return str(entry.facts.get("failure", ""))
+
+    async def _still_valid(self, key: object, project: "_Code") -> Entry | None:
+        entry = None if self.no_cache else self.cache.load(key)
+        is_valid = entry and await asyncio.to_thread(project.digests, entry.facts["inputs"]) == entry.facts["inputs"]
+        return entry if is_valid else None
+
+    async def _run_on_code(self, step: Step, project: "_Code") -> tuple[Outcome, dict[str, str]]:
+        """Return the outcome, and the digests of the files that it depends on."""
+        digests = await asyncio.to_thread(project.digests, [NAMES, *project.members])  # before an edit can come between
+        outcome = await self._run(step, project.stack)
+        used = digests if outcome.opened is None else digests.keys() & {NAMES, *outcome.opened, *outcome.changed}
+        return outcome, {path: digests[path] for path in used}
+
+
+def _failure(command: str, outcome: Outcome) -> str:
+    return f"`{command}` exited with {outcome.status}: {outcome.last_line}".removesuffix(": ")
 
 
 class _Code:
-    """The code layer, and the results of the steps on it. The calls block."""
+    """The code layer, and the results of the steps on it."""
 
     def __init__(self, lower: Stack, members: Mapping[str, Member], scratch: Path) -> None:
-        self.lower = lower
         self.members = members
-        self.results: dict[str, Layer] = {}
-        self.is_overridden = False
+        self._lower = lower
+        self._results: dict[str, Layer] = {}
+        self._is_overridden = False
         self._scratch = scratch
 
-    def paths(self, keep: Callable[[str, Member], bool] | None) -> list[str]:
-        """Return the paths of the members, or of some."""
-        return sorted(path for path, member in self.members.items() if keep is None or keep(path, member))
+    def key(self, step: Step, members: Mapping[str, Member]) -> object:
+        """Return the key of a step that sees the layers so far, and depends on the names of some members."""
+        return [step.commands, self._lower.with_layers(**self._results).diff_ids, _names(members)]
 
-    def digests(self, paths: Mapping[str, object]) -> dict[str, str]:
-        """Return a value for each path that changes with its member."""
-        return {path: _digest(self.members.get(path)) for path in paths}
+    def digests(self, paths: Iterable[str]) -> dict[str, str]:
+        """Return a value for each path that changes with its member. Blocks."""
+        return {path: _names(self.members) if path == NAMES else _digest(self.members.get(path)) for path in paths}
 
-    def covers(self, paths: Sequence[str]) -> bool:
-        """Return whether the code layer has any of the paths, also as a parent of a member."""
-        prefixes = tuple(f"{path}/" for path in paths)
-        return any(f"{name}/".startswith(prefixes) for name in self.members)
+    def entry(self, layer: Layer, changed: Sequence[str], inputs: Mapping[str, str]) -> Entry:
+        """Return the cache's record of a result. It overrides the code if it has changed a member or a parent of one."""
+        prefixes = tuple(f"{path}/" for path in changed)
+        overrides = any(f"{name}/".startswith(prefixes) for name in self.members)
+        return Entry([layer.blob], {"diff_id": layer.diff_id, "overrides": overrides, "inputs": inputs})
+
+    def add(self, name: str, entry: Entry) -> None:
+        """Add a result."""
+        self._results[name] = Layer(entry.blobs[0], entry.facts["diff_id"])
+        self._is_overridden |= entry.facts["overrides"]
 
     def stack(self, owner: int = 0) -> Stack:
-        """Put the code on top if that hides no result. Nodes then keep the results unpacked when it changes."""
+        """Put the code on top if that hides no result. Nodes then keep the results unpacked when it changes. Blocks."""
         code = write_layer(self.members, self._scratch, owner)
-        layers = {"code": code, **self.results} if self.is_overridden else {**self.results, "code": code}
-        return self.lower.with_layers(**layers)
+        layers = {"code": code, **self._results} if self._is_overridden else {**self._results, "code": code}
+        return self._lower.with_layers(**layers)
+
+
+def _names(members: Mapping[str, Member]) -> str:
+    """Return a digest of what a command can see without opening a file: the paths, and where links lead."""
+    targets = {path: member.target if isinstance(member, Link) else "" for path, member in members.items()}
+    return digest_of(canonical_json(targets))
 
 
 def _digest(member: Member | None) -> str:
     if not isinstance(member, Path):
-        return hashlib.sha256(repr(member).encode()).hexdigest()
+        return digest_of(repr(member).encode())
     with member.open("rb") as file:
         return f"{hashlib.file_digest(file, 'sha256').hexdigest()} {member.stat().st_mode & 0o100}"
 
@@ -180,9 +199,13 @@ def _find_manage(code: Mapping[str, Member]) -> str:
     return min(found, key=lambda path: (path.count("/"), path), default="").removeprefix(f"{WORKING_DIRECTORY}/")
 
 
-def _may_affect_static_files(path: str, member: Member) -> bool:
-    """Collectstatic imports every model, but only the modules that configure it can change its result."""
-    return not path.endswith(".py") or "/static" in path or _has_text(member, STATIC_SETTINGS)
+def _affecting_static_files(code: Mapping[str, Member]) -> dict[str, Member]:
+    """Return the members without most modules. Django imports every model, but only settings change the result."""
+    return {
+        path: member
+        for path, member in code.items()
+        if not path.endswith(".py") or "/static" in path or _has_text(member, STATIC_SETTINGS)
+    }
 
 
 def _has_text(member: Member, pattern: re.Pattern[bytes]) -> bool:

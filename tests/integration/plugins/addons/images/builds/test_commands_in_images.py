@@ -9,6 +9,7 @@ import tarfile
 
 import pytest
 
+from tests.support.python_images import write_files
 from windlass_images.building.errors import BuildError
 from windlass_images.building.running import Outcome, inside
 from windlass_images.building.running.containers import Containers
@@ -85,6 +86,14 @@ async def test_commands_run_again_only_after_a_change_of_what_they_used(build, r
     assert len(runs) == 3
 
 
+async def test_commands_run_again_when_a_link_leads_elsewhere(build, project, runs):
+    write_files(project, {"requirements.txt": "", "a": "a", "b": "b"})
+    for target in "ab":
+        (project / "link").unlink(missing_ok=True)
+        (project / "link").symlink_to(target)
+        assert (await build(settings={"commands": ["cat link >out"]})).added[-2] == {"app/out": target}
+
+
 async def test_a_change_to_the_code_itself_lies_above_it(build, runs):
     settings = {"commands": ["mv a.txt b.txt; rm -r old"]}
     await build({"requirements.txt": "", "a.txt": "1", "old/x": ""}, settings=settings)
@@ -140,7 +149,9 @@ async def test_a_failure_of_collectstatic_is_a_warning_until_its_cause_is_fixed(
             in reported.pop()
         )
     assert len(runs) == 1
-    assert "app/collected/site.css" in (await build(DJANGO)).added[-2]
+    await build({"models.py": "import missing"})
+    assert "No module named 'missing'" in reported.pop()
+    assert "app/collected/site.css" in (await build({"missing.py": ""})).added[-2]
 
 
 @pytest.mark.parametrize(

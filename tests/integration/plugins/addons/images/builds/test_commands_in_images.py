@@ -6,10 +6,12 @@ import shutil
 import subprocess
 import sys
 import tarfile
+from unittest import mock
 
 import pytest
 
-from tests.support.python_images import write_files
+from tests.support.python_images import python_base, write_files
+from tests.support.saved_images import docker_archive
 from windlass_images.building.errors import BuildError
 from windlass_images.building.running import Outcome, inside
 from windlass_images.building.running.containers import Containers
@@ -100,6 +102,7 @@ async def test_a_change_to_the_code_itself_lies_above_it(build, runs):
     image = await build({"a.txt": "2"}, settings=settings)
     assert image.added[-1] == {"app/b.txt": "2", "app/.wh.a.txt": "", "app/.wh.old": ""}
     assert "app/b.txt" not in image.added[-2]
+    assert (await build(settings={"commands": ["rm -r old; echo file >old"]})).added[-1] == {"app/old": "file\n"}
     assert (await build(settings={"commands": ["chmod 777 old"]})).added[-1] == {}, "the code would reset the mode"
 
 
@@ -125,6 +128,15 @@ async def test_a_failed_command_fails_the_build_each_time(build, runs):
                 {"requirements.txt": ""}, settings={"commands": ["true", "echo no such target; exit 3", "true"]}
             )
     assert len(runs) == 2
+
+
+async def test_a_failure_of_apt_fails_the_build(build, tmp_path, monkeypatch):
+    (tmp_path / "debian.tar").write_bytes(
+        docker_archive(python_base(architecture="amd64", programs=["usr/bin/apt-get"]))
+    )
+    monkeypatch.setattr(Containers, "run", mock.AsyncMock(return_value=Outcome(0, 100, [], [], "E: not found", None)))
+    with pytest.raises(BuildError, match="installing typo failed with status 100: E: not found"):
+        await build({"requirements.txt": ""}, base=tmp_path / "debian.tar", settings={"debian_packages": ["typo"]})
 
 
 async def test_collectstatic_runs_again_for_static_files_and_settings_but_not_for_models(build, runs):

@@ -96,6 +96,10 @@ class _Build:
         from windlass_images.building.versions import python_versions  # noqa: PLC0415 - `packaging` is slow to import
 
         untried = python_versions(self._declaration)
+        if len(untried) > 1 and (runtime := self._project.directory / "runtime.txt").is_file():
+            self._report(
+                f"warning: {runtime} is not read; to choose the version of Python, write it to .python-version"
+            )
         key = ["version", list(untried), self._machine, self._fingerprint]
         version = entry.facts["version"] if (entry := self._load(key)) else untried[0]
         while True:

@@ -153,6 +153,8 @@ async def _build(options: _Options, client: Client | None, reference: PushedRefe
         image = await builder.from_python(project, options.platform)
         command = json.loads(image.blobs[0].path.read_bytes())["config"].get("Cmd") or ()
         click.echo(f"default command: {shlex.join(command).encode('unicode_escape').decode() or 'none'}", err=True)
+        if " ".join(command) in ("", "python", "python3"):
+            click.echo("warning: the project names no command; add a Procfile, or give the pods a `command`", err=True)
         if options.output:
             with atomic_file(options.output, mode=0o644) as file:
                 write_archive(image, f"{reference.name}:{reference.tag}", file)

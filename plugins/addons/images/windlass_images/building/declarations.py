@@ -28,6 +28,7 @@ LOCAL_PATH = re.compile(
     re.MULTILINE,
 )
 """What may be a path: the start of a line of requirements, or a value in TOML or JSON."""
+PASSWORD = re.compile(r"https?://[^\s/:@]*:[^\s/@$]+@")
 ARCHIVES = (".whl", ".tar.gz", ".zip")
 FIND_LINKS = re.compile(r"find-links\s*=\s*\[([^\]]*)\]")
 
@@ -99,6 +100,9 @@ def find_declaration(project: Package, settings: Settings, report: Report) -> De
         )
     for lock in () if chosen else (lock for lock in locks if lock != path):
         report(f"warning: {lock} is not read; the dependencies come from {path.name}. To change that, {CHOOSE}")
+    for file in dict.fromkeys((path, own, directory / "Pipfile")):
+        if PASSWORD.search(read_text(file)):
+            report(f"warning: {file} has a password in a URL, and becomes part of the image; use a variable instead")
     if path == own:
         _check_static(project.pyproject)
     declaration = Declaration(project, path, settings.extras, settings.groups)

@@ -41,11 +41,15 @@ Member = Path | Directory | Link | Generated
 """A path stands for a copy of that regular file."""
 
 
-def write_layer(members: Mapping[str, Member], directory: Path, owner: int = 0) -> Layer:
-    """Write a layer to a directory of blobs. The keys are absolute paths in the image."""
+def write_layer(members: Mapping[str, Member], directory: Path, step_user: int | None = None) -> Layer:
+    """Write a layer to a directory of blobs. The keys are absolute paths in the image.
+
+    A layer for a step belongs to `step_user`. It keeps the times of files, by which tools such as make find old output.
+    Python modules do not keep theirs, so that bytecode from the step is valid in the final image.
+    """
     writer = LayerWriter(directory)
     with writer.opened() as stream:
-        _write_tar(members, stream, owner)
+        _write_tar(members, stream, step_user)
     return writer.layer
 
 
@@ -53,11 +57,11 @@ def diff_id_of(members: Mapping[str, Member]) -> str:
     """Return the `diff_id` that `write_layer` would give. That is many times faster than compressing the layer."""
     with Path(os.devnull).open("wb") as nowhere:
         stream = HashingWriter(nowhere)
-        _write_tar(members, cast("IO[bytes]", stream), 0)
+        _write_tar(members, cast("IO[bytes]", stream), None)
     return stream.digest
 
 
-def _write_tar(members: Mapping[str, Member], stream: IO[bytes], owner: int) -> None:
+def _write_tar(members: Mapping[str, Member], stream: IO[bytes], step_user: int | None) -> None:
     complete = dict(members)
     for name in members:
         parent = posixpath.dirname(name)
@@ -66,12 +70,12 @@ def _write_tar(members: Mapping[str, Member], stream: IO[bytes], owner: int) -> 
             parent = posixpath.dirname(parent)
     with tarfile.open(fileobj=stream, mode="w", encoding="utf-8") as tar:
         for name in sorted(complete):
-            _add(tar, name, complete[name], owner)
+            _add(tar, name, complete[name], step_user)
 
 
-def _add(tar: tarfile.TarFile, name: str, member: Member, owner: int) -> None:
+def _add(tar: tarfile.TarFile, name: str, member: Member, step_user: int | None) -> None:
     info = tarfile.TarInfo(name.removeprefix("/"))
-    info.uid = info.gid = owner
+    info.uid = info.gid = step_user or 0
     info.mtime = MTIME
     info.mode = 0o755
     match member:
@@ -91,5 +95,7 @@ def _add(tar: tarfile.TarFile, name: str, member: Member, owner: int) -> None:
             with open(member, "rb", opener=lambda path, flags: os.open(path, flags | os.O_NOFOLLOW)) as file:
                 status = os.fstat(file.fileno())
                 info.size = status.st_size
+                if step_user is not None and not name.endswith(".py"):
+                    info.mtime = max(int(status.st_mtime), MTIME)
                 info.mode = 0o755 if status.st_mode & stat.S_IXUSR else 0o644
                 tar.addfile(info, file)

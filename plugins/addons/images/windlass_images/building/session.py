@@ -1,6 +1,7 @@
 """The builds of one command, which share the cache and the choice of a platform."""
 
 import asyncio
+import errno
 import platform
 import re
 import tempfile
@@ -35,7 +36,8 @@ def _as_build_errors() -> Iterator[None]:
         yield
     except OSError as error:
         place = f"{error.filename}: " if error.filename else ""
-        raise BuildError(f"cannot build the image: {place}{error.strerror or error}") from error
+        advice = f"; free some for {default_directory()}, or set XDG_CACHE_HOME" * (error.errno == errno.ENOSPC)
+        raise BuildError(f"cannot build the image: {place}{error.strerror or error}{advice}") from error
 
 
 class Builder:

@@ -17,7 +17,7 @@ MAX_DEPTH = 200
 """Nodes reject a layer with more than 256 levels."""
 MAX_TEXT_BYTES = 32 << 20
 """The limit of an ignore file, a pyproject.toml or a lock file."""
-CREDENTIALS = r"\.env(rc|[._~-].*)?|.*\.env|[._]netrc|\.pypirc|pip\.(conf|ini)|uv\.toml|pdm\.toml"
+CREDENTIALS = r"\.env(rc|[._~-].*)?|.*\.env|[._]netrc|\.pypirc|pip\.(conf|ini)|(uv|pdm|poetry)\.toml|\.git-credentials"
 NEVER = re.compile(rf"{CREDENTIALS}|\.git|\.hg|\.svn|\.venv|__pycache__", re.IGNORECASE | re.DOTALL)
 ENVIRONMENT_MARKERS = ("pyvenv.cfg", "conda-meta")
 UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)

@@ -8,6 +8,8 @@ from windlass_images.building.sources import read_text
 
 PROCESS = re.compile(r"^[ \t]*([\w-]+)[ \t]*:[ \t]*(\S.*?)\s*$", re.MULTILINE)
 COMPOUND = re.compile(r"[;&|(]|^(\w+=|exec\s)")
+RUNNER = re.compile(r"\b(uv|poetry|pdm|pipenv) run( --(frozen|locked|no-sync|no-dev))* (?!-)")
+"""The image lacks these tools, and its environment is always active."""
 DEFAULT_PORT = 8000
 
 
@@ -16,6 +18,7 @@ def default_command(project: Package, shell: str, report: Report) -> list[str]:
     if project.script:
         return ["python", project.script]
     if line := _procfile_line(project, report):
+        line = RUNNER.sub("", line)
         # Only a shell that is replaced passes SIGTERM on. bash does that by itself for the last of several commands.
         line = line if COMPOUND.search(line) else f"exec {line}"
         # An image's own PORT would also reach commands that replace this one.

@@ -15,7 +15,7 @@ from typing import Any
 from packaging.requirements import InvalidRequirement, Requirement
 
 from windlass_images.building.cache import Cache, Entry
-from windlass_images.building.declarations import PIPENV_LOCK, UV_LOCK, Declaration
+from windlass_images.building.declarations import PIPENV_LOCK, POETRY_LOCK, UV_LOCK, Declaration
 from windlass_images.building.errors import BuildError
 from windlass_images.building.installing.installer import Installer
 from windlass_images.building.interpreter import ENVIRONMENT, Interpreter
@@ -40,7 +40,8 @@ def write_environment(installer: Installer, local: Collection[Package], cache: C
     """
     installed, interpreter = installer.installed(), installer.interpreter
     _check_wheels(installed.values(), installer.declaration.path)
-    _check_complete([installer.declaration.project, *local], installed, installer.declaration, interpreter)
+    if installer.declaration.path.name != POETRY_LOCK:  # Poetry has checked it, by rules of its own
+        _check_complete([installer.declaration.project, *local], installed, installer.declaration, interpreter)
     members = dict(_installed_files(installer.prefix, interpreter))
     files = {record: _recorded_rows(record, members) for record in members if record.endswith(".dist-info/RECORD")}
     members |= {record: _record(rows, members) for record, rows in files.items()}

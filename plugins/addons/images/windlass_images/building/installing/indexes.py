@@ -31,10 +31,13 @@ PIP_OPTIONS = {
 }
 LOCATIONS = ("extra-index-url", "find-links")
 """pip skips those that do not exist, but uv would fail."""
-DEFAULT_INDEX = re.compile(r"^\s*(-i\b|--index-url\b|index-url\s*=|default\s*=\s*true)", re.MULTILINE)
+OWN_INDEX = re.compile(
+    r"^\s*(-i\b|--index-url\b|(extra-)?index-url\s*=|\[\[(tool\.uv\.)?index]]|index\s*=\s*\[)", re.MULTILINE
+)
+INDEX_VARIABLES = ("UV_INDEX", "UV_DEFAULT_INDEX", "UV_INDEX_URL", "UV_EXTRA_INDEX_URL")
 TRUE = ("1", "true", "yes", "on")
-FALL_THROUGH = "unsafe-first-match"
-"""An index that has a package, but not in the needed version, does not hide the others. pip and Poetry work that way."""
+AS_PIP = {"UV_INDEX_STRATEGY": "unsafe-best-match"}
+"""pip takes the best file from all indexes. uv would use only the first index that has the package."""
 
 
 def pip_settings() -> dict[str, str]:
@@ -55,22 +58,32 @@ def _pip_files() -> list[Path]:
     if chosen == os.devnull:
         return []
     system = [*(Path(name, "pip") for name in os.environ.get("XDG_CONFIG_DIRS", "/etc/xdg").split(":")), Path("/etc")]
-    user = [Path.home() / ".pip", Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config", "pip")]
+    user = [Path.home() / ".pip", _configuration_home() / "pip"]
     return [directory / "pip.conf" for directory in system + user * (not chosen)] + [Path(chosen)] * bool(chosen)
 
 
+def _uv_files() -> list[Path]:
+    chosen = os.environ.get("UV_CONFIG_FILE")
+    return [Path(chosen)] if chosen else [_configuration_home() / "uv/uv.toml", Path("/etc/uv/uv.toml")]
+
+
+def _configuration_home() -> Path:
+    return Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config")
+
+
 def index_variables(project_files: Iterable[str] = ()) -> dict[str, str]:
-    """Return uv's variables, and pip's settings as such. A default index in a text of `project_files` beats pip's."""
+    """Return uv's variables, and pip's settings as such. pip's indexes count only if uv and `project_files` have none."""
     pip = pip_settings()
-    if "UV_DEFAULT_INDEX" in os.environ or any(map(DEFAULT_INDEX.search, project_files)):
-        pip.pop("index-url", None)
+    texts = [*project_files, *(read_text(path) for path in _uv_files() if os.access(path, os.R_OK))]
+    if any(map(os.environ.get, INDEX_VARIABLES)) or any(map(OWN_INDEX.search, texts)):
+        pip = {option: value for option, value in pip.items() if not option.endswith("index-url")}
     variables = {}
     for option, name in PIP_OPTIONS.items():
         values = [value for value in pip.get(option, "").split() if option not in LOCATIONS or _exists(value)]
         if values:
             variables[name] = ("," if option == "find-links" else " ").join(values)
     if "UV_EXTRA_INDEX_URL" in variables:
-        variables["UV_INDEX_STRATEGY"] = FALL_THROUGH
+        variables |= AS_PIP
     if pip.get("no-index", "").lower() in TRUE:
         variables["UV_NO_INDEX"] = "1"
     if ":all:" in pip.get("only-binary", ""):

@@ -17,7 +17,7 @@ from windlass_images.building.declarations import PYLOCK, UV_LOCK, Declaration, 
 from windlass_images.building.errors import BuildError, Report
 from windlass_images.building.installing import requirements
 from windlass_images.building.installing.exporting import export_lock
-from windlass_images.building.installing.indexes import FALL_THROUGH, index_variables
+from windlass_images.building.installing.indexes import AS_PIP, index_variables
 from windlass_images.building.installing.uv import Uv, UvError, target_options, uv_platform
 from windlass_images.building.interpreter import Interpreter
 from windlass_images.building.packages import Document, Package, normalized
@@ -143,8 +143,8 @@ class Installer:
 
     @property
     def _strategy(self) -> dict[str, str]:
-        """An export lists all indexes, but not which package comes from which."""
-        return {"UV_INDEX_STRATEGY": FALL_THROUGH} if self.declaration.format is Format.EXPORTED else {}
+        """An export lists all indexes, but not which package comes from which. Its hashes make it safe to search them all."""
+        return AS_PIP if self.declaration.format is Format.EXPORTED and requirements.HASH.search(self._text) else {}
 
     def _write_pylock(self) -> Path:
         if self.declaration.format is Format.PYLOCK:

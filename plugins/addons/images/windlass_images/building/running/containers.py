@@ -6,6 +6,7 @@ import re
 import secrets
 import shutil
 import tempfile
+import textwrap
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -45,9 +46,11 @@ RESTRICTED = {
 ROOT = {"runAsUser": 0, "runAsGroup": 0}
 UNDER_QUOTA = {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
 """A quota rejects a pod that does not state its resources."""
+MAX_REASON_CHARACTERS = 250
 EXEC_PROTOCOL = "v4.channel.k8s.io"
 STDIN, STDOUT, STDERR, RESULT = b"\0", b"\1", b"\2", b"\3"
 CONTROLS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+ADVICE = "start Docker, or build in a namespace where you may run that pod"
 PLACES = {"cluster": "in the cluster", "docker": "in Docker"}
 
 
@@ -114,8 +117,8 @@ class Containers:
                     await (self._in_pod(run) if place == "cluster" else self._in_docker(run))
                     return await asyncio.to_thread(_outcome_of, run, directory)
                 except NoContainerError as error:
-                    reasons.append(f"{PLACES[place]}: {error}")
-        raise NoContainerError(f"{step.title} needs a container, but that failed ({'; '.join(reasons)})")
+                    reasons.append(f"{PLACES[place]}: {textwrap.shorten(str(error), MAX_REASON_CHARACTERS)}")
+        raise NoContainerError(f"{step.title} needs a container, but that failed ({'; '.join(reasons)}); {ADVICE}")
 
     async def _in_docker(self, run: _Run) -> None:
         try:

@@ -1,11 +1,12 @@
 """The steps that run in a container, and when their cached results apply.
 
 A step that sees the code would run after every edit if the code were part of its key. So its result applies while the
-project has the same file names, and the files that the step opened or changed have the same content.
+project has the same file names, and the files that the step used have the same content.
 """
 
 import asyncio
 import hashlib
+import posixpath
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -136,8 +137,13 @@ class Steps:
         """Return the outcome, and the digests of the files that it depends on."""
         digests = await asyncio.to_thread(project.digests, [NAMES, *project.members])  # before an edit can come between
         outcome = await self._run(step, project.stack)
-        used = digests if outcome.opened is None else digests.keys() & {NAMES, *outcome.opened, *outcome.changed}
-        return outcome, {path: digests[path] for path in used}
+        if outcome.opened is None:
+            return outcome, digests
+        # A tool lists a directory and skips the files whose output is newer. Python lists its packages for any import.
+        packages = {posixpath.dirname(path) for path in digests if path.endswith(".py")}
+        listed = set(outcome.opened) - packages - {WORKING_DIRECTORY}
+        used = {NAMES, *outcome.opened, *outcome.changed}
+        return outcome, {path: digests[path] for path in digests if path in used or posixpath.dirname(path) in listed}
 
 
 def _failure(command: str, outcome: Outcome) -> str:
@@ -173,9 +179,9 @@ class _Code:
         self._results[name] = Layer(entry.blobs[0], entry.facts["diff_id"])
         self._is_overridden |= entry.facts["overrides"]
 
-    def stack(self, owner: int = 0) -> Stack:
+    def stack(self, step_user: int | None = None) -> Stack:
         """Put the code on top if that hides no result. Nodes then keep the results unpacked when it changes. Blocks."""
-        code = write_layer(self.members, self._scratch, owner)
+        code = write_layer(self.members, self._scratch, step_user)
         layers = {"code": code, **self._results} if self._is_overridden else {**self._results, "code": code}
         return self._lower.with_layers(**layers)
 

@@ -96,6 +96,17 @@ async def test_commands_run_again_when_a_link_leads_elsewhere(build, project, ru
         assert (await build(settings={"commands": ["cat link >out"]})).added[-2] == {"app/out": target}
 
 
+async def test_a_tool_that_compares_times_replaces_old_output(build, project, runs):
+    write_files(project, {"requirements.txt": "", "in/a": "1", "out/a": "1", "app.py": "", "README": ""})
+    settings = {"commands": ["for file in in/*; do [ $file -nt out/a ] && cp $file out; done; ls; cat out/a >seen"]}
+    for text, seconds in (("1", -60), ("2", 60)):
+        (project / "in/a").write_text(text)
+        os.utime(project / "in/a", (0, (project / "out/a").stat().st_mtime + seconds))
+        assert text in [files.get("app/seen", "") for files in (await build(settings=settings)).added]
+    await build({"app.py": "edited", "README": "edited"}, settings=settings)
+    assert len(runs) == 2
+
+
 async def test_a_change_to_the_code_itself_lies_above_it(build, runs):
     settings = {"commands": ["mv a.txt b.txt; rm -r old"]}
     await build({"requirements.txt": "", "a.txt": "1", "old/x": ""}, settings=settings)

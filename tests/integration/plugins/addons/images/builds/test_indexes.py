@@ -36,7 +36,9 @@ def index(tmp_path, monkeypatch):
     with ThreadingHTTPServer(("127.0.0.1", 0), partial(WithPassword, directory=tmp_path / "index")) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         (tmp_path / "empty").mkdir()
-        (tmp_path / "uv.toml").write_text(f'index-url = "{(tmp_path / "empty").as_uri()}"')
+        (tmp_path / "uv.toml").write_text("")
+        monkeypatch.setenv("PIP_INDEX_URL", (tmp_path / "empty").as_uri())
+        monkeypatch.setenv("HTTPS_PROXY", "http://127.0.0.1:1")  # no request leaves this machine
         yield f"http://127.0.0.1:{server.server_port}"
         server.shutdown()
 
@@ -62,8 +64,11 @@ async def test_a_variable_chooses_the_index(build, index, reported, monkeypatch,
 
 async def test_files_with_credentials_stay_out_of_the_image(build, project, index, reported, monkeypatch):
     text = f"[global]\nindex-url = {with_password(index)}\nfind-links = /missing\n"
+    monkeypatch.delenv("PIP_INDEX_URL")
     monkeypatch.setenv("PIP_CONFIG_FILE", str(project / "my.conf"))
-    others = dict.fromkeys((".netrc", ".pypirc", "pip.conf", "pdm.toml", "deploy/uv.toml"), PASSWORD)
+    others = dict.fromkeys(
+        (".netrc", ".pypirc", "pip.conf", "pdm.toml", "poetry.toml", ".git-credentials", "deploy/uv.toml"), PASSWORD
+    )
     assert_has_only_the_package(await build({"requirements.txt": "private", "my.conf": text, **others}), reported)
     with pytest.raises(BuildError, match=r"my\.conf is not a valid configuration of pip; correct it$"):
         await build({"my.conf": PASSWORD})
@@ -78,12 +83,38 @@ async def test_a_locked_project_gets_the_credentials_of_a_named_index(build, pro
     assert_has_only_the_package(await build(), reported)
 
 
-def test_pips_index_yields_to_uvs_and_to_the_projects(monkeypatch):
+async def test_a_password_in_the_project_is_reported_and_a_variable_replaces_it(build, index, reported, monkeypatch):
+    await build({"requirements.txt": f"--index-url {with_password(index)}\nprivate"})
+    assert "requirements.txt has a password in a URL" in reported[0]
+    reported.clear()
+    monkeypatch.setenv("SECRET", PASSWORD)
+    text = f"--index-url {with_password(index)}\nprivate==1".replace(PASSWORD, "${SECRET}")
+    assert_has_only_the_package(await build({"requirements.txt": text}), reported)
+    assert not any("warning" in line for line in reported)
+
+
+async def test_pips_extra_index_does_not_hide_the_wheels_of_the_other(build, index, tmp_path, monkeypatch):
+    (tmp_path / "empty/private").mkdir()
+    wheel = write_wheel(tmp_path / "empty/private", "private", "1", tag="cp311-cp311-manylinux_2_17_x86_64")
+    (tmp_path / "empty/private/index.html").write_text(f'<a href="{wheel.name}">{wheel.name}</a>')
+    monkeypatch.setenv("PIP_EXTRA_INDEX_URL", (tmp_path / "empty").as_uri())
+    monkeypatch.setenv("PIP_INDEX_URL", with_password(index))
+    assert (await build({"requirements.txt": "private==1"})).installed == {"private-1"}
+
+
+def test_pips_indexes_yield_to_uvs_and_to_the_projects(monkeypatch, tmp_path):
+    """Otherwise pip's way of searching all indexes would let a public package replace a private one."""
+    names = {"UV_INDEX_URL", "UV_EXTRA_INDEX_URL", "UV_INDEX_STRATEGY"}
     monkeypatch.setenv("PIP_INDEX_URL", "https://pip.example.com")
-    assert index_variables(["flask"])["UV_INDEX_URL"] == "https://pip.example.com"
-    assert "UV_INDEX_URL" not in index_variables(["flask\n--index-url https://own.example.com"])
-    monkeypatch.setenv("UV_DEFAULT_INDEX", "https://uv.example.com")
-    assert "UV_INDEX_URL" not in index_variables()
+    monkeypatch.setenv("PIP_EXTRA_INDEX_URL", "https://extra.example.com")
+    assert names <= index_variables(["flask"]).keys()
+    for text in ("flask\n--index-url https://own.example.com", "[[tool.uv.index]]"):
+        assert names.isdisjoint(index_variables([text]))
+    with monkeypatch.context() as changed:
+        changed.setenv("UV_INDEX", "https://uv.example.com")
+        assert names.isdisjoint(index_variables())
+    (tmp_path / "uv.toml").write_text("[[index]]")
+    assert names.isdisjoint(index_variables())
 
 
 def test_a_source_archive_is_fetched_with_the_password_of_its_own_host(index, tmp_path, monkeypatch):

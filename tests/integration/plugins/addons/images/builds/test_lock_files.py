@@ -85,7 +85,8 @@ async def test_an_export_is_verified_by_its_hashes(build, digest, tmp_path, monk
     ):
         await build({"poetry.lock": f"tool==1 --hash=sha256:{digest}"})
     monkeypatch.setenv("PATH", str(tmp_path / "bin"))
-    assert (await build()).installed == {"tool-1"}
+    # Poetry's own table can overrule the standard one.
+    assert (await build({"pyproject.toml": PROJECT.format('"tool>1"')})).installed == {"tool-1"}
     with pytest.raises(BuildError, match="Hash mismatch"):
         await build({"poetry.lock": f"tool==2 --hash=sha256:{digest}"})
 

@@ -1,5 +1,6 @@
 """What a built image contains, and what its cache keeps."""
 
+import errno
 import hashlib
 import os
 import shutil
@@ -170,6 +171,7 @@ async def test_a_large_package_keeps_its_own_layer_when_others_change(build, whe
     [
         ("\ufeffworker: echo no\r\nweb: echo 0.0.0.0:$PORT\r\n", {}, "0.0.0.0:8000\n"),
         ("# web: echo no\nweb: echo one; echo two && echo $PORT", {"PORT": "81"}, "one\ntwo\n81\n"),
+        ("web: poetry run echo one && uv run --frozen echo two", {}, "one\ntwo\n"),
         ("release: echo no\nworker: A=b /bin/sh -c 'echo $A'", {}, "b\n"),
     ],
 )
@@ -244,6 +246,12 @@ async def test_a_directory_with_one_script_is_built_from_its_lock(build, project
 async def test_a_project_that_cannot_be_built_is_explained(build, files, message):
     with pytest.raises(BuildError, match=message):
         await build(files)
+
+
+async def test_a_full_disk_names_the_cache(build, monkeypatch):
+    monkeypatch.setattr(environment, "write_layer", mock.Mock(side_effect=OSError(errno.ENOSPC, "No space")))
+    with pytest.raises(BuildError, match=f"No space; free some for {cache.default_directory()}"):
+        await build({"requirements.txt": ""})
 
 
 async def test_a_base_image_is_pulled_once_and_again_on_request(build):

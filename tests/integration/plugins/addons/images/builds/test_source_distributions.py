@@ -156,7 +156,9 @@ async def test_without_a_container_the_error_names_the_ways_out(build, wheels):
         await build({"requirements.txt": "psycopg2"})
 
 
-async def test_the_default_base_image_gets_a_version_that_has_the_wheels(build, wheels, tmp_path, monkeypatch):
+async def test_the_default_base_image_gets_a_version_that_has_the_wheels(
+    build, wheels, reported, tmp_path, monkeypatch
+):
     fetched, fetch = [], Bases.fetch
 
     def from_archive(bases, name, machine, *, pull):
@@ -168,7 +170,8 @@ async def test_the_default_base_image_gets_a_version_that_has_the_wheels(build, 
     write_sdist(wheels, "old", "1", build=COMPILE)
     write_wheel(wheels, "old", "1", tag="cp311-cp311-manylinux_2_28_x86_64")
     for _ in range(2):
-        assert (await build({"requirements.txt": "old==1"}, base="")).installed == {"old-1"}
+        assert (await build({"requirements.txt": "old==1", "runtime.txt": ""}, base="")).installed == {"old-1"}
+    assert "runtime.txt is not read" in reported[0]
     assert fetched == ["python:3.13-slim", "python:3.11-slim", "python:3.11-slim"]
     with pytest.raises(BuildError, match=r"use Python 3\.11"):
         await build({".python-version": "3.12"}, base="")

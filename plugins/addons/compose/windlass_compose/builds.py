@@ -12,6 +12,7 @@ from typing import Any
 from windlass.client import Client
 from windlass.errors import ApiError, NotFoundError, WindlassError
 from windlass_compose.loading import ComposeError, Project
+from windlass_compose.survey.inspection import Inspection
 from windlass_images.public import Builder, Image, PushedReference, PythonBuild, archive_path, image_name, push_image
 
 Table = Mapping[str, Any]
@@ -34,7 +35,7 @@ MAPPING_OPTIONS = {"args": "--build-arg", "labels": "--label"}
 SWITCHES = {"no_cache": "--no-cache", "pull": "--pull", "privileged": "--allow=security.insecure"}
 
 
-async def build_images(
+async def build_images(  # noqa: PLR0913 - most by keyword
     project: Project,
     client: Client | None,
     namespace: str,
@@ -42,12 +43,13 @@ async def build_images(
     push: bool,
     report: Callable[[str], None],
     skipped: Mapping[str, str] | None = None,
+    inspections: dict[str, Inspection] | None = None,
 ) -> dict[str, str]:
     """Build the services that have `build`, and return a reference by digest for each service that runs such an image.
 
     Without `push`, the references are the same, but nothing in the cluster changes and `client` may be None. Nothing is
-    pushed unless all builds succeed. `skipped` has references that take the place of builds. Raises ComposeError and
-    ApiError.
+    pushed unless all builds succeed. `skipped` has references that take the place of builds. `inspections` receives
+    what each built image declares, by its reference. Raises ComposeError and ApiError.
     """
     model = project.model
     services = model["services"]
@@ -60,6 +62,8 @@ async def build_images(
             name: str(PushedReference(namespace, image_name(name), digest=image.digest))
             for name, image in built.items()
         }
+        if inspections is not None:
+            inspections |= {references[name]: _inspect(image, references[name]) for name, image in built.items()}
         if push:
             assert client is not None
             for name, image in built.items():
@@ -68,6 +72,13 @@ async def build_images(
     by_image = {_tagged(_local_name(model, name)): references[name] for name in names}
     users = {name: by_image.get(_tagged(service.get("image", ""))) for name, service in services.items()}
     return {name: reference for name, reference in users.items() if reference} | references
+
+
+def _inspect(image: Image, reference: str) -> Inspection:
+    """Return what a node would report. That saves every redeployment a pod."""
+    config = json.loads(image.blobs[0].path.read_bytes()).get("config") or {}
+    description = {"Config": {key: value for key, value in config.items() if value}, "RepoDigests": [reference]}
+    return Inspection(id=image.blobs[0].digest, description=description)
 
 
 async def last_build(client: Client, namespace: str, service: str) -> str:

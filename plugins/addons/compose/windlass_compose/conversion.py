@@ -16,6 +16,7 @@ from windlass_compose.local_files import LocalFiles
 from windlass_compose.markers import VOLUME_LABEL
 from windlass_compose.origin import origin_of
 from windlass_compose.survey.images import pull_images, resolve_images, services_in
+from windlass_compose.survey.inspection import Inspection
 from windlass_compose.survey.ports import read_host_ports
 from windlass_compose.survey.project import survey_project
 from windlass_compose.translation import (
@@ -80,10 +81,11 @@ class Converter:
         self._check_builder()
         if images or not survey.deployed.workloads:
             await self._prepare_namespace(conversion)
+        built: dict[str, Inspection] = {}
         if images:
-            images = await self._build(reused or {})
+            images = await self._build(reused or {}, built)
             translation = self._translate(survey, images)
-        survey, unknown = await self._with_images(survey, translation)
+        survey, unknown = await self._with_images(survey, translation, built)
         translation = self._translate(survey, images)
         located = (_located(self.project, warning) for warning in (*unknown, *translation.warnings))
         conversion = replace(conversion, objects=translation.manifests, warnings=[*self.project.warnings, *located])
@@ -94,7 +96,7 @@ class Converter:
         self._check_builder()
         namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": self._namespace}}
         await self._prepare_namespace(self._conversion([namespace]))
-        await self._build({})
+        await self._build({}, {})
 
     async def pull(self) -> None:
         """Pull the images on their nodes. Services with `build` are skipped. Raises WindlassError."""
@@ -149,7 +151,9 @@ class Converter:
         )
         return replace(survey, ports=ports)
 
-    async def _with_images(self, survey: Survey, preliminary: Translation) -> tuple[Survey, list[str]]:
+    async def _with_images(
+        self, survey: Survey, preliminary: Translation, built: Mapping[str, Inspection]
+    ) -> tuple[Survey, list[str]]:
         """Return the complete survey, and warnings. If the manifests will be applied, their images are pulled."""
         request, names = self.request, list(self.project.model["services"])
         renewed = request.options.get("renew-anon-volumes", ())
@@ -158,7 +162,8 @@ class Converter:
         services = services_in(preliminary.manifests, names, survey.deployed)
         applied = [service for service in services if not self.only or service.name in self.only]
         if request.may_write and request.client is not None:
-            await pull_images(request, self._namespace, applied, survey.deployed, request.options.get("pull", [""])[-1])
+            policy = request.options.get("pull", [""])[-1]
+            await pull_images(request, self._namespace, applied, survey.deployed, policy, built)
         images, warnings = resolve_images(services, applied)
         renewed = [service.name for service in applied if "*" in renewed or service.name in renewed]
         return replace(survey, images=images, renewed=renewed, is_preliminary=False), warnings
@@ -167,7 +172,7 @@ class Converter:
         if self._unbuilt and find_spec("windlass_images") is None:
             raise ComposeError(_located(self.project, f"services.{next(iter(self._unbuilt))}.build: {NEEDS_IMAGES}"))
 
-    async def _build(self, reused: Mapping[str, str]) -> dict[str, str]:
+    async def _build(self, reused: Mapping[str, str], built: dict[str, Inspection]) -> dict[str, str]:
         from windlass_compose.builds import build_images  # noqa: PLC0415 - the API server never builds
 
         request = self.request
@@ -181,6 +186,7 @@ class Converter:
             push=request.may_write,
             report=request.report,
             skipped=skipped,
+            inspections=built,
         )
 
     def _apply_set(self, conversion: Conversion) -> ApplySet:

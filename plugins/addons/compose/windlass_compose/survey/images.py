@@ -64,9 +64,17 @@ def services_in(manifests: Sequence[Obj], names: Sequence[str], deployed: Deploy
 
 
 async def pull_images(
-    request: FormatRequest, namespace: str, services: Sequence[Service], deployed: Deployed, policy: str
+    request: FormatRequest,
+    namespace: str,
+    services: Sequence[Service],
+    deployed: Deployed,
+    policy: str,
+    built: Mapping[str, Inspection] | None = None,
 ) -> None:
-    """Fill in the services' `pods` and `inspections`. `policy` overrides their own. Raises ComposeError and ApiError."""
+    """Fill in the services' `pods` and `inspections`. Raises ComposeError and ApiError.
+
+    `policy` overrides the services' own. No node has to inspect the images that were just `built`.
+    """
     assert request.client is not None
     if policy and policy not in PULL_POLICIES:
         raise ComposeError(f"the option pull must be one of {', '.join(PULL_POLICIES)}")
@@ -80,11 +88,12 @@ async def pull_images(
         for own_policy in [container.get("imagePullPolicy", "IfNotPresent")]
         for placement in _placements(service, deployed)
     ]
-    specs = {json.dumps(spec): spec for _, _, spec in wanted}
-    results = await inspect_images(request.client, namespace, specs, request.report)
+    built = built or {}
+    specs = {json.dumps(spec): spec for _, container, spec in wanted if container["image"] not in built}
+    results = await inspect_images(request.client, namespace, specs, request.report) if specs else {}
     errors = []
     for service, container, spec in wanted:
-        result = results[json.dumps(spec)]
+        result = built.get(container["image"]) or results[json.dumps(spec)]
         if result.has_failed:
             errors.append(
                 f"services.{service.name}.image: node {result.node} cannot pull {container['image']}: {result.problem}"

@@ -167,6 +167,17 @@ def test_up_reuses_the_last_build(project, tmp_path, monkeypatch):
     assert deployed("up -d --build") != rebuilt
 
 
+def test_no_node_has_to_inspect_an_image_that_was_just_built(project, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setattr("windlass_compose.survey.images.inspect_images", None)
+    (tmp_path / "base.tar").write_bytes(docker_archive(python_base(Volumes={"/data": {}}, ExposedPorts=None)))
+    write("requirements.txt", "")
+    write("compose.yaml", "services: {web: {scale: 0, build: {context: ., x-windlass: {base: ../base.tar}}}}")
+    compose("up -d")
+    mounts = "jsonpath={.spec.template.spec.containers[0].volumeMounts[*].mountPath}"
+    assert run("get", "deployment/web", "-n", project, "-o", mounts) == ["/data"]
+
+
 def test_run_has_a_pod_that_is_not_the_services(project, cluster):  # noqa: F811
     name = compose("run -d --no-deps -u 7 -w /tmp --entrypoint sh my_db -c $HOME").strip()
     pod = cluster.get("pods", name, project)

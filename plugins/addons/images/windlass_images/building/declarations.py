@@ -9,7 +9,7 @@ from enum import Enum, auto
 from pathlib import Path
 
 from windlass_images.building.errors import BuildError, Report
-from windlass_images.building.installing.indexes import RESOLVER_VARIABLES, index_variables
+from windlass_images.building.indexes import RESOLVER_VARIABLES, index_variables
 from windlass_images.building.packages import PYPROJECT, Document, Package
 from windlass_images.building.scripts import find_script, inline_metadata, script_project
 from windlass_images.building.settings import Settings

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass_images.building.errors import BuildError
-from windlass_images.building.installing.indexes import index_variables
+from windlass_images.building.indexes import index_variables
 from windlass_images.building.layers import write_layer
 from windlass_images.building.running import OWN_DIRECTORY, Step
 from windlass_images.building.running.steps import APT, Steps

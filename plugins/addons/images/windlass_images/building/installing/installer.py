@@ -15,9 +15,9 @@ import tomli_w
 
 from windlass_images.building.declarations import PYLOCK, UV_LOCK, Declaration, Format
 from windlass_images.building.errors import BuildError, Report
+from windlass_images.building.indexes import AS_PIP, index_variables
 from windlass_images.building.installing import requirements
 from windlass_images.building.installing.exporting import export_lock
-from windlass_images.building.installing.indexes import AS_PIP, index_variables
 from windlass_images.building.installing.uv import Uv, UvError, target_options, uv_platform
 from windlass_images.building.interpreter import Interpreter
 from windlass_images.building.packages import Document, Package, normalized

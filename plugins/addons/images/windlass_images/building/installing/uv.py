@@ -12,7 +12,7 @@ from typing import Self
 from uv import find_uv_bin
 
 from windlass_images.building.errors import BuildError, Report
-from windlass_images.building.installing.indexes import TRUE
+from windlass_images.building.indexes import TRUE
 from windlass_images.building.interpreter import Interpreter
 
 UV_SECONDS = 3600

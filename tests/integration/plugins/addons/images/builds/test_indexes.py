@@ -11,8 +11,8 @@ import pytest
 from tests.support.python_images import PROJECT, uv, write_files
 from tests.support.small_wheels import write_wheel
 from windlass_images.building.errors import BuildError
+from windlass_images.building.indexes import index_variables
 from windlass_images.building.installing.compiling import fetch_archive
-from windlass_images.building.installing.indexes import index_variables
 
 PASSWORD = "s3cr3t-of-the-index"
 

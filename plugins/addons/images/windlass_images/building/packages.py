@@ -4,7 +4,7 @@ They are installed in place, as with `pip install -e`, but without a build backe
 dependency layer, and takes no time.
 """
 
-import os
+import glob
 import posixpath
 import re
 import tomllib
@@ -87,12 +87,17 @@ class Package:
     @cached_property
     def workspace(self) -> Path:
         """The root of the uv workspace around the directory, or else the directory. Local dependencies must be in it."""
-        for parent in self.directory.parents:
-            if "tool.uv.workspace" in read_text(parent / PYPROJECT):
-                members = Document.read(parent / PYPROJECT).get("tool.uv.workspace.members", list[str]())
-                if any(self.directory.match(os.path.normpath(parent / str(pattern))) for pattern in members):
+        for parent in self.directory.parents if (self.directory / PYPROJECT).is_file() else ():
+            if "workspace" in read_text(parent / PYPROJECT):  # another project's file need not be valid
+                root = Document.read(parent / PYPROJECT)
+                if self._is_listed(root, "members") and not self._is_listed(root, "exclude"):
                     return parent
         return self.directory
+
+    def _is_listed(self, root: Document, key: str) -> bool:
+        patterns = root.get(f"tool.uv.workspace.{key}", list[Any]())
+        found = (glob.glob(str(pattern), root_dir=root.path.parent, recursive=True) for pattern in patterns)  # noqa: PTH207
+        return any((root.path.parent / name).resolve() == self.directory for names in found for name in names)
 
     def _field(self, key: str, default: T) -> T:
         return self.pyproject.get(f"project.{key}", default) or self.pyproject.get(f"tool.poetry.{key}", default)

@@ -152,6 +152,14 @@ async def test_a_workspaces_other_members_are_added_if_they_are_needed(build, pr
         await build({"requirements.txt": "-e ../libs/part"}, directory=project / "no-member")
 
 
+@pytest.mark.parametrize(("name", "files"), [("excluded", {"pyproject.toml": ""}), ("no-project", {})])
+async def test_a_directory_that_is_no_member_does_not_use_the_workspaces_lock(build, project, name, files):
+    write_files(
+        project, {"pyproject.toml": 'tool.uv.workspace = {members = ["*"], exclude = ["excluded"]}', "uv.lock": ""}
+    )
+    assert (await build({"requirements.txt": "plain", **files}, directory=project / name)).installed == {"plain-1"}
+
+
 async def test_a_large_package_keeps_its_own_layer_when_others_change(build, wheels, monkeypatch):
     monkeypatch.setattr(environment, "LARGE_BYTES", 1000)
     write_wheel(wheels, "large", "1", plugin="#" * 1000)

@@ -62,6 +62,7 @@ def runs(monkeypatch, tmp_path):
             for member in source:
                 content = source.extractfile(member) if member.isfile() else None
                 member.name = f"/{member.name}".removeprefix(f"{root}/")
+                member.pax_headers = {}  # they repeat a long name
                 tar.addfile(member, content)
         return Outcome(**facts, last_line="", layer=writer.layer)
 

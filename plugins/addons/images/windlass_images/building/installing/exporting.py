@@ -41,25 +41,25 @@ def export_lock(declaration: Declaration, uv: Uv, scratch: Path) -> str:
     words = [*command.split(), *options]
     directory = _copy_for_pdm(lock, scratch) if lock.name == PDM_LOCK else lock.parent
     uv = replace(uv.without_constraints(), directory=directory)
-    exported: str | None
     try:
-        exported = uv.run("tool run", *tool.split(), *words, variables=VARIABLES)
-    except UvError as error:
-        exported = _export_with_own_tool(words, directory)
-        if exported is None:
-            raise BuildError(
-                f"cannot read {lock} with `{command}`; correct that, or export it to {REQUIREMENTS} yourself:\n{error}"
-            ) from error
+        try:
+            exported = uv.run("tool run", *tool.split(), *words, variables=VARIABLES)
+        except UvError:
+            if not shutil.which(words[0]):
+                raise
+            exported = _export_with_own_tool(words, directory)
+    except (UvError, OSError, subprocess.SubprocessError) as error:
+        raise BuildError(
+            f"cannot read {lock} with `{command}`; correct that, or export it to {REQUIREMENTS} yourself:\n"
+            f"{os.fsdecode(getattr(error, 'stderr', None) or str(error)).strip()}"
+        ) from error
     return _complete_for_pdm(exported, lock, scratch) if lock.name == PDM_LOCK else exported
 
 
-def _export_with_own_tool(command: list[str], directory: Path) -> str | None:
-    try:
-        done = subprocess.run(  # noqa: S603 - no shell
-            command, cwd=directory, env=os.environ | VARIABLES, capture_output=True, check=True, timeout=UV_SECONDS
-        )
-    except (OSError, subprocess.SubprocessError):
-        return None
+def _export_with_own_tool(command: list[str], directory: Path) -> str:
+    done = subprocess.run(  # noqa: S603 - no shell
+        command, cwd=directory, env=os.environ | VARIABLES, capture_output=True, check=True, timeout=UV_SECONDS
+    )
     return os.fsdecode(done.stdout)
 
 

@@ -89,6 +89,9 @@ async def test_an_export_is_verified_by_its_hashes(build, digest, tmp_path, monk
     assert (await build({"pyproject.toml": PROJECT.format('"tool>1"')})).installed == {"tool-1"}
     with pytest.raises(BuildError, match="Hash mismatch"):
         await build({"poetry.lock": f"tool==2 --hash=sha256:{digest}"})
+    write_files(tmp_path, {"bin/poetry": "#!/bin/sh\necho the lock is stale >&2; exit 1"})
+    with pytest.raises(BuildError, match="the lock is stale"):
+        await build()
 
 
 @pytest.mark.parametrize("lock", ["poetry.lock", "pdm.lock", "Pipfile.lock", "pylock.prod.toml", "pixi.lock"])

@@ -1,0 +1,1 @@
+"""Gives a person access to the cluster, and takes it away."""

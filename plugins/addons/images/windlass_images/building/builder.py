@@ -3,7 +3,7 @@
 import asyncio
 import os
 import posixpath
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -40,6 +40,10 @@ class PythonBuild:
     `script` names a file in `directory` for the image to run. `settings` override the keys of `[tool.windlass.build]`.
     Steps that need a container run in a pod of `namespace`, or else in the local Docker. If neither works, `is_preview`
     skips them. With `create_namespace`, such a step creates a missing namespace.
+
+    An image `for_any_command` has no command of its own, and every user can write to its code. `included` maps paths below
+    /app to files or directories that are sent in spite of ignore files. `on_code` gets the paths below /app of the local
+    files and directories that are sent. The default base image has the version `python` if the project accepts that.
     """
 
     directory: Path
@@ -52,6 +56,10 @@ class PythonBuild:
     namespace: str = ""
     create_namespace: bool = False
     is_preview: bool = False
+    for_any_command: bool = False
+    included: Mapping[str, Path] = field(default_factory=dict)
+    on_code: Callable[[Collection[str]], None] | None = None
+    python: str = ""
 
 
 async def build_python(build: PythonBuild, machine: str, bases: Bases, scratch: Path) -> Image:
@@ -63,7 +71,8 @@ class _Build:
     def __init__(self, build: PythonBuild, machine: str, bases: Bases, scratch: Path) -> None:
         self._build, self._machine, self._bases, self._scratch = build, machine, bases, scratch
         self._cache, self._report = bases.cache, bases.report
-        self._project = find_project(build.directory, build.script)
+        is_whole = build.for_any_command and not build.script
+        self._project = Package(build.directory) if is_whole else find_project(build.directory, build.script)
         self._settings = Settings.read(self._project.pyproject, build.settings)
         self._declaration = find_declaration(self._project, self._settings, self._report)
         self._fingerprint = fingerprint(self._declaration)
@@ -76,6 +85,8 @@ class _Build:
         stack = await self._steps.add_packages(base, list(packages))
         named = zip(dependencies.blobs, dependencies.facts["diff_ids"], strict=True)
         stack = stack.with_layers(**{name: Layer(blob, diff_id) for blob, (name, diff_id) in named})
+        if self._build.for_any_command:
+            return (await self._steps.add_code(stack, code, self._settings, WORKING_DIRECTORY)).image(self._scratch)
         stack = await self._steps.add_code(stack, code, self._settings)
         return stack.image(self._scratch, default_command(self._project, base.interpreter.shell, self._report))
 
@@ -95,7 +106,7 @@ class _Build:
             return base, await self._dependencies(base, ())
         from windlass_images.building.versions import python_versions  # noqa: PLC0415 - `packaging` is slow to import
 
-        untried = python_versions(self._declaration)
+        untried = sorted(python_versions(self._declaration), key=lambda version: version != self._build.python)
         if len(untried) > 1 and (runtime := self._project.directory / "runtime.txt").is_file():
             self._report(
                 f"warning: {runtime} is not read; to choose the version of Python, write it to .python-version"
@@ -148,6 +159,11 @@ class _Build:
         is_alone = self._build.script and project.pyproject.path.name != PYPROJECT  # its directory may be anything
         only = imported_names(project.directory / project.script) if is_alone else ()
         members = self._files(project.directory, WORKING_DIRECTORY, only)
+        for name, included in self._build.included.items():
+            location = posixpath.normpath(f"{WORKING_DIRECTORY}/{name}")
+            members |= self._files(included, location, ignores=False) if included.is_dir() else {location: included}
+        if self._build.on_code:
+            self._build.on_code({name.removeprefix(f"{WORKING_DIRECTORY}/") for name in members} - {WORKING_DIRECTORY})
         if project.script and f"{WORKING_DIRECTORY}/{project.script}" not in members:
             raise BuildError(f"the script {project.directory / project.script} is excluded by an ignore file")
         for path in local_packages:
@@ -162,10 +178,12 @@ class _Build:
             members |= Package(directory).installed_files(location, site_packages)
         return members | project.installed_files(WORKING_DIRECTORY, site_packages)
 
-    def _files(self, directory: Path, location: str, only: Collection[str] = ()) -> dict[str, Member]:
+    def _files(
+        self, directory: Path, location: str, only: Collection[str] = (), *, ignores: bool = True
+    ) -> dict[str, Member]:
         configurations = [Path(os.environ[name]) for name in CONFIGURATION_VARIABLES if os.environ.get(name)]
         excluded = {*self._build.excluded, self._cache.directory, *configurations}
         if isinstance(self._build.base, Path):
             excluded.add(self._build.base)
-        files = select_files(directory, excluded, self._report, only)
+        files = select_files(directory, excluded, self._report, only, ignores=ignores)
         return {location: Directory(), **{f"{location}/{name}": member for name, member in files.items()}}

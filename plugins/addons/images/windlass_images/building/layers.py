@@ -41,15 +41,18 @@ Member = Path | Directory | Link | Generated
 """A path stands for a copy of that regular file."""
 
 
-def write_layer(members: Mapping[str, Member], directory: Path, step_user: int | None = None) -> Layer:
+def write_layer(
+    members: Mapping[str, Member], directory: Path, step_user: int | None = None, writable: str = ""
+) -> Layer:
     """Write a layer to a directory of blobs. The keys are absolute paths in the image.
 
     A layer for a step belongs to `step_user`. It keeps the times of files, by which tools such as make find old output.
     Python modules do not keep theirs, so that bytecode from the step is valid in the final image.
+    Every user can write to what is at or below the path `writable`.
     """
     writer = LayerWriter(directory)
     with writer.opened() as stream:
-        _write_tar(members, stream, step_user)
+        _write_tar(members, stream, step_user, writable)
     return writer.layer
 
 
@@ -61,7 +64,7 @@ def diff_id_of(members: Mapping[str, Member]) -> str:
     return stream.digest
 
 
-def _write_tar(members: Mapping[str, Member], stream: IO[bytes], step_user: int | None) -> None:
+def _write_tar(members: Mapping[str, Member], stream: IO[bytes], step_user: int | None, writable: str = "") -> None:
     complete = dict(members)
     for name in members:
         parent = posixpath.dirname(name)
@@ -70,14 +73,15 @@ def _write_tar(members: Mapping[str, Member], stream: IO[bytes], step_user: int 
             parent = posixpath.dirname(parent)
     with tarfile.open(fileobj=stream, mode="w", encoding="utf-8") as tar:
         for name in sorted(complete):
-            _add(tar, name, complete[name], step_user)
+            is_writable = writable and f"{name}/".startswith(f"{writable}/")
+            _add(tar, name, complete[name], step_user, 0o022 if is_writable else 0)
 
 
-def _add(tar: tarfile.TarFile, name: str, member: Member, step_user: int | None) -> None:
+def _add(tar: tarfile.TarFile, name: str, member: Member, step_user: int | None, added_mode: int) -> None:
     info = tarfile.TarInfo(name.removeprefix("/"))
     info.uid = info.gid = step_user or 0
     info.mtime = MTIME
-    info.mode = 0o755
+    info.mode = 0o755 | added_mode
     match member:
         case Directory():
             info.type = tarfile.DIRTYPE
@@ -88,7 +92,7 @@ def _add(tar: tarfile.TarFile, name: str, member: Member, step_user: int | None)
             tar.addfile(info)
         case Generated(content, is_executable):
             info.size = len(content)
-            info.mode = 0o755 if is_executable else 0o644
+            info.mode = (0o755 if is_executable else 0o644) | added_mode
             tar.addfile(info, io.BytesIO(content))
         case Path():
             # The file may have become a symlink since it was selected.
@@ -97,5 +101,5 @@ def _add(tar: tarfile.TarFile, name: str, member: Member, step_user: int | None)
                 info.size = status.st_size
                 if step_user is not None and not name.endswith(".py"):
                     info.mtime = max(int(status.st_mtime), MTIME)
-                info.mode = 0o755 if status.st_mode & stat.S_IXUSR else 0o644
+                info.mode = (0o755 if status.st_mode & stat.S_IXUSR else 0o644) | added_mode
                 tar.addfile(info, file)

@@ -40,15 +40,15 @@ def read_text(path: Path) -> str:
 
 
 def select_files(
-    root: Path, excluded: Collection[Path], report: Report, only: Collection[str] = ()
+    root: Path, excluded: Collection[Path], report: Report, only: Collection[str] = (), *, ignores: bool = True
 ) -> dict[str, Member]:
     """Return the members of the code layer by their paths in `root`, which is resolved.
 
     The files and directories in `excluded` are left out under every name that they have. With `only`, so is everything
-    else in `root`.
+    else in `root`. Without `ignores`, `.gitignore` and `.dockerignore` have no effect.
     """
-    prefix, outer_rules = _enclosing_rules(root, report)
-    walk = _Walk(root, prefix, excluded, report)
+    prefix, outer_rules = _enclosing_rules(root, report) if ignores else ((), [])
+    walk = _Walk(root, prefix, excluded, report, ignores=ignores)
     return dict(walk.members_of((), outer_rules, only))
 
 
@@ -86,12 +86,13 @@ def _enclosing_rules(root: Path, report: Report) -> tuple[Parts, list[GitRules]]
 class _Walk:
     """One pass over a project. It never enters a symlink."""
 
-    def __init__(self, root: Path, prefix: Parts, excluded: Collection[Path], report: Report) -> None:
+    def __init__(self, root: Path, prefix: Parts, excluded: Collection[Path], report: Report, *, ignores: bool) -> None:
         self._root = root
         self._prefix = prefix
         self._excluded = set(_identities(excluded))
         self._report = report
-        self._docker = DockerRules(read_text(root / ".dockerignore"))
+        self._ignores = ignores
+        self._docker = DockerRules(read_text(root / ".dockerignore") if ignores else "")
         self._file_count = 0
         self._total_bytes = 0
 
@@ -101,7 +102,7 @@ class _Walk:
         directory = self._root.joinpath(*parent)
         if len(parent) > MAX_DEPTH:
             raise BuildError(f"{directory} is more than {MAX_DEPTH} levels deep; add it to .dockerignore")
-        own = _read_gitignore(directory, self._report)
+        own = _read_gitignore(directory, self._report) if self._ignores else b""
         rules = [*outer_rules, GitRules(own, len(self._prefix) + len(parent))] if own else outer_rules
         with os.scandir(directory) as listing:
             entries = [entry for entry in listing if not only or entry.name in only]

@@ -78,9 +78,9 @@ class Steps:
             self._skip(error)
             return base
 
-    async def add_code(self, lower: Stack, code: Mapping[str, Member], settings: Settings) -> Stack:
+    async def add_code(self, lower: Stack, code: Mapping[str, Member], settings: Settings, writable: str = "") -> Stack:
         """Return the complete image: the code, and the results of the project's commands and of collectstatic."""
-        project = _Code(lower, code, self.scratch)
+        project = _Code(lower, code, self.scratch, writable)
         if settings.commands:
             try:
                 await self._run_commands(settings.commands, project)
@@ -153,12 +153,13 @@ def _failure(command: str, outcome: Outcome) -> str:
 class _Code:
     """The code layer, and the results of the steps on it."""
 
-    def __init__(self, lower: Stack, members: Mapping[str, Member], scratch: Path) -> None:
+    def __init__(self, lower: Stack, members: Mapping[str, Member], scratch: Path, writable: str) -> None:
         self.members = members
         self._lower = lower
         self._results: dict[str, Layer] = {}
         self._is_overridden = False
         self._scratch = scratch
+        self._writable = writable
 
     def key(self, step: Step, members: Mapping[str, Member]) -> object:
         """Return the key of a step that sees the layers so far, and depends on the names of some members."""
@@ -181,7 +182,7 @@ class _Code:
 
     def stack(self, step_user: int | None = None) -> Stack:
         """Put the code on top if that hides no result. Nodes then keep the results unpacked when it changes. Blocks."""
-        code = write_layer(self.members, self._scratch, step_user)
+        code = write_layer(self.members, self._scratch, step_user, self._writable)
         layers = {"code": code, **self._results} if self._is_overridden else {**self._results, "code": code}
         return self._lower.with_layers(**layers)
 

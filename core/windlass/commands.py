@@ -19,17 +19,20 @@ from windlass.config import load_config
 from windlass.errors import PluginError
 
 if TYPE_CHECKING:
-    from windlass.cli.toolkit.command import all_namespaces_option, scoped_command
+    from windlass.cli.toolkit.command import ScopedCommand, all_namespaces_option, scoped_command
     from windlass.cli.toolkit.completion import complete_targets
     from windlass.cli.toolkit.scope import Scope
+    from windlass.cli.toolkit.tables import Columns
     from windlass.cli.toolkit.targets import Target, parse_targets
     from windlass.plugin.loading.manager import PluginManager
 
 __all__ = [
+    "Columns",
     "Connection",
     "DataDir",
     "PluginManager",
     "Scope",
+    "ScopedCommand",
     "Seconds",
     "Target",
     "all_namespaces_option",
@@ -52,9 +55,10 @@ __all__ = [
 ]
 # The plugin loader would add a quarter to the start of a command that only calls the API.
 _MODULES = {
-    "cli.toolkit.command": "all_namespaces_option scoped_command",
+    "cli.toolkit.command": "ScopedCommand all_namespaces_option scoped_command",
     "cli.toolkit.completion": "complete_targets",
     "cli.toolkit.scope": "Scope",
+    "cli.toolkit.tables": "Columns",
     "cli.toolkit.targets": "Target parse_targets",
     "plugin.loading.manager": "PluginManager",
 }

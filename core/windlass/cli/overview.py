@@ -24,7 +24,7 @@ CORE_ALONE = "Run an orchestrator on the core of Windlass. Pods, Nodes and their
 WHOLE_COMMANDS = """
     backup compose config convert cordon create dashboard demote describe diff doctor drain erase-history exec explain hello
     history host hostagent images ingress join logs port-forward recover remove replay reset-identity restore rollout
-    rotate-ca scale service token top uncordon upgrade usage volumes why
+    rotate-ca run runs scale service token top uncordon upgrade usage users volumes why
 """
 """The commands that core alone lacks."""
 SYNONYMS = {

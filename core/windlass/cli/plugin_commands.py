@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import click
 
+from windlass.cli.kubectl.spelling import split_leading_options
 from windlass.cli.local.datadir import DataDir, default_data_dir
 from windlass.cli.local.recall import recorded_options
 from windlass.cli.own_commands import Command
@@ -174,7 +175,16 @@ def _load(config: PluginsConfig) -> dict[str, Found]:
 
 
 def _values(arguments: Sequence[str], option: str) -> list[str]:
-    ends = ("--", "exec", "run") if "compose" in arguments[:1] else ("--",)
-    own = takewhile(lambda word: word not in ends, arguments)  # what follows is another program's command line
-    words = [part for word in own for part in (word.split("=", 1) if word.startswith(f"{option}=") else [word])]
+    leading, rest = split_leading_options(list(arguments))
+    ends = ("--", "exec", "run") if "compose" in rest[:1] else ("--",)
+    own = list(takewhile(lambda word: word not in ends, rest))  # what follows is another program's command line
+    if "run" in own[:1]:
+        own = [word for _, word in takewhile(lambda pair: not _begins_program(*pair), pairwise(own))]
+    words = [
+        part for word in leading + own for part in (word.split("=", 1) if word.startswith(f"{option}=") else [word])
+    ]
     return [value for name, value in pairwise(words) if name == option]
+
+
+def _begins_program(previous: str, word: str) -> bool:
+    return word == "-m" or word.endswith(".py") or not (word.startswith("-") or previous.startswith("-"))

@@ -76,7 +76,8 @@ class Kubeconfig:
         name = context or next(current, "")
         if not name:
             raise ConfigError(f"{self._description}: current-context is not set")
-        self._context = self._entry("contexts", name).settings
+        self._context_entry = self._entry("contexts", name)
+        self._context = self._context_entry.settings
         self._cluster = self._entry("clusters", self._context.get("cluster"))
         self._other_server = ""
 
@@ -100,6 +101,10 @@ class Kubeconfig:
     def namespace(self) -> str:
         """The context's default namespace, or ''."""
         return str(self._context.get("namespace") or "")
+
+    def extension(self, name: str) -> object:
+        """Return the value of an entry in the context's `extensions`, or None."""
+        return self._context_entry.extension(name)
 
     @property
     def server(self) -> str:

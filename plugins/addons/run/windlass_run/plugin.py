@@ -1,9 +1,11 @@
 """The built-in plugin `windlass-run`. Every process loads this module, so it imports the others when they are used."""
 
 from collections.abc import Sequence
+from pkgutil import resolve_name
+from typing import Any
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
-from windlass import CommandRegistration, hookimpl
+from windlass import CommandRegistration, DriverContext, DriverRegistration, hookimpl
 from windlass_run.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
@@ -11,5 +13,15 @@ windlass_hookspec_versions = (1,)
 
 @hookimpl
 def register_commands() -> Sequence[CommandRegistration]:
-    """Register the commands."""
+    """Register `run` and `runs`."""
     return COMMANDS
+
+
+def _build_admission(_context: DriverContext) -> Any:
+    return resolve_name("windlass_run.admission:RunOutput")()
+
+
+@hookimpl
+def register_admission_plugins() -> Sequence[DriverRegistration]:
+    """Register the plugin that keeps the output of deleted pods."""
+    return [DriverRegistration("RunOutput", _build_admission, "keeps the output of a run's deleted pods")]

@@ -11,6 +11,8 @@ from windlass_cli.logs.sources import Source
 COLOURS = ("cyan", "green", "yellow", "magenta", "blue")
 DECORATION = re.compile(r"\x1b\[[0-9;]*m|\r?\n\Z")
 """A program's own colours, which the filter would show as escapes, and the end of the line."""
+REDRAWING = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|\A.*\r(?=[^\r\n])|\r?\n\Z")
+"""The same, and also cursor movements and the text that a progress bar has overwritten."""
 
 
 class Labelled(Protocol):
@@ -22,9 +24,10 @@ class Labelled(Protocol):
 
 
 class Printer:
-    """Prints lines. `timestamps` is whether the user wants to see them."""
+    """Prints lines. `timestamps` is whether the user wants to see them. With `redraws`, a terminal gets a line's last state."""
 
-    def __init__(self, *, prefixes: bool, timestamps: bool, colours: bool = True) -> None:
+    def __init__(self, *, prefixes: bool, timestamps: bool, colours: bool = True, redraws: bool = False) -> None:
+        self._hidden = REDRAWING if redraws else DECORATION
         self.timestamps = timestamps
         self.merged_until: dict[Source, bytes] = {}
         """The timestamp of each container's latest merged line, after which following continues."""
@@ -46,7 +49,7 @@ class Printer:
             prefix = source.prefix
         if self._is_terminal:
             styled = (prefix, self._colour(source)) if self._has_colours else prefix
-            echo_styled(styled, DECORATION.sub("", line.decode(errors="backslashreplace")))
+            echo_styled(styled, self._hidden.sub("", line.decode(errors="backslashreplace")))
         elif prefix:
             sys.stdout.buffer.write(prefix.encode() + line.removesuffix(b"\n") + b"\n")
         else:

@@ -18,7 +18,8 @@ from windlass_cli.logs.sources import Query
 class LogReader:
     """Prints the logs of the pods that `selector` matches. `params` are the API's, such as `tailLines`.
 
-    `prefixes` returns the containers to read of a pod, each with the text that begins its lines.
+    `prefixes` returns the containers to read of a pod, each with the text that begins its lines. With `redraws`,
+    a terminal shows only the last state of a line that a program has redrawn.
     """
 
     scope: Scope
@@ -27,6 +28,7 @@ class LogReader:
     params: Mapping[str, str]
     timestamps: bool = False
     colours: bool = True
+    redraws: bool = False
 
     def recorded(self) -> list[Obj]:
         """Return the pods that the history knows, newest first, each with its `record`. Without a history, there are none.
@@ -52,4 +54,4 @@ class LogReader:
 
     @cached_property
     def _printer(self) -> Printer:
-        return Printer(prefixes=True, timestamps=self.timestamps, colours=self.colours)
+        return Printer(prefixes=True, timestamps=self.timestamps, colours=self.colours, redraws=self.redraws)

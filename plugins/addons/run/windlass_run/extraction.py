@@ -1,0 +1,103 @@
+"""Unpacks a run's output. A pod wrote the archive, so no name in it and no link on either side is trusted. Blocks.
+
+Every path is opened one directory at a time, without following links. `tarfile`'s own filters resolve paths before
+they use them, and Debian 12's Python has none.
+"""
+
+import errno
+import os
+import secrets
+import shutil
+import tarfile
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import IO
+
+IN_THE_WAY = (errno.ELOOP, errno.ENOTDIR, errno.EISDIR, errno.ENOTEMPTY, errno.ENAMETOOLONG)
+
+
+@dataclass(slots=True)
+class Extraction:
+    """Writes below `directory`. `sizes` has the files by path, and `skipped` the paths that were left out, with the reason."""
+
+    directory: Path
+    sizes: dict[str, int] = field(default_factory=dict)
+    skipped: list[str] = field(default_factory=list)
+
+    def unpack(self, stream: IO[bytes], prefix: Sequence[str] = ()) -> None:
+        """Unpack an archive into a subdirectory. A file is replaced only by a whole one. Raises OSError and TarError."""
+        with tarfile.open(fileobj=stream, mode="r|") as archive:
+            for member in archive:
+                try:
+                    self._add(archive, member, prefix)
+                except ValueError as error:
+                    self.skipped.append(f"{member.name}: {error}")
+                except OSError as error:
+                    if error.errno not in IN_THE_WAY:
+                        raise
+                    self.skipped.append(f"{member.name}: a local file, directory or link is in its way")
+
+    def _add(self, archive: tarfile.TarFile, member: tarfile.TarInfo, prefix: Sequence[str]) -> None:
+        if not (own := _parts(member.name)) or own == ["lost+found"]:
+            return
+        *parents, name = parts = [*prefix, *own]
+        if member.isdir():
+            with self._opened(parts):
+                return
+        with self._opened(parents) as parent:
+            if member.isreg():
+                _replace(parent, name, lambda new: _copy(archive, member, parent, new))
+            elif member.issym():
+                _parts(member.linkname)
+                _replace(parent, name, lambda new: os.symlink(member.linkname, new, dir_fd=parent))
+            elif member.islnk() and "/".join(source := [*prefix, *_parts(member.linkname)]) in self.sizes:
+                with self._opened(source[:-1]) as other:
+                    places = {"src_dir_fd": other, "dst_dir_fd": parent}
+                    _replace(parent, name, lambda new: os.link(source[-1], new, follow_symlinks=False, **places))
+            else:
+                raise ValueError("it is not a regular file")
+        self.sizes["/".join(parts)] = member.size
+
+    @contextmanager
+    def _opened(self, parts: Sequence[str]) -> Iterator[int]:
+        """Yield the descriptor of a subdirectory, which is created if it is missing."""
+        self.directory.mkdir(parents=True, exist_ok=True)
+        descriptor = os.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            for name in parts:
+                with suppress(FileExistsError):
+                    os.mkdir(name, dir_fd=descriptor)
+                outer, descriptor = descriptor, os.open(name, os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=descriptor)
+                os.close(outer)
+            yield descriptor
+        finally:
+            os.close(descriptor)
+
+
+def _parts(name: str) -> list[str]:
+    parts = [part for part in name.split("/") if part not in ("", ".")]
+    if name.startswith("/") or ".." in parts:
+        raise ValueError("it may lead outside the directory")
+    return parts
+
+
+def _replace(parent: int, name: str, create: Callable[[str], None]) -> None:
+    new = f".windlass-{secrets.token_hex(8)}"
+    try:
+        create(new)
+        os.replace(new, name, src_dir_fd=parent, dst_dir_fd=parent)
+    finally:
+        with suppress(FileNotFoundError):
+            os.unlink(new, dir_fd=parent)
+
+
+def _copy(archive: tarfile.TarFile, member: tarfile.TarInfo, parent: int, name: str) -> None:
+    mode = member.mode & 0o777 | 0o600
+    source = archive.extractfile(member)
+    assert source is not None
+    with os.fdopen(os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode, dir_fd=parent), "wb") as file:
+        shutil.copyfileobj(source, file, 1 << 20)
+    with suppress(OverflowError, ValueError):  # programs find their latest checkpoint by it
+        os.utime(name, (member.mtime, member.mtime), dir_fd=parent, follow_symlinks=False)

@@ -1,0 +1,240 @@
+"""The objects of a run. Pure.
+
+Every run is an Indexed Job, also one with a single pod. That gives ranks and trials their numbers and host names, and it
+lets `cancel` stop the Job without deleting it.
+"""
+
+import base64
+import math
+import posixpath
+import re
+import shlex
+from collections.abc import Iterator, Sequence
+
+from windlass import ConfigError, Obj
+from windlass.objects import cpu_millis, random_suffix
+from windlass_kinds.objects.devices import SHARE_ANNOTATION, WHOLE_DEVICE
+from windlass_run import names
+from windlass_run.options import Options, Volume
+from windlass_run.programs import CODE, Package
+
+DAY_SECONDS = 24 * 3600
+KEEP_OUTPUT_SECONDS = 14 * DAY_SECONDS
+MAX_RESTARTS = 6
+"""A pod that is evicted for using too much of its node would otherwise restart forever."""
+MASTER_PORT = 29500
+HOME, SCRATCH = "/home/run", "/work"
+INDEX_PLACEHOLDER = "{index}"
+
+
+def new_name(stem: str) -> str:
+    """Return a name that is valid for a Service, and leaves room for the suffixes of pods and claims."""
+    return f"{re.sub('[^a-z0-9]+', '-', stem.lower()).lstrip('-0123456789')[:30].strip('-') or 'run'}-{random_suffix()}"
+
+
+def objects_of(job: Obj, package: Package, options: Options) -> list[Obj]:
+    """Return a Job, and then the objects that its pods need."""
+    name, spec = job["metadata"]["name"], job["spec"]["template"]["spec"]
+    metadata = {"name": name, "namespace": job["metadata"]["namespace"], "labels": {names.LABEL: name}}
+    objects = [job]
+    if package.files:
+        data = {f"file-{at}": base64.b64encode(content).decode() for at, content in enumerate(package.files.values())}
+        objects.append({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "binaryData": data})
+    if "subdomain" in spec:
+        service = {"clusterIP": "None", "selector": {names.LABEL: name}, "publishNotReadyAddresses": True}
+        objects.append({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": service})
+    if any(volume["name"] == names.VOLUME and "persistentVolumeClaim" in volume for volume in spec["volumes"]):
+        metadata = metadata | {"name": f"{name}-{names.VOLUME}"}
+        objects.append(
+            {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": _claim(options)}
+        )
+    return objects
+
+
+def job(  # noqa: PLR0913 - the shape of a run, by keyword
+    name: str,
+    namespace: str,
+    package: Package,
+    command: Sequence[str],
+    options: Options,
+    *,
+    pods: int = 1,
+    is_gang: bool = False,
+    is_array: bool = False,
+) -> Obj:
+    """Return the Job of a run. Its pods pass Pod Security `restricted`, unless the options ask for more."""
+    labels = {names.LABEL: name} | ({names.QUEUE: options.queue} if options.queue else {})
+    annotations = {
+        names.COMMAND: shlex.join(command)[:200],
+        names.GANG: str(is_gang or (pods == 1 and not is_array)).lower(),
+    }
+    if options.output:
+        annotations[names.OUTPUT] = "python" if package.directory else "tar"
+    pod = _pod(name, package, command, options, has_own_claims=pods > 1)
+    container = pod["spec"]["containers"][0]
+    if is_gang:
+        pod["spec"] |= {"subdomain": name, "affinity": _apart(name)}
+        container["env"][:0] = _variables_of_ranks(name, pods, options)
+    elif is_array:
+        container["env"][:0] = [_index("WINDLASS_INDEX"), {"name": "WINDLASS_COUNT", "value": str(pods)}]
+        words = container.get("command", [])
+        words[:] = [word.replace(INDEX_PLACEHOLDER, "$(WINDLASS_INDEX)") for word in words]
+    spec = {
+        "completionMode": "Indexed",
+        "completions": pods,
+        "parallelism": pods,
+        **_restarts(is_gang=is_gang, is_independent=annotations[names.GANG] == "false"),
+        "ttlSecondsAfterFinished": options.keep or (KEEP_OUTPUT_SECONDS if options.output else DAY_SECONDS),
+        "template": pod,
+    }
+    metadata = {"name": name, "namespace": namespace, "labels": labels, "annotations": annotations}
+    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec}
+
+
+def _restarts(*, is_gang: bool, is_independent: bool) -> Obj:
+    """Restart a pod after an eviction or a preemption, and never after its own failure. A Queue restarts a gang itself."""
+    if is_gang:
+        return {"backoffLimit": 0}
+    # Every pod that ran is scheduled. A rule for exit codes would miss a program that exits with 0 at its time limit.
+    rules = [
+        {"action": "Count", "onPodConditions": [{"type": "DisruptionTarget"}]},
+        {"action": "FailIndex" if is_independent else "FailJob", "onPodConditions": [{"type": "PodScheduled"}]},
+    ]
+    return {
+        "backoffLimitPerIndex" if is_independent else "backoffLimit": MAX_RESTARTS,
+        "podFailurePolicy": {"rules": rules},
+    }
+
+
+def _literal(text: str) -> str:
+    """Keep a node from expanding `$(NAME)` and `$$`."""
+    return text.replace("$", "$$") if re.search(r"\$[$(]", text) else text
+
+
+def _index(variable: str) -> Obj:
+    return {"name": variable, "valueFrom": {"fieldRef": {"fieldPath": f"metadata.annotations['{names.INDEX}']"}}}
+
+
+def _variables_of_ranks(name: str, nodes: int, options: Options) -> list[Obj]:
+    """Return what `torch.distributed` reads, and with the prefix PET_ the defaults of `torchrun`'s options."""
+    shared = {"MASTER_ADDR": f"{name}-0.{name}", "MASTER_PORT": MASTER_PORT}
+    values = shared | {f"PET_{key}": value for key, value in shared.items()}
+    values |= {
+        "WORLD_SIZE": nodes,
+        "LOCAL_RANK": 0,
+        "PET_NNODES": nodes,
+        "PET_NPROC_PER_NODE": math.ceil(options.gpus) or 1,
+    }
+    ranks = map(_index, ("RANK", "NODE_RANK", "PET_NODE_RANK"))
+    return [*ranks, *({"name": key, "value": str(value)} for key, value in values.items())]
+
+
+def _apart(name: str) -> Obj:
+    term = {"labelSelector": {"matchLabels": {names.LABEL: name}}, "topologyKey": "kubernetes.io/hostname"}
+    preferred = [{"weight": 100, "podAffinityTerm": term}]
+    return {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}
+
+
+def _pod(name: str, package: Package, command: Sequence[str], options: Options, *, has_own_claims: bool) -> Obj:
+    mounts = list(_mounts(name, package, options, has_own_claims=has_own_claims))
+    # Only an existing image knows its working directory, so a relative path needs another one.
+    directory = package.directory or (SCRATCH if any(not path.startswith("/") for _, path, _ in mounts) else "")
+    if directory == SCRATCH:
+        mounts.insert(0, ({"name": "work", "emptyDir": {}}, SCRATCH, False))
+    placed = [
+        {"name": volume["name"], "mountPath": posixpath.normpath(posixpath.join(directory, path))}
+        | ({"readOnly": True} if is_read_only else {})
+        for volume, path, is_read_only in mounts
+    ]
+    if any(f"{package.directory}/".startswith(f"{mount['mountPath']}/") for mount in placed):
+        raise ConfigError(
+            "a volume or the output would hide the code; name a directory inside the project, such as `out`"
+        )
+    resources = _resources(options)
+    container = {
+        "name": names.CONTAINER,
+        "image": package.image,
+        "command": list(map(_literal, command)),
+        "workingDir": directory,
+        "env": [{"name": key, "value": _literal(value)} for key, value in _variables(name, options).items()],
+        "envFrom": [{"secretRef": {"name": secret}} for secret in options.secrets if ":" not in secret],
+        "resources": resources and {"requests": resources, "limits": dict(resources)},
+        "volumeMounts": placed,
+        "securityContext": options.user and {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+    }
+    spec = {
+        "restartPolicy": "Never",
+        "activeDeadlineSeconds": options.time,
+        "shareProcessNamespace": True,  # as process 1, Python would ignore SIGTERM and leave zombies
+        "nodeSelector": dict(options.node_selector),
+        "securityContext": _identity(options),
+        "containers": [_without_empty(container)],
+        "volumes": [volume for volume, _, _ in mounts],
+    }
+    share = (
+        {SHARE_ANNOTATION: f"{options.gpu_resource}={round(options.gpus * WHOLE_DEVICE)}"}
+        if 0 < options.gpus < 1
+        else {}
+    )
+    spec = _without_empty(spec) | {"automountServiceAccountToken": False, "enableServiceLinks": False}
+    return {"metadata": _without_empty({"labels": {names.LABEL: name}, "annotations": share}), "spec": spec}
+
+
+def _without_empty(fields: Obj) -> Obj:
+    return {key: value for key, value in fields.items() if value}
+
+
+def _identity(options: Options) -> Obj:
+    identity = {"runAsUser": options.user, "runAsGroup": options.user, "seccompProfile": {"type": "RuntimeDefault"}}
+    # A node would also give every file in the user's own claims to that group.
+    group = {"fsGroup": options.user} if options.output and not options.volumes else {}
+    return identity | ({"runAsNonRoot": True, **group} if options.user else {})
+
+
+def _resources(options: Options) -> Obj:
+    gpus = math.ceil(options.gpus)
+    return _without_empty({"cpu": options.cpus, "memory": options.memory, options.gpu_resource: gpus and str(gpus)})
+
+
+def _variables(name: str, options: Options) -> dict[str, str]:
+    # The image has no account for the user, and libraries look for its name and its caches.
+    variables = {"WINDLASS_RUN": name, "PYTHONUNBUFFERED": "1"} | (
+        {"HOME": HOME, "USER": "run"} if options.user else {}
+    )
+    # Logs are read by the line. With these, tqdm ends a line after each update, and updates less often.
+    variables |= {"TQDM_POSITION": "-1", "TQDM_MININTERVAL": "10"}
+    if options.cpus:  # or libraries start a thread for each CPU of the node
+        variables["OMP_NUM_THREADS"] = str(math.ceil(cpu_millis(options.cpus) / 1000))
+    return variables | dict(options.env)
+
+
+def _mounts(name: str, package: Package, options: Options, *, has_own_claims: bool) -> Iterator[tuple[Obj, str, bool]]:
+    """Yield each volume with its path, and whether it is read-only."""
+    yield {"name": "shm", "emptyDir": {"medium": "Memory"}}, "/dev/shm", False  # noqa: S108
+    if options.user:
+        yield {"name": "home", "emptyDir": {}}, HOME, False
+    if package.files:
+        items = [{"key": f"file-{at}", "path": path} for at, path in enumerate(package.files)]
+        yield {"name": "code", "configMap": {"name": name, "items": items}}, CODE, True
+    for at, (secret, _, path) in enumerate(text.partition(":") for text in options.secrets if ":" in text):
+        yield {"name": f"secret-{at}", "secret": {"secretName": secret}}, path, True
+    for at, volume in enumerate(options.volumes):
+        yield {"name": f"data-{at}", **_source(volume)}, volume.path, volume.is_read_only
+    if options.output:
+        template = {"metadata": {"labels": {names.LABEL: name}}, "spec": _claim(options)}
+        source: Obj = {"persistentVolumeClaim": {"claimName": f"{name}-{names.VOLUME}"}}
+        source = {"ephemeral": {"volumeClaimTemplate": template}} if has_own_claims else source
+        yield {"name": names.VOLUME, **source}, options.output.rpartition(":")[2], False
+
+
+def _source(volume: Volume) -> Obj:
+    server, _, export = volume.source.partition(":")
+    if export:
+        return {"nfs": {"server": server, "path": export}}
+    if volume.source.startswith("/"):
+        return {"hostPath": {"path": volume.source, "type": "Directory"}}
+    return {"persistentVolumeClaim": {"claimName": volume.source}}
+
+
+def _claim(options: Options) -> Obj:
+    return {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": options.output_size}}}

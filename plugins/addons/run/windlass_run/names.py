@@ -1,0 +1,13 @@
+"""The names in a run's objects. The API server imports this module."""
+
+LABEL = "windlass.dev/run"
+"""On a run's Job, pods, Service and claims. Its value is the Job's name."""
+COMMAND = "windlass.dev/run-command"
+CANCELLED = "windlass.dev/run-cancelled"
+OUTPUT = "windlass.dev/run-output"
+"""On a Job whose pods have an output volume: the program with which its image can pack files, `python` or `tar`."""
+QUEUE = "windlass.dev/queue"
+GANG = "windlass.dev/gang"
+INDEX = "batch.kubernetes.io/job-completion-index"
+CONTAINER = "main"
+VOLUME = "output"

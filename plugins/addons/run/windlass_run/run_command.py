@@ -1,0 +1,182 @@
+"""`windlass run`."""
+
+import shlex
+import sys
+from dataclasses import dataclass, fields, replace
+from pathlib import Path
+from typing import Any
+
+import click
+
+from windlass import ConfigError, Obj
+from windlass.client import Client
+from windlass.commands import Scope, ScopedCommand, scoped_command
+from windlass_run import manifests, names, output, states
+from windlass_run.options import Options
+from windlass_run.programs import Package, Program, package
+from windlass_run.sessions import Session, report
+from windlass_run.submission import submit
+
+MAX_TRIALS, MAX_PARALLEL = 10_000, 100
+SHELL = ("/bin/sh", "-c", "command -v bash >/dev/null && exec bash --norc; exec sh")
+"""bash's own files would greet a user without an account with an error, and may reset the image's PATH."""
+SHELL_SECONDS = 8 * 3600
+
+
+class AttachingCommand(ScopedCommand):
+    """A command that exits with a program's exit code, so its own errors need another one."""
+
+    error_exit_code = states.NOT_RUN
+
+
+class RunCommand(AttachingCommand):
+    """Leaves everything from the script or the module on to the program."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Put `--` before the program."""
+        with_value = {name for one in self.params if not getattr(one, "is_flag", True) for name in one.opts}
+        at = 0
+        while at < len(args) and args[at].startswith("-") and args[at] not in ("--", "-m", "--module"):
+            at += 2 if args[at] in with_value else 1
+        own, program = args[:at], args[at:]
+        if program[:1] in (["-m"], ["--module"]):
+            if not program[1:]:
+                raise click.UsageError("-m needs the name of a module", ctx)
+            program = ["python", "-m", *program[1:]]
+        return super().parse_args(ctx, [*own, *["--"] * (program[:1] not in ([], ["--"])), *program])
+
+
+@dataclass(frozen=True, slots=True)
+class _Shape:
+    """The options that only a command line has."""
+
+    nodes: int
+    array: int | None
+    parallel: int | None
+    shell: bool
+    detach: bool
+    dry_run: bool
+
+    def check(self, words: tuple[str, ...], options: Options) -> None:
+        if (self.nodes > 1) + bool(self.array) + self.shell > 1:
+            raise click.UsageError("choose only one of --nodes, --array and --shell")
+        if self.parallel and not self.array:
+            raise click.UsageError("--parallel needs --array")
+        if not (words or self.shell or options.image):
+            raise click.UsageError("name a script, a module with -m, or a command; or use --shell")
+        if self.shell and not (self.detach or self.dry_run or sys.stdin.isatty()):
+            raise click.UsageError("--shell needs a terminal")
+
+    def completed(self, options: Options) -> Options:
+        """Return the options with the defaults of this shape."""
+        if self.array:  # or all trials would start on one node at once
+            return replace(options, cpus=options.cpus or "1")
+        return replace(options, time=options.time or SHELL_SECONDS) if self.shell else options
+
+
+@scoped_command("run", RunCommand)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED, metavar="SCRIPT|-m MODULE|COMMAND [ARGUMENT]...")
+@click.option("--cpus", metavar="N", help="CPUs for each pod.  [default: none reserved; 1 for a trial]")
+@click.option("--memory", metavar="SIZE", help="Memory for each pod, such as 16G.  [default: none reserved]")
+@click.option("--gpus", metavar="N", help="GPUs for each pod, or a share of one such as 0.5.")
+@click.option("--gpu-resource", metavar="NAME", help="The resource that --gpus counts.  [default: nvidia.com/gpu]")
+@click.option("--time", metavar="DURATION", help="Time limit, such as 2h.  [default: none; 8h for a shell]")
+@click.option("--queue", metavar="NAME", help="Queue.  [default: the kubeconfig's, or the namespace's]")
+@click.option("--node-selector", multiple=True, metavar="LABEL=VALUE", help="Run only on such nodes. Repeatable.")
+@click.option("--nodes", type=click.IntRange(1, 1000), default=1, metavar="N", help="Start a gang of N ranks.")
+@click.option("--array", type=click.IntRange(1, MAX_TRIALS), metavar="N", help="Run N independent trials.")
+@click.option(
+    "--parallel", type=click.IntRange(1), metavar="N", help=f"Most trials at a time.  [default: {MAX_PARALLEL}]"
+)
+@click.option("--shell", is_flag=True, help="Open a shell, or run the command on a terminal.")
+@click.option("-d", "--detach", is_flag=True, help="Print the run's name, and return at once.")
+@click.option("-e", "--env", multiple=True, metavar="NAME[=VALUE]", help="Set or pass on a variable. Repeatable.")
+@click.option(
+    "--secret", "secrets", multiple=True, metavar="NAME[:PATH]", help="Add a Secret as variables or files. Repeatable."
+)
+@click.option(
+    "-v",
+    "--volume",
+    "volumes",
+    multiple=True,
+    metavar="SOURCE:PATH[:ro]",
+    help="Mount a claim, a directory that the nodes share, or SERVER:/EXPORT. Repeatable.",
+)
+@click.option("--include", multiple=True, metavar="PATH", help="Send a file or directory that is left out. Repeatable.")
+@click.option("--output", metavar="DIR[:PATH]", help="Bring back what the run writes to DIR, or to PATH.")
+@click.option("--output-size", metavar="SIZE", help="Size of the output's claim.  [default: 1G]")
+@click.option(
+    "--keep", metavar="DURATION", help="How long a finished run stays.  [default: 1d; 14d until its output is fetched]"
+)
+@click.option("--image", metavar="IMAGE", help="Use an existing image instead of building one.")
+@click.option("--base", metavar="IMAGE", help="Base image of the build.  [default: python:VERSION-slim]")
+@click.option("--extra", "extras", multiple=True, metavar="NAME", help="Install an extra. Repeatable.")
+@click.option("--group", "groups", multiple=True, metavar="NAME", help="Install a dependency group. Repeatable.")
+@click.option("--user", metavar="UID", help="User ID in the pod.  [default: yours, or 1000 for root]")
+@click.option("--dry-run", is_flag=True, help="Push the image, and print the manifests instead of submitting them.")
+def run(scope: Scope, words: tuple[str, ...], **given: Any) -> None:
+    """Run a script, a module or a command on the cluster.
+
+    Builds the image of the project or the script, shows the program's output, and exits with its exit code. Ctrl-C cancels
+    the run. It goes on if the connection is lost; see `windlass runs`.
+
+    Options come before the script. Their defaults can stand in [tool.windlass.run] in pyproject.toml.
+    """
+    shape = _Shape(**{one.name: given.pop(one.name) for one in fields(_Shape)})
+    options = shape.completed(Options.read(Path.cwd(), given, scope.connection))
+    shape.check(words, options)
+    directory = _output_directory(options)
+    program = Program.of_command(Path.cwd(), words, has_image=bool(options.image))
+
+    async def start(client: Client) -> Session | None:
+        objects = _objects(
+            scope, program, await package(client, scope.namespace, program, options, report), options, shape
+        )
+        if shape.dry_run:
+            from windlass.documents import to_yaml  # noqa: PLC0415 - PyYAML is slow to import
+
+            click.echo("---\n".join(map(to_yaml, objects)), nl=False)
+            return None
+        job = await submit(client, objects)
+        session = Session(scope, job, directory)
+        if directory:
+            output.remember_directory(job, directory)
+        if shape.detach:
+            click.echo(job["metadata"]["name"])
+            report(f"hint: follow it with `{session.command('attach')}`")
+            return None
+        report(f"submitted {job['metadata']['name']}")
+        await session.follow(client, cancels=True)
+        return session
+
+    if session := scope.run(start):
+        click.get_current_context().exit(session.finish())
+
+
+def _output_directory(options: Options) -> Path | None:
+    """Return where the output goes. It is checked now, not after hours of work."""
+    if not options.output:
+        return None
+    local, colon, path = options.output.partition(":")
+    if not local or (colon and not path):
+        raise ConfigError(f"output must be DIR or DIR:PATH, not {options.output!r}")
+    directory = Path(local).expanduser().absolute()
+    output.check_directory(directory)
+    return directory
+
+
+def _objects(scope: Scope, program: Program, packaged: Package, options: Options, shape: _Shape) -> list[Obj]:
+    is_bare_shell = shape.shell and not program.command
+    name = manifests.new_name("shell" if is_bare_shell else program.stem)
+    command = SHELL if is_bare_shell else packaged.command
+    kind = {"is_gang": shape.nodes > 1, "is_array": bool(shape.array)}
+    job = manifests.job(name, scope.namespace, packaged, command, options, pods=shape.array or shape.nodes, **kind)
+    job["metadata"]["annotations"][names.COMMAND] = shlex.join(program.command)[:200]
+    if shape.array:
+        job["spec"]["parallelism"] = min(shape.array, shape.parallel or MAX_PARALLEL)
+    if shape.shell:
+        container = job["spec"]["template"]["spec"]["containers"][0]
+        container |= {"stdin": True, "tty": True}
+        variables = [variable for variable in container["env"] if not variable["name"].startswith("TQDM_")]
+        container["env"] = [{"name": "PS1", "value": f"{name}:\\w\\$ "}, *variables]
+    return manifests.objects_of(job, packaged, options)

@@ -1,0 +1,121 @@
+"""`windlass runs`, for the runs that were submitted."""
+
+from collections import defaultdict
+from pathlib import Path
+from textwrap import shorten
+
+import click
+
+from windlass import NotFoundError, Obj, WindlassError
+from windlass.apis.resources import JOBS, PODS
+from windlass.clock import parse_rfc3339
+from windlass.commands import Columns, Scope, all_namespaces_option, scoped_command
+from windlass.objects import annotations_of, labels_of
+from windlass_run import names, output, results, states
+from windlass_run.run_command import AttachingCommand
+from windlass_run.sessions import Session, report
+from windlass_run.submission import cancel
+
+output_option = click.option(
+    "--output",
+    "directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    metavar="DIR",
+    help="Where its files go.  [default: as submitted from this machine, or else the run's name]",
+)
+
+
+class _Runs(click.Group):
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        has_command = ctx.resilient_parsing or (args and (args[0] in ctx.help_option_names or args[0][:1] != "-"))
+        return super().parse_args(ctx, args if has_command else ["list", *args])
+
+
+@click.group(cls=_Runs)
+def runs() -> None:
+    """List runs, attach to them, fetch their output, and cancel them."""
+
+
+def _job(scope: Scope, name: str) -> Obj:
+    name = name.removeprefix("job/")
+    try:
+        job = scope.get(JOBS, name)
+    except NotFoundError:
+        advice = f"`windlass runs` lists them. If it has been cleaned up, see `windlass logs job/{name}`"
+        raise WindlassError(f"there is no run {name} in the namespace {scope.namespace}; {advice}") from None
+    if labels_of(job).get(names.LABEL) != name:
+        raise WindlassError(f"the Job {name} was not submitted by `windlass run`")
+    return job
+
+
+@scoped_command("list")
+@all_namespaces_option
+def list_runs(scope: Scope) -> None:
+    """List the runs, the newest last. This is the default."""
+    pods: dict[tuple[str, str], list[Obj]] = defaultdict(list)
+    for pod in scope.items(PODS, names.LABEL):
+        pods[pod["metadata"]["namespace"], labels_of(pod)[names.LABEL]].append(pod)
+    rows = [["NAMESPACE", "NAME", "STATE", "SUBMITTED", "COMMAND", "DETAILS"]]
+    for job in sorted(scope.items(JOBS, names.LABEL), key=lambda job: job["metadata"]["creationTimestamp"]):
+        namespace, name, created = (job["metadata"][key] for key in ("namespace", "name", "creationTimestamp"))
+        state, details = results.state_of(job, pods[namespace, name])
+        command = shorten(annotations_of(job).get(names.COMMAND, ""), 40, placeholder=" ...")
+        rows.append([namespace, name, state, f"{parse_rfc3339(created).astimezone():%Y-%m-%d %H:%M}", command, details])
+    if len(rows) == 1:
+        report(f"no runs in {f'the namespace {scope.namespace}' if scope.namespace else 'any namespace'}")
+        return
+    for line in Columns().align(row[bool(scope.namespace) :] for row in rows):
+        click.echo(line.rstrip())
+
+
+@scoped_command("attach", AttachingCommand)
+@click.argument("name")
+@output_option
+def attach(scope: Scope, name: str, directory: Path | None) -> None:
+    """Show a run's output from its start, fetch its files, and exit with its exit code.
+
+    Ctrl-C only detaches.
+    """
+    job = _job(scope, name)
+    session = Session(scope, job, _checked(job, directory))
+    try:
+        session.print_earlier_output()
+        scope.run(lambda client: session.follow(client, cancels=False))
+    except KeyboardInterrupt:
+        report(f"hint: the run goes on; `{session.command('cancel')}` stops it")
+        raise
+    click.get_current_context().exit(session.finish())
+
+
+@scoped_command("fetch")
+@click.argument("name")
+@output_option
+def fetch(scope: Scope, name: str, directory: Path | None) -> None:
+    """Copy the files that a run has written so far."""
+    job = _job(scope, name)
+    session = Session(scope, job, _checked(job, directory or output.remembered_directory(job) or Path(name).name))
+    session.fetch()
+    if not states.is_finished(job):
+        report("warning: the run has not finished, so a file may be incomplete")
+
+
+def _checked(job: Obj, directory: Path | str | None) -> Path | None:
+    if directory is None:
+        return None
+    if names.OUTPUT not in annotations_of(job):
+        raise WindlassError(f"{job['metadata']['name']} was submitted without --output, so it has no files")
+    output.check_directory(Path(directory))
+    return Path(directory)
+
+
+@scoped_command("cancel")
+@click.argument("runs", nargs=-1, required=True, metavar="NAME...")
+def cancel_runs(scope: Scope, runs: tuple[str, ...]) -> None:
+    """Stop runs. Their logs and files stay."""
+    for job in [_job(scope, name) for name in runs]:
+        is_cancelled = scope.run(lambda client, job=job: cancel(client, job))  # type: ignore[misc]
+        click.echo(f"{job['metadata']['name']} {'cancelled' if is_cancelled else 'has already ended'}")
+
+
+for command in (list_runs, attach, fetch, cancel_runs):
+    runs.add_command(command)

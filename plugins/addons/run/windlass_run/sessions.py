@@ -1,0 +1,149 @@
+"""What `run` and `runs attach` do with a submitted run: show its output, fetch its files, and return its exit code."""
+
+import asyncio
+import sys
+from contextlib import suppress
+from functools import cached_property
+from pathlib import Path
+
+from windlass import ApiError, Obj, WindlassError
+from windlass.apis.resources import JOBS, PODS
+from windlass.client import Client
+from windlass.commands import Scope, echo_styled
+from windlass.objects import annotations_of, is_being_deleted
+from windlass_cli.public import LogReader, run_in_container
+from windlass_run import names, output, results, states
+from windlass_run.manifests import DAY_SECONDS, KEEP_OUTPUT_SECONDS
+from windlass_run.submission import cancel
+from windlass_run.watching import Watcher
+
+SHELL_EXIT_SECONDS = 10
+"""A shell that still runs this long after its terminal has closed was only disconnected."""
+
+
+def report(message: str) -> None:
+    """Print Windlass's own lines. Standard output has only the program's."""
+    for line in message.splitlines():
+        label, colon, rest = line.partition(":")
+        is_labelled = label in ("warning", "hint")
+        echo_styled(*(((label + colon, "yellow"), rest) if is_labelled else [(line, "dim")]), err=True)
+
+
+class Session:
+    """One user's view of a run. Without a `directory`, output goes where it was to go when the run was submitted here."""
+
+    def __init__(self, scope: Scope, job: Obj, directory: Path | None = None) -> None:
+        self._scope, self._job, self._directory = scope, job, directory
+        self._name: str = job["metadata"]["name"]
+        self._pods: dict[str, Obj] = {}
+
+    @property
+    def is_shell(self) -> bool:
+        """Whether the run has a terminal."""
+        return bool(self._job["spec"]["template"]["spec"]["containers"][0].get("tty"))
+
+    def command(self, verb: str) -> str:
+        """Return the command line that applies a subcommand of `windlass runs` to this run."""
+        is_default = self._scope.namespace == (self._scope.connection.kubeconfig.namespace or "default")
+        return f"windlass runs {verb} {self._name}" + ("" if is_default else f" -n {self._scope.namespace}")
+
+    @cached_property
+    def _logs(self) -> LogReader:
+        has_prefix = states.is_array(self._job) or states.size_of(self._job) > 1
+
+        def prefixes(pod: Obj) -> dict[str, str]:
+            return {names.CONTAINER: f"[{states.index_of(pod)}] " if has_prefix else ""}
+
+        return LogReader(self._scope, f"{names.LABEL}={self._name}", prefixes, {}, redraws=True)
+
+    def print_earlier_output(self) -> None:
+        """Print what the run has written so far, also in pods that were deleted."""
+        pods = {pod["metadata"]["uid"]: pod for pod in reversed(self._logs.recorded())}
+        for pod in self._scope.items(PODS, f"{names.LABEL}={self._name}"):
+            pods[pod["metadata"]["uid"]] = pods.get(pod["metadata"]["uid"], {}) | pod
+        self._pods = pods
+        if not self.is_shell:
+            self._logs.print(list(pods.values()))
+
+    async def follow(self, client: Client, *, cancels: bool) -> None:
+        """Print the output until the run has finished, or its shell is ready. With `cancels`, Ctrl-C cancels the run."""
+        watcher = Watcher(client, self._job, report)
+        async with asyncio.TaskGroup() as tasks:
+            following = tasks.create_task(self._follow(client, watcher))
+            try:
+                await asyncio.shield(following)
+            except asyncio.CancelledError:
+                if not cancels or following.done():
+                    raise
+                if task := asyncio.current_task():
+                    task.uncancel()
+                report(f"cancelling {self._name}; press Ctrl-C again not to wait for it")
+                await cancel(client, self._job)
+        self._job, self._pods = watcher.job, _in_order(self._pods, watcher.pods)
+
+    async def _follow(self, client: Client, watcher: Watcher) -> None:
+        if self.is_shell:
+            await watcher.until(lambda: any(map(_is_attachable, watcher.pods.values())))
+        elif states.is_finished(self._job) and self._pods:  # all lines are printed, and a node may be off
+            await watcher.until()
+        else:
+            await self._logs.follow(client, (), watcher.until)
+
+    def finish(self) -> int:
+        """Use the shell if there is one, report the result, fetch the output, and return the exit code."""
+        while not states.is_finished(self._job):
+            self._use_shell()
+        result = results.result_of(self._job, list(self._pods.values()))
+        report("\n".join([f"{self._name} {result.summary}", *(f"  {line}" for line in result.details)]))
+        if names.OUTPUT in annotations_of(self._job):
+            self.fetch()
+        return result.code
+
+    def _use_shell(self) -> None:
+        pod = next(filter(_is_attachable, self._pods.values()))
+        if not sys.stdin.isatty():
+            raise WindlassError(f"{self._name} is a shell, which needs a terminal")
+        report("if no prompt appears, press Enter")
+        with suppress(WindlassError):  # the pod shows whether the shell has ended
+            run_in_container(self._scope, pod, names.CONTAINER, (), stdin=sys.stdin.fileno(), terminal=True)
+
+        async def await_end(client: Client) -> None:
+            watcher = Watcher(client, self._job, lambda _: None)
+            try:
+                await asyncio.wait_for(watcher.until(), SHELL_EXIT_SECONDS)
+            except TimeoutError:
+                ways = f"`{self.command('attach')}` returns to it, and `{self.command('cancel')}` ends it"
+                raise WindlassError(f"the connection to the shell was lost; {ways}") from None
+            self._job, self._pods = watcher.job, _in_order(self._pods, watcher.pods)
+
+        self._scope.run(await_end)
+
+    def fetch(self) -> None:
+        """Copy the output to this machine. Raises WindlassError."""
+        remembered = output.remembered_directory(self._job)
+        directory = self._directory or remembered or Path(Path(self._name).name)
+        try:
+            files = output.fetch(self._scope, self._job, directory, report)
+        except WindlassError as error:
+            raise WindlassError(f"{error}. The files stay in the cluster; try `{self.command('fetch')}`") from error
+        for text in files.skipped:
+            report(f"warning: left out of the output: {text}")
+        shown = directory.relative_to(Path.cwd()) if directory.is_relative_to(Path.cwd()) else directory
+        count, size = len(files.sizes), sum(files.sizes.values())
+        if count:
+            report(f"fetched {count} file{'s' * (count > 1)} ({size / 1e6:.1f} MB) into {shown}")
+        else:
+            report(f"warning: the run has written no files to {shown}")
+        is_kept_for_this = self._job["spec"].get("ttlSecondsAfterFinished") == KEEP_OUTPUT_SECONDS
+        if remembered and is_kept_for_this and states.is_finished(self._job) and not files.skipped:
+            patch = {"spec": {"ttlSecondsAfterFinished": DAY_SECONDS}}
+            with suppress(ApiError):
+                self._scope.run(lambda client: client.patch(JOBS, self._name, patch, self._scope.namespace))
+
+
+def _is_attachable(pod: Obj) -> bool:
+    return states.is_running(pod) and not is_being_deleted(pod)
+
+
+def _in_order(earlier: dict[str, Obj], later: dict[str, Obj]) -> dict[str, Obj]:
+    return {uid: pod for uid, pod in earlier.items() if uid not in later} | later

@@ -1,0 +1,152 @@
+"""Reads the state of a run from its Job and its pods. Pure."""
+
+import signal
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from windlass import Obj, ObjView
+from windlass.objects import annotations_of, find_condition, is_being_deleted, is_condition_true
+from windlass_run import names
+
+KILLED_BY = 128
+TIMED_OUT, NOT_RUN, NOT_FOUND, CANCELLED = 124, 125, 127, KILLED_BY + signal.SIGINT
+"""Exit codes, as those of `timeout`, `docker run` and a shell."""
+START_ERRORS = ("StartError", "ContainerCannotRun")
+STARTING = ("ContainerCreating", "PodInitializing")
+
+
+class Outcome(NamedTuple):
+    """How a pod has ended. `reason` is '' if its program has exited by itself. A disrupted pod may be restarted."""
+
+    code: int
+    reason: str = ""
+    is_disruption: bool = False
+
+    def __str__(self) -> str:
+        return self.reason or f"exited with {self.code}"
+
+
+def _conditions(obj: Obj) -> Sequence[Obj]:
+    return (obj.get("status") or {}).get("conditions") or ()
+
+
+def _container_state(pod: Obj) -> Obj:
+    statuses = (pod.get("status") or {}).get("containerStatuses") or ()
+    return next((one.get("state") or {} for one in statuses if one["name"] == names.CONTAINER), {})
+
+
+def is_finished(job: Obj) -> bool:
+    """Return whether a Job has ended, and all its pods have."""
+    return is_condition_true(_conditions(job), "Complete") or is_condition_true(_conditions(job), "Failed")
+
+
+def is_cancelled(job: Obj) -> bool:
+    """Return whether a user has cancelled a run."""
+    return names.CANCELLED in annotations_of(job)
+
+
+def failure_of(job: Obj) -> ObjView:
+    """Return the condition with the reason for which a Job has failed, or an empty one."""
+    return find_condition(_conditions(job), "Failed") or find_condition(_conditions(job), "FailureTarget") or {}
+
+
+def is_array(job: Obj) -> bool:
+    """Return whether a run's pods are independent trials."""
+    return annotations_of(job).get(names.GANG) == "false"
+
+
+def size_of(job: Obj) -> int:
+    """Return the number of a run's ranks or trials."""
+    cancelled = annotations_of(job).get(names.CANCELLED, "")
+    return int(cancelled if cancelled.isdecimal() else job["spec"].get("completions") or 1)
+
+
+def indexes(job: Obj, key: str) -> list[int]:
+    """Return the indexes in a field of a Job's status, such as `1,3-5`."""
+    bounds = (part.split("-") for part in ((job.get("status") or {}).get(key) or "").split(",") if part)
+    return [index for ends in bounds for index in range(int(ends[0]), int(ends[-1]) + 1)]
+
+
+def index_of(pod: Obj) -> int:
+    """Return a pod's rank or trial. Unlike its annotations, its name is in the history too."""
+    index = pod["metadata"]["name"].split("-")[-2:][0]
+    return int(index) if index.isdecimal() else 0
+
+
+def is_running(pod: Obj) -> bool:
+    """Return whether a pod's program runs."""
+    return "running" in _container_state(pod)
+
+
+def has_started(pod: Obj) -> bool:
+    """Return whether a pod's program runs or has run."""
+    return is_running(pod) or "terminated" in _container_state(pod)
+
+
+def has_ended(pod: Obj) -> bool:
+    """Return whether a pod's phase is final."""
+    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
+
+
+def finished_at(pod: Obj) -> str:
+    """Return when a pod's program has exited, or ''."""
+    return str(_container_state(pod).get("terminated", {}).get("finishedAt") or "")
+
+
+def outcome(pod: Obj) -> Outcome:
+    """Return how a pod has ended, or why it was deleted."""
+    if "status" not in pod:  # only the history knows it
+        record = pod["record"]
+        is_disruption = record["reason"] in ("Preempted", "Evicted", "NodeLost")
+        return Outcome(record["exitCode"] or NOT_RUN, f"was stopped: {record['reason']}", is_disruption)
+    status, terminated = pod.get("status") or {}, _container_state(pod).get("terminated") or {}
+    code = terminated.get("exitCode", KILLED_BY + signal.SIGKILL)
+    disruption = find_condition(_conditions(pod), "DisruptionTarget") or {}
+    if status.get("reason") == "DeadlineExceeded":
+        return out_of_time(code)
+    if disruption.get("status") == "True" and (code or is_being_deleted(pod) or status.get("phase") == "Failed"):
+        message = status.get("message") or disruption.get("message") or disruption.get("reason", "")
+        verb = "preempted" if disruption.get("reason") == "PreemptionByScheduler" else "evicted"
+        return Outcome(
+            code or NOT_RUN, f"was {message}" if message.startswith(verb) else f"was {verb}: {message}", True
+        )
+    if terminated.get("reason") == "OOMKilled" and code:
+        limit = pod["spec"]["containers"][0].get("resources", {}).get("limits", {}).get("memory")
+        cause = (
+            f"it needed more than {limit}; raise --memory" if limit else "its node ran out; reserve some with --memory"
+        )
+        return Outcome(code, f"was killed for lack of memory: {cause}")
+    if terminated.get("reason") in START_ERRORS:
+        return Outcome(NOT_FOUND, f"could not start: {terminated.get('message', '').strip()}")
+    if is_being_deleted(pod):
+        return Outcome(code, "was deleted")
+    if not terminated:
+        return Outcome(NOT_RUN, f"did not run: {status.get('message') or status.get('reason') or 'its pod is lost'}")
+    with suppress(ValueError):
+        return Outcome(code, f"exited with {code}, as after {signal.Signals(code - KILLED_BY).name}")
+    return Outcome(code)
+
+
+def out_of_time(code: int = 0) -> Outcome:
+    """Return the outcome of a run that has reached its time limit. It has failed, even if its program exited with 0."""
+    return Outcome(code or TIMED_OUT, "was stopped at its time limit; raise --time")
+
+
+def waiting_reason(job: Obj, pods: Iterable[Obj]) -> str:
+    """Return what keeps a run's pods from starting, or '' if nothing is known."""
+    admission = find_condition(_conditions(job), "Admitted") or {}
+    if job["spec"].get("suspend"):
+        return "its Job is suspended"
+    if admission.get("status") == "False":
+        return str(admission.get("message", ""))
+    for pod in pods:
+        if has_ended(pod) or is_being_deleted(pod):
+            continue
+        scheduling = find_condition(_conditions(pod), "PodScheduled") or {}
+        waiting = _container_state(pod).get("waiting") or {}
+        if scheduling.get("status") == "False":
+            return str(scheduling.get("message") or scheduling.get("reason", ""))
+        if waiting.get("message") or waiting.get("reason", STARTING[0]) not in STARTING:
+            return f"{waiting.get('reason')}: {waiting.get('message', '')}".removesuffix(": ")
+    return ""

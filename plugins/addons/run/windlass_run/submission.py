@@ -1,0 +1,118 @@
+"""Creates and cancels runs."""
+
+import asyncio
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+import orjson
+
+from windlass import ApiError, ConfigError, ConflictError, ForbiddenError, NotFoundError, Obj, Resource
+from windlass.aio import every, shielded
+from windlass.apis.resources import CONFIGMAPS, JOBS, PERSISTENTVOLUMECLAIMS, SECRETS, SERVICES
+from windlass.client import Client
+from windlass_run import names
+from windlass_run.states import is_finished
+
+RESOURCES = {"ConfigMap": CONFIGMAPS, "Service": SERVICES, "PersistentVolumeClaim": PERSISTENTVOLUMECLAIMS}
+PREVIEW = "quota.windlass.dev/preview"
+"""With it, a dry run passes a quota that is used up. Importing the constant would take a twentieth of a run's start."""
+START_SECONDS = 300
+"""What a Job's deadline allows beyond its pods', for the time until their nodes have accepted them."""
+ADVICE = {
+    "must specify": "this namespace has a quota, so state what the run needs with --cpus and --memory",
+    "restricted volume types|hostPath volumes": "ask an administrator for a claim with this data, and mount it with --volume",
+    "runAsUser=0": "leave out --user 0",
+}
+
+
+async def submit(client: Client, objects: Sequence[Obj]) -> Obj:
+    """Create a Job and then the other objects, which it owns. Return the Job. Raises WindlassError, and then leaves nothing."""
+    job, *others = objects
+    namespace, own = job["metadata"]["namespace"], {one["metadata"]["name"] for one in others}
+    needed = [(resource, name) for resource, name in _references(job["spec"]["template"]["spec"]) if name not in own]
+    await every(_check_pod(client, job), *(_check_exists(client, *one, namespace) for one in needed))
+    job = await _with_deadline(client, job)
+    creation = asyncio.ensure_future(client.create(JOBS, job))
+    try:
+        await shielded(asyncio.wait([creation]))
+        job = creation.result()
+        for obj in others:
+            await client.create(RESOURCES[obj["kind"]], owned_by(job, obj))
+    except BaseException:
+        with suppress(ApiError):
+            await client.delete(JOBS, job["metadata"]["name"], namespace, propagation_policy="Background")
+        raise
+    return job
+
+
+def owned_by(job: Obj, obj: Obj) -> Obj:
+    """Return an object that is deleted with a Job."""
+    owner = {"apiVersion": "batch/v1", "kind": "Job", "name": job["metadata"]["name"], "uid": job["metadata"]["uid"]}
+    return obj | {"metadata": obj["metadata"] | {"ownerReferences": [owner]}}
+
+
+def _references(spec: Obj) -> Iterator[tuple[Resource, str]]:
+    yield from ((SECRETS, source["secretRef"]["name"]) for source in spec["containers"][0].get("envFrom", ()))
+    for volume in spec["volumes"]:
+        if "secret" in volume:
+            yield SECRETS, volume["secret"]["secretName"]
+        elif "persistentVolumeClaim" in volume:
+            yield PERSISTENTVOLUMECLAIMS, volume["persistentVolumeClaim"]["claimName"]
+
+
+async def _check_exists(client: Client, resource: Resource, name: str, namespace: str) -> None:
+    try:
+        with suppress(ForbiddenError):
+            await client.get(resource, name, namespace)
+    except NotFoundError:
+        kind = "Secret" if resource is SECRETS else "claim"
+        raise ConfigError(
+            f"the {kind} {name} does not exist in the namespace {namespace}; `windlass get {resource.plural}` lists those that do"
+        ) from None
+
+
+async def _dry_run(client: Client, path: str, obj: Obj) -> Obj:
+    return dict(orjson.loads((await client.raw("POST", path, params={"dryRun": "All"}, body=obj)).body))
+
+
+async def _check_pod(client: Client, job: Obj) -> None:
+    """Raise what would reject the Job's pods. The Job itself would be accepted, and wait forever."""
+    template = job["spec"]["template"]
+    annotations = template["metadata"].get("annotations", {}) | {PREVIEW: "true"}
+    metadata = template["metadata"] | {"name": job["metadata"]["name"], "annotations": annotations}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template["spec"]}
+    try:
+        await _dry_run(client, f"/api/v1/namespaces/{job['metadata']['namespace']}/pods", pod)
+    except ApiError as error:
+        # A new namespace gets its ServiceAccount in a moment, and a user may create Jobs but no pods.
+        if not re.search("error looking up service account|cannot create resource", error.message):
+            error.hint = next((text for sign, text in ADVICE.items() if re.search(sign, error.message)), error.hint)
+            raise
+
+
+async def _with_deadline(client: Client, job: Obj) -> Obj:
+    """Give a gang in a Queue the deadline that lets it start in a gap. Outside a Queue, waiting would count against it."""
+    seconds = job["spec"]["template"]["spec"].get("activeDeadlineSeconds")
+    if not seconds or job["metadata"]["annotations"][names.GANG] == "false":
+        return job
+    admitted = await _dry_run(client, f"/apis/batch/v1/namespaces/{job['metadata']['namespace']}/jobs", job)
+    if names.QUEUE not in admitted["metadata"]["labels"]:
+        return job
+    return job | {"spec": job["spec"] | {"activeDeadlineSeconds": seconds + min(seconds, START_SECONDS)}}
+
+
+async def cancel(client: Client, job: Obj) -> bool:
+    """Stop a run's pods, and return False if it has finished before. Raises ApiError.
+
+    A Job with no completions finishes at once, keeps its output, and expires as usual. A suspended one would never expire.
+    """
+    name, namespace = job["metadata"]["name"], job["metadata"]["namespace"]
+    while not is_finished(job := await client.get(JOBS, name, namespace)) and job["spec"]["completions"]:
+        annotations = {names.CANCELLED: str(job["spec"]["completions"])}
+        metadata = {"resourceVersion": job["metadata"]["resourceVersion"], "annotations": annotations}
+        with suppress(ConflictError):
+            spec = {"completions": 0, "parallelism": 0, "suspend": False}
+            await client.patch(JOBS, name, {"metadata": metadata, "spec": spec}, namespace)
+            return True
+    return False

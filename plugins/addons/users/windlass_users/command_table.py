@@ -2,4 +2,4 @@
 
 from windlass import CommandRegistration
 
-COMMANDS: list[CommandRegistration] = []
+COMMANDS = [CommandRegistration("users", "windlass_users.commands:users", "Add, list and remove users.", "cluster")]

@@ -1,15 +1,34 @@
 """The built-in plugin `windlass-users`. Every process loads this module, so it imports the others when they are used."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from pkgutil import resolve_name
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
-from windlass import CommandRegistration, hookimpl
+from windlass import CommandRegistration, DriverRegistration, hookimpl
+from windlass.plugin.apiserver import ServerRegistration
 from windlass_users.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
+TOKENS, NAME = "windlass_users.tokens:Tokens", "user-tokens"
+
+
+def _server_hook(description: str) -> Callable[[], object]:
+    return hookimpl(lambda: [ServerRegistration(NAME, lambda server: server.shared(resolve_name(TOKENS)), description)])
+
+
+register_commit_wrappers = _server_hook("requires `impersonate` to issue a user's token")
+register_middleware = _server_hook("tracks the users' open requests")
+register_server_controllers = _server_hook("ends the open requests of a revoked token")
+
+
+@hookimpl
+def register_authenticators() -> Sequence[DriverRegistration]:
+    """Register the users' tokens. None is accepted without the parts that guard and revoke it."""
+    guards = [f"{hook}/{NAME}" for hook in ("commit_wrappers", "middleware", "server_controllers")]
+    return [DriverRegistration(NAME, resolve_name(TOKENS), "tokens of `windlass users add`", requires=guards)]
 
 
 @hookimpl
 def register_commands() -> Sequence[CommandRegistration]:
-    """Register the commands."""
+    """Register `users`."""
     return COMMANDS

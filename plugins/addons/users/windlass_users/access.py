@@ -1,0 +1,117 @@
+"""Grants and removes access. Labels and annotations record what `add` created, and `remove` touches nothing else."""
+
+from contextlib import AsyncExitStack, suppress
+
+import click
+
+from windlass import NotFoundError, Obj, Resource, WindlassError
+from windlass.apis import resources as api
+from windlass.client import Client
+from windlass.objects import annotations_of, labels_of
+from windlass_users.tokens import PREFIX, SYSTEM, TYPE, User, user_of
+
+QUEUES = Resource("scheduling.windlass.dev", "v1", "queues", namespaced=False)
+CREATED_FOR, GRANTS = "windlass.dev/created-for-user", "windlass.dev/user-grants"
+ENFORCE, LEVELS = "pod-security.kubernetes.io/enforce", ("restricted", "baseline", "privileged")
+
+
+async def find(client: Client, resource: Resource, name: str, namespace: str = "") -> Obj:
+    """Return an object, or {} if it does not exist."""
+    with suppress(NotFoundError):
+        return await client.get(resource, name, namespace)
+    return {}
+
+
+async def stored_users(client: Client) -> dict[str, User]:
+    """Return all users by name."""
+    secrets = (await client.list(api.SECRETS, SYSTEM, field_selector=f"type={TYPE}"))["items"]
+    return {user.name: user for user in map(user_of, secrets)}
+
+
+async def bindings_of(client: Client, name: str) -> str:
+    """Return the names of all bindings of a user, or ''."""
+    found = [one for kind in (api.ROLEBINDINGS, api.CLUSTERROLEBINDINGS) for one in (await client.list(kind))["items"]]
+    own = (one["metadata"] for one in found if ("User", name) in _subjects(one))
+    return ", ".join(f"{one.get('namespace', '(cluster)')}/{one['name']}" for one in own)
+
+
+def _subjects(binding: Obj) -> list[tuple[str, str]]:
+    return [(one["kind"], one["name"]) for one in binding.get("subjects") or ()]
+
+
+async def others_in(client: Client, user: User) -> str:
+    """Return the other users and the groups that have a role in a user's namespace, or ''."""
+    bindings = (await client.list(api.ROLEBINDINGS, user.namespace))["items"]
+    others = {subject for binding in bindings for subject in _subjects(binding)} - {("User", user.name)}
+    return ", ".join(sorted(name for kind, name in others if kind != "ServiceAccount"))
+
+
+async def check(client: Client, user: User, options: Obj, *, is_new: bool) -> None:
+    """Raise an error if `add` lacks something, or would give a user more than its options name."""
+    await client.get(api.CLUSTERROLES, user.role)
+    if is_new and options["renew"]:
+        raise WindlassError(f"there is no user {user.name} to renew; `windlass users list` shows the users")
+    if user.namespace == SYSTEM:
+        raise WindlassError(f"a role in {SYSTEM} can control the cluster; choose another --namespace")
+    if is_new and not options["keep_roles"] and (bindings := await bindings_of(client, user.name)):
+        raise WindlassError(f"{user.name} already has roles, from {bindings}; for the same person, pass --keep-roles")
+    if namespace := await find(client, api.NAMESPACES, user.namespace):
+        labels, subject = labels_of(namespace), f"namespace {user.namespace}"
+        if is_new and not options["namespace"] and labels.get(CREATED_FOR) != user.name:
+            raise WindlassError(f"{subject} exists; to give the user a role there, pass --namespace {user.namespace}")
+        if options["pod_security"] not in (None, labels.get(ENFORCE)):
+            raise WindlassError(f"{subject} exists, so --pod-security does not apply; set its label {ENFORCE}")
+        if labels.get(ENFORCE) not in LEVELS[:2]:
+            click.echo(f"warning: no Pod Security label keeps the pods of {subject} from root on the nodes", err=True)
+
+
+async def grant(client: Client, user: User, level: str | None, undo: AsyncExitStack) -> None:
+    """Create what is missing of a user's Queue grant, namespace and binding. `undo` gets the reverse of each step."""
+    queue = await client.get(QUEUES, user.queue) if user.queue else {}
+    if queue and not {user.namespace, "*"} & set(queue["spec"]["namespaces"]):
+        await _set_grant(client, queue, user.namespace, is_granted=True)
+        undo.push_async_callback(release_queues, client, user.namespace, user.queue)
+    if not await find(client, api.NAMESPACES, user.namespace):
+        labels = {CREATED_FOR: user.name, ENFORCE: level or LEVELS[0]}
+        await client.create(api.NAMESPACES, {"metadata": {"name": user.namespace, "labels": labels}})
+        undo.push_async_callback(client.delete, api.NAMESPACES, user.namespace)
+    role, subject = {"kind": "ClusterRole", "name": user.role}, {"kind": "User", "name": user.name}
+    metadata = {"name": PREFIX + user.name, "labels": {CREATED_FOR: user.name}}
+    found = await find(client, api.ROLEBINDINGS, PREFIX + user.name, user.namespace)
+    if not (found and CREATED_FOR in labels_of(found) and found["roleRef"]["name"] == user.role):
+        binding = {"metadata": metadata, "roleRef": role, "subjects": [subject]}
+        await client.create(api.ROLEBINDINGS, binding, user.namespace)
+        undo.push_async_callback(client.delete, api.ROLEBINDINGS, PREFIX + user.name, user.namespace)
+
+
+async def _set_grant(client: Client, queue: Obj, namespace: str, *, is_granted: bool) -> None:
+    """Change a grant and its record in one conditional write."""
+    listed = (queue["spec"]["namespaces"], annotations_of(queue).get(GRANTS, "").split())
+    granted, own = ([one for one in names if one != namespace] + [namespace] * is_granted for names in listed)
+    metadata = {"resourceVersion": queue["metadata"]["resourceVersion"], "annotations": {GRANTS: " ".join(own) or None}}
+    await client.patch(QUEUES, queue["metadata"]["name"], {"metadata": metadata, "spec": {"namespaces": granted}})
+
+
+async def release_queues(client: Client, namespace: str, only: str = "") -> list[str]:
+    """Take back the grants that `grant` made for a namespace, and return a line about each."""
+    lines = []
+    with suppress(NotFoundError):  # the cluster has no Queues
+        for queue in (await client.list(QUEUES, field_selector=only and f"metadata.name={only}"))["items"]:
+            if namespace in annotations_of(queue).get(GRANTS, "").split():
+                if queue["spec"]["namespaces"] == [namespace]:
+                    lines.append(f"Queue {queue['metadata']['name']} keeps the namespace, since it has no other")
+                else:
+                    await _set_grant(client, queue, namespace, is_granted=False)
+                    lines.append(f"namespace {namespace} can no longer use Queue {queue['metadata']['name']}")
+    return lines
+
+
+async def revoke_account_tokens(client: Client, namespace: str) -> None:
+    """Give each ServiceAccount a new UID, which is the only way to revoke its tokens."""
+    for account in (await client.list(api.SERVICEACCOUNTS, namespace))["items"]:
+        kept = {key: account["metadata"].get(key) for key in ("name", "namespace", "labels", "annotations")}
+        # A finalizer would keep the account, and so its tokens.
+        await client.patch(api.SERVICEACCOUNTS, kept["name"], {"metadata": {"finalizers": None}}, namespace)
+        await client.delete(api.SERVICEACCOUNTS, kept["name"], namespace)
+        copy = account | {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": kept}
+        await client.apply(api.SERVICEACCOUNTS, copy, field_manager="windlass-users")

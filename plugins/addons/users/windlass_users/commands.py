@@ -1,0 +1,166 @@
+"""`windlass users`."""
+
+import re
+import secrets
+from base64 import b64encode
+from collections.abc import Iterator
+from contextlib import AsyncExitStack, contextmanager
+from dataclasses import asdict, replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+import click
+
+from windlass import WindlassError
+from windlass.apis.resources import ENDPOINTS, NAMESPACES, ROLEBINDINGS, SECRETS
+from windlass.client import Client
+from windlass.clock import rfc3339
+from windlass.commands import Connection, Seconds, plugin_options
+from windlass.documents import to_yaml
+from windlass.objects import is_being_deleted, labels_of
+from windlass.plugin.hostfs.files import atomic_file
+from windlass_users import access
+from windlass_users.tokens import NAME, PREFIX, SYSTEM, TOKEN, TYPE, User, digest_of
+
+LOCAL = re.compile(r"https://(127\.|\[::1]|localhost\b|10\.243\.)")  # loopback, and the default Node address
+MAX_TTL = timedelta(days=3650)
+users = click.Group("users", help="Add, list and remove users.")
+
+
+@users.command()
+@click.argument("name")
+@click.option("-n", "--namespace", help="Namespace, which may exist and be shared.  [default: a new one, NAME]")
+@click.option("--role", help="ClusterRole to grant in the namespace.  [default: edit]")
+@click.option("--queue", help="Let the namespace use this Queue, and make it the user's default for `windlass run`.")
+@click.option("--pod-security", type=click.Choice(access.LEVELS), help="For a new namespace.  [default: restricted]")
+@click.option("--ttl", type=Seconds(), default="365d", show_default=True, help="Lifetime of the kubeconfig.")
+@click.option("--server", help="URL at which the user reaches the cluster.  [default: its address]")
+@click.option("-o", "--output", type=click.Path(path_type=Path), help="File to write.  [default: NAME.kubeconfig]")
+@click.option("--renew", is_flag=True, help="Issue a new kubeconfig for an existing user, and revoke the old one.")
+@click.option("--keep-roles", is_flag=True, help="Accept that the user gets the roles that are already bound to NAME.")
+@plugin_options("windlass-users")
+async def add(client: Client, connection: Connection, name: str, **options: Any) -> None:
+    """Give a person a namespace, a role and a kubeconfig."""
+    if options["ttl"] > MAX_TTL.total_seconds():
+        raise click.BadParameter(f"must be at most {MAX_TTL.days}d", param_hint="--ttl")
+    if not NAME.fullmatch(name):
+        raise click.BadParameter("use up to 63 lowercase letters, digits and dashes, and not admin", param_hint="NAME")
+    stored, path = (await access.stored_users(client)).get(name), options["output"] or Path(f"{name}.kubeconfig")
+    given = {key: options[key] for key in ("namespace", "role", "queue") if options[key]}
+    user = replace(stored or User(name, name, "edit", ""), **given)
+    if stored and user != stored:
+        raise WindlassError(f"user {name} exists with another namespace, role or Queue; remove the user first")
+    written = TOKEN.search(path.read_text(errors="replace")) if path.is_file() else None
+    if (exists := path.exists()) and not (written and digest_of(written[0]) == user.digest):
+        raise WindlassError(f"{path} exists, and is not the current kubeconfig of {name}; delete it, or pass --output")
+    if user.digest and not exists and not options["renew"]:
+        raise WindlassError(f"user {name} exists; --renew issues a new kubeconfig and revokes the old one")
+    await access.check(client, user, options, is_new=not stored)
+    servers = await _servers(client, connection, options["server"])
+    async with AsyncExitStack() as undo:
+        if exists and not options["renew"]:
+            await access.grant(client, user, options["pod_security"], undo)
+            result = f"{path} is unchanged; --renew issues a new one"
+        else:
+            expires = rfc3339(datetime.now(UTC) + timedelta(seconds=options["ttl"]))
+            token = f"windlass_{name}_{secrets.token_hex(32)}"
+            with _writing(path, _kubeconfig(connection, servers, user, token), replaces=exists):
+                if not stored:  # first, so that `add` or `remove` can finish after a crash
+                    record = {"metadata": {"name": PREFIX + name}, "type": TYPE, "stringData": asdict(user)}
+                    await client.create(SECRETS, record, SYSTEM)
+                    undo.push_async_callback(client.delete, SECRETS, PREFIX + name, SYSTEM)
+                await access.grant(client, user, options["pod_security"], undo)
+                user.digest, user.expires = digest_of(token), expires
+                await client.patch(SECRETS, PREFIX + name, {"stringData": asdict(user)}, SYSTEM)
+            result = f"wrote {path} for {servers[0]}" + ("; earlier ones are revoked" if stored else "")
+        undo.pop_all()
+    queue = f", with Queue {user.queue}" if user.queue else ""
+    click.echo(f"user {name} has the role {user.role} in namespace {user.namespace}{queue}, until {user.expires}")
+    click.echo(result)
+
+
+async def _servers(client: Client, connection: Connection, given: str | None) -> list[str]:
+    """Return the URL for the kubeconfig, and then those of the other control planes."""
+    if given and not re.fullmatch(r"https://[^\s/]+(/\S*)?", given):
+        raise click.BadParameter("expected a URL such as https://192.0.2.10:6443", param_hint="--server")
+    urls = [connection.kubeconfig.server]
+    for subset in (await access.find(client, ENDPOINTS, "kubernetes", "default")).get("subsets", ()):
+        hosts = (f"[{one['ip']}]" if ":" in one["ip"] else one["ip"] for one in subset["addresses"])
+        urls += (f"https://{host}:{subset['ports'][0]['port']}" for host in hosts)
+    reachable = [given] if given else [url for url in dict.fromkeys(urls) if not LOCAL.match(url)]
+    if not reachable:
+        click.echo(f"warning: only this machine reaches {urls[0]}; see `windlass up --node-ip`, or --server", err=True)
+    return reachable or urls[:1]
+
+
+def _kubeconfig(connection: Connection, servers: list[str], user: User, token: str) -> str:
+    """Return a self-contained kubeconfig."""
+    own, name = connection.kubeconfig, f"{user.name}@windlass"
+    cluster: dict[str, Any] = {
+        "server": servers[0],
+        "certificate-authority-data": b64encode(own.authority.encode()).decode(),
+        "tls-server-name": servers[0] == own.server and own.options.server_name,
+        "extensions": servers[1:] and [{"name": "windlass.dev/api-servers", "extension": {"servers": servers}}],
+    }
+    queue = [{"name": "windlass.dev/run", "extension": {"queue": user.queue}}] if user.queue else []
+    context = {"cluster": name, "user": name, "namespace": user.namespace, "extensions": queue}
+    entries = {"cluster": {key: value for key, value in cluster.items() if value}, "context": context}
+    lists = {f"{key}s": [{"name": name, key: value}] for key, value in (entries | {"user": {"token": token}}).items()}
+    return to_yaml({"apiVersion": "v1", "kind": "Config", "current-context": name, **lists})
+
+
+@contextmanager
+def _writing(path: Path, text: str, *, replaces: bool) -> Iterator[None]:
+    """Write a private file before the block, and give it its name if the block succeeds."""
+    try:
+        with atomic_file(path, exclusive=not replaces) as file:
+            file.write(text.encode())
+            file.flush()
+            yield
+    except OSError as error:
+        raise WindlassError(f"cannot write {path}: {error.strerror}; choose another file with --output") from error
+
+
+@users.command("list")
+@plugin_options("windlass-users")
+async def list_users(client: Client) -> None:
+    """List the users that `add` created."""
+    rows, now = [("NAME", "NAMESPACE", "ROLE", "QUEUE", "EXPIRES")], rfc3339(datetime.now(UTC))
+    for user in (await access.stored_users(client)).values():
+        expiry = user.expires + (" (expired)" if user.expires <= now else "") if user.digest else "<incomplete>"
+        rows.append((user.name, user.namespace, user.role, user.queue or "<none>", expiry))
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    click.echo("\n".join("   ".join(map(str.ljust, row, widths)).rstrip() for row in rows))
+
+
+@users.command()
+@click.argument("name")
+@click.option("--delete-namespace", is_flag=True, help="Also delete the namespace that `add` created, with its data.")
+@plugin_options("windlass-users")
+async def remove(client: Client, name: str, *, delete_namespace: bool) -> None:
+    """End a user's access at once. The namespace and its data stay."""
+    if not (user := (await access.stored_users(client)).get(name)):
+        raise WindlassError(f"there is no user {name}; `windlass users list` shows those that `users add` created")
+    namespace, others = await access.find(client, NAMESPACES, user.namespace), await access.others_in(client, user)
+    shared = f"also used by {others}" if others else "not from `windlass users add`"
+    is_own = not others and (not namespace or access.CREATED_FOR in labels_of(namespace))
+    if delete_namespace and not is_own:
+        raise WindlassError(f"nothing was removed: namespace {user.namespace} is {shared}; omit --delete-namespace")
+    await client.patch(SECRETS, PREFIX + name, {"stringData": {"digest": ""}}, SYSTEM)
+    click.echo(f"the kubeconfig of {name} is revoked, and its open sessions are closed")
+    await client.delete_collection(ROLEBINDINGS, user.namespace, label_selector=f"{access.CREATED_FOR}={name}")
+    for line in [] if others else await access.release_queues(client, user.namespace):
+        click.echo(line)
+    if is_own and namespace and not is_being_deleted(namespace):
+        await access.revoke_account_tokens(client, user.namespace)
+    state = "are revoked" if is_own else f"stay valid, because it is {shared}"
+    click.echo(f"the existing ServiceAccount tokens of namespace {user.namespace} {state}")
+    if namespace and delete_namespace:
+        await client.delete(NAMESPACES, user.namespace, uid=namespace["metadata"]["uid"])
+        click.echo(f"namespace {user.namespace} is being deleted")
+    elif namespace:
+        click.echo(f"namespace {user.namespace} stays with its claims and Secrets; its pods keep running")
+    if bindings := await access.bindings_of(client, name):
+        click.echo(f"these bindings stay, and apply to any other credential with the name {name}: {bindings}")
+    await client.delete(SECRETS, PREFIX + name, SYSTEM)

@@ -16,7 +16,7 @@ from windlass import WindlassError
 from windlass.apis.resources import ENDPOINTS, NAMESPACES, ROLEBINDINGS, SECRETS
 from windlass.client import Client
 from windlass.clock import rfc3339
-from windlass.commands import Connection, Seconds, plugin_options
+from windlass.commands import Columns, Connection, Seconds, plugin_options
 from windlass.documents import to_yaml
 from windlass.objects import is_being_deleted, labels_of
 from windlass.plugin.hostfs.files import atomic_file
@@ -130,8 +130,7 @@ async def list_users(client: Client) -> None:
     for user in (await access.stored_users(client)).values():
         expiry = user.expires + (" (expired)" if user.expires <= now else "") if user.digest else "<incomplete>"
         rows.append((user.name, user.namespace, user.role, user.queue or "<none>", expiry))
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    click.echo("\n".join("   ".join(map(str.ljust, row, widths)).rstrip() for row in rows))
+    click.echo("\n".join(Columns().align(rows)))
 
 
 @users.command()

@@ -96,9 +96,9 @@ def add_namespace(cluster, name):
     cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
 
 
-def bind(cluster, name, user, role, namespace=""):
+def bind(cluster, name, user, role, namespace="", *, subject_kind="User"):
     kind, metadata = "RoleBinding" if namespace else "ClusterRoleBinding", {"name": name, "namespace": namespace}
-    spec = {"roleRef": {"kind": "ClusterRole", "name": role}, "subjects": [{"kind": "User", "name": user}]}
+    spec = {"roleRef": {"kind": "ClusterRole", "name": role}, "subjects": [{"kind": subject_kind, "name": user}]}
     cluster.apply({"apiVersion": RBAC, "kind": kind, "metadata": metadata, **spec})
 
 
@@ -156,9 +156,7 @@ def test_an_expired_token_is_rejected_and_renewed(cluster, run, name):
 async def test_removal_ends_only_that_users_open_watch(cluster, run, name, impersonates):
     for user in (name, f"{name}-peer"):
         await asyncio.to_thread(run, f"add {user} -n {name}")
-    subjects = [{"kind": "ServiceAccount", "name": "robot", "namespace": name}]
-    binding = {"roleRef": {"kind": "ClusterRole", "name": "view"}, "subjects": subjects}
-    cluster.apply({"apiVersion": RBAC, "kind": "RoleBinding", "metadata": {"name": "r", "namespace": name}, **binding})
+    bind(cluster, "robot", "robot", "view", name, subject_kind="ServiceAccount")
     cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "first", "namespace": name}})
     if impersonates:
         config = read(name)
@@ -186,6 +184,7 @@ def test_service_account_tokens_are_revoked_unless_the_namespace_is_shared(clust
     issued = call(name, lambda client: client.create(SERVICEACCOUNTS, request, name, name="robot", subresource="token"))
     write_with_token("robot", name, issued["status"]["token"])
     assert whoami("robot")
+    bind(cluster, "robot", "robot", "view", name, subject_kind="ServiceAccount")
     if is_shared:
         bind(cluster, "bob", "bob", "view", name)
     assert ("stay valid, because it is also used by bob" in run(f"remove {name}")) == is_shared
@@ -270,6 +269,17 @@ def test_a_failure_leaves_nothing(cluster, run, name, arguments, message):
     assert granted(cluster, name) == granted(cluster, f"{name}-other") == ["kube-public"]
     assert name not in names(cluster, "namespaces")
     assert not list(Path().iterdir())
+
+
+def test_a_role_that_the_caller_cannot_grant_leaves_no_namespace(cluster, run, name):
+    verbs = ["get", "list", "create", "patch", "delete", "impersonate"]
+    rule = {"apiGroups": ["", "rbac.authorization.k8s.io"], "resources": ["*"], "verbs": verbs}
+    cluster.apply({"apiVersion": RBAC, "kind": "ClusterRole", "metadata": {"name": name}, "rules": [rule]})
+    run(f"add {name}")
+    bind(cluster, name, name, name)
+    assert "not currently held" in run(f"add {name}-x", fails=True, kubeconfig=f"{name}.kubeconfig")
+    cluster.wait_for("namespaces", f"{name}-x", lambda namespace: not namespace)
+    assert f"{name}-x" not in run("list")
 
 
 def test_a_user_without_a_token_is_listed_and_completed(cluster, run, name):

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from itertools import count
 
 from windlass import ObjView
-from windlass.apis.resources import JOBS, NODES, PODS
+from windlass.apis.resources import JOBS, NODES, PERSISTENTVOLUMECLAIMS, PODS
 from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
 from windlass.plugin.interfaces.scheduler import SchedulerHandle
 from windlass_queues.jobs import admission_of, has_terminated, is_finishing, job_reference, unready_since
@@ -42,6 +42,7 @@ class Tracker:
         self._stops: list[Callable[[], None]] = [
             informers.informer(QUEUES).on_event(self._on_queue),
             informers.informer(NODES).on_event(self._on_node),
+            informers.informer(PERSISTENTVOLUMECLAIMS).on_event(self._on_volume_claim),
             self.jobs.on_event(self._on_job, replay=True),
             self.pods.on_event(self._on_pod, replay=True),
             self.rules.quotas.on_event(self._on_quota),
@@ -140,6 +141,10 @@ class Tracker:
     def _on_node(self, _event: str, old: ObjView | None, new: ObjView | None) -> None:
         if old is None or new is None or _node_facts(old) != _node_facts(new):
             self._replan(has_new_capacity=True)
+
+    def _on_volume_claim(self, _event: str, old: ObjView | None, _new: ObjView | None) -> None:
+        if old is None:  # it often comes just after the Job or the pod that needs it
+            self._replan(has_new_capacity=False)
 
     def _on_queue(self, _event: str, old: ObjView | None, new: ObjView | None) -> None:
         name, queues = (new or old or {})["metadata"]["name"], self.rules.queues

@@ -58,7 +58,7 @@ test-integration: setup
 test-e2e: setup
 	$(PYTEST) --numprocesses=$(JOBS) tests/e2e
 
-test-apps: setup build/apps/root.tar build/apps/kubespawner/installed
+test-apps: setup build/apps/root.tar build/apps/kubespawner/installed build/apps/torch
 	@.ci/setup apps
 	$(BIN)/pytest --tb=short --verbosity=1 --maxfail=3 tests/apps $(ARGS)
 
@@ -70,6 +70,10 @@ build/apps/kubespawner/installed: tests/apps/kubespawner-requirements.txt | setu
 	$(BIN)/python -m venv $(@D)
 	$(@D)/bin/pip install --quiet --quiet --disable-pip-version-check --requirement $<
 	@touch $@
+
+build/apps/torch: | setup
+	$(BIN)/pip download --quiet --quiet --disable-pip-version-check --only-binary=:all: --dest $@.new torch==2.13.0 numpy
+	@mv $@.new $@
 
 test-reference:
 	@.ci/setup reference

@@ -20,6 +20,8 @@ nav:  # the same groups as in the table of README.md
       - concepts.md
   - Run applications:
       - web_application.md
+      - run.md
+      - executor.md
       - move_from_compose.md
       - compose.md
       - compose_storage.md

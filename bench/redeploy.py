@@ -115,19 +115,23 @@ def running_cluster(top, runtime, environment):
         cluster.down("--purge")
 
 
-def compare(top, runtime, daemon):
+def environment_in(top, daemon):
     with tarfile.open(ROOT_FILES) as tar:  # uv gets the wheels that pip finds in the base image
         for member in tar:
             if member.name.startswith("./wheels/"):
                 (top / Path(member.name).name).write_bytes(tar.extractfile(member).read())
     write_files(top, {"uv.toml": f'no-index = true\nfind-links = ["{top}"]\n'})
-    environment = os.environ | {
+    return os.environ | {
         "DOCKER_HOST": daemon.endpoint,
         "KUBECONFIG": str(top / "data/admin.kubeconfig"),
         "WINDLASS_DATA_DIR": str(top / "data"),
         "XDG_CACHE_HOME": str(top / "cache"),
         "UV_CONFIG_FILE": str(top / "uv.toml"),
     }
+
+
+def compare(top, runtime, daemon):
+    environment = environment_in(top, daemon)
     apply = [str(Path(sys.executable).with_name("windlass")), "apply", "-f", "compose.yaml"]
     sides = [
         make_side("Windlass", top / "ours", f'{{context: ., x-windlass: {{base: "{BASE_IMAGE}"}}}}', apply),

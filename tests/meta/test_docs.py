@@ -22,6 +22,7 @@ from windlass.plugin.loading.config import validate_section
 from windlass.plugin.loading.manager import PluginManager
 from windlass_images.building.packages import Document
 from windlass_images.building.settings import Settings
+from windlass_run.options import Options
 from windlass_scheduler.framework.profiles import load_frameworks
 
 ROOT = Path(__file__).parents[2]
@@ -114,6 +115,10 @@ def test_every_toml_example_is_valid(tmp_path):
             continue
         if "[tool.windlass.build]" in text:
             assert Settings.read(Document.parse(tmp_path, text), {}) != Settings()
+            continue
+        if "[tool.windlass.run]" in text:
+            (tmp_path / "pyproject.toml").write_text(text, encoding="utf-8")
+            assert Options.read(tmp_path, {}).gpus
             continue
         (tmp_path / "windlass.toml").write_text(text, encoding="utf-8")
         try:

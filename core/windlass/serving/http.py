@@ -70,6 +70,8 @@ class Exchange(RequestResponseCycle):
         try:
             try:
                 await app(self.scope, self.receive, self.send)
+            except asyncio.CancelledError:  # as when a user's access is revoked
+                pass
             except BaseException:
                 self.logger.exception("Exception in ASGI application")
             if self.response_complete or self.disconnected:

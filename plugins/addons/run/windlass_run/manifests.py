@@ -25,6 +25,15 @@ MAX_RESTARTS = 6
 MASTER_PORT = 29500
 HOME, SCRATCH = "/home/run", "/work"
 INDEX_PLACEHOLDER = "{index}"
+AWAIT_MASTER = """import os, socket, sys, time
+while True:
+    try:
+        socket.getaddrinfo(os.environ["MASTER_ADDR"], 0)
+        break
+    except socket.gaierror:
+        time.sleep(0.2)
+os.execvp(sys.argv[1], sys.argv[1:])"""
+"""The name of rank 0 resolves only a moment after its pod has started, and few libraries try again."""
 
 
 def new_name(stem: str) -> str:
@@ -75,6 +84,8 @@ def job(  # noqa: PLR0913 - the shape of a run, by keyword
     if is_gang:
         pod["spec"] |= {"subdomain": name, "affinity": _apart(name)}
         container["env"][:0] = _variables_of_ranks(name, pods, options)
+        if package.directory:  # an existing image may have no Python
+            container["command"][:0] = ["python", "-I", "-S", "-c", AWAIT_MASTER]
     elif is_array:
         container["env"][:0] = [_index("WINDLASS_INDEX"), {"name": "WINDLASS_COUNT", "value": str(pods)}]
         words = container.get("command", [])
@@ -228,9 +239,6 @@ def _mounts(name: str, package: Package, options: Options, *, has_own_claims: bo
 
 
 def _source(volume: Volume) -> Obj:
-    server, _, export = volume.source.partition(":")
-    if export:
-        return {"nfs": {"server": server, "path": export}}
     if volume.source.startswith("/"):
         return {"hostPath": {"path": volume.source, "type": "Directory"}}
     return {"persistentVolumeClaim": {"claimName": volume.source}}

@@ -19,13 +19,11 @@ from windlass_run.names import LABEL
 
 TABLE = "tool.windlass.run"
 MIN_MEMORY_BYTES = 8 << 20
-VOLUME = re.compile(
-    r"(?P<source>(?:[^:/]+:(?=/[^:]*:(?!r[ow]$)))?[^:]+)(?::(?!r[ow]$)(?P<path>[^:]+))?(?::(?P<mode>r[ow]))?"
-)
+VOLUME = re.compile(r"(?P<source>[^:.~][^:]*)(?::(?!r[ow]$)(?P<path>[^:]+))?(?::(?P<mode>r[ow]))?")
 
 
 class Volume(NamedTuple):
-    """`source` is a claim's name, a directory of the nodes, or NFS's `SERVER:/EXPORT`."""
+    """`source` is a claim's name, or a directory that the nodes share."""
 
     source: str
     path: str
@@ -90,7 +88,7 @@ def _local_variable(name: str) -> str:
 
 def _volumes(value: Any) -> list[Volume]:
     found = [VOLUME.fullmatch(text) for text in _texts(value)]
-    if not all(one and not one["source"].startswith((".", "~")) for one in found):
+    if not all(found):
         raise ValueError
     return [Volume(one["source"], one["path"] or one["source"], one["mode"] == "ro") for one in found if one]
 
@@ -105,10 +103,7 @@ KEYS: dict[str, tuple[Callable[[Any], Any], str]] = {
     "keep": (_seconds, "a duration, such as 90m, 2h or 3d"),
     "env": (lambda value: _pairs(value, _local_variable), "NAME=VALUE, or the NAME of a local variable"),
     "secrets": (_texts, "NAME or NAME:PATH"),
-    "volumes": (
-        _volumes,
-        "CLAIM:PATH, /SHARED:PATH or SERVER:/EXPORT:PATH, and `:ro` at most; `include` sends local files",
-    ),
+    "volumes": (_volumes, "CLAIM:PATH[:ro], or /SHARED:PATH[:ro] on the nodes (`include` sends local files)"),
     "node_selector": (lambda value: _pairs(value, lambda _: _text("")), "LABEL=VALUE"),
     "image": (_text, "an image's name"),
     "base": (_text, "an image's name or an archive"),

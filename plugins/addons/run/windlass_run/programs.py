@@ -155,6 +155,7 @@ async def package(
     """Build and push a program's image, unless the options name one. Raises WindlassError."""
     if options.image:
         return _with_existing_image(program, options)
+    report(f"building {program.script if program.is_alone else program.root or 'an image without code'}")
     with _build_of(program, options, report) as build, Builder.opened(client, report) as builder:
         image = await builder.from_python(replace(build, namespace=namespace, python=python))
         pushed = await push_image(client, namespace, image_name(program.home.name), image)
@@ -171,11 +172,11 @@ def _build_of(program: Program, options: Options, report: Report) -> Iterator[Py
 
     settings = {"extras": list(options.extras), "groups": list(options.groups)}
     with tempfile.TemporaryDirectory() as empty:
-        Path(empty, "pyproject.toml").touch()
+        (placeholder := Path(empty, "pyproject.toml")).touch()
         yield PythonBuild(
             program.root or Path(empty).resolve(),
             archive_path(options.base, program.cwd) or options.base,
-            excluded=[program.cwd / options.output.partition(":")[0]] if options.output else [],
+            excluded=[placeholder, *([program.cwd / options.output.partition(":")[0]] if options.output else [])],
             script=program.script.name if program.script and program.is_alone else "",
             settings={key: value for key, value in settings.items() if value} | {"collectstatic": False},
             for_any_command=True,

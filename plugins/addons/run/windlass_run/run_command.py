@@ -64,6 +64,8 @@ class _Shape:
             raise click.UsageError("--parallel needs --array")
         if not (words or self.shell or options.image):
             raise click.UsageError("name a script, a module with -m, or a command; or use --shell")
+        if "".join(words[1:2]).startswith("--image") and not words[0].endswith(".py"):
+            report(f"warning: --image goes to the command {words[0]}; for a pod of that name, use `kubectl run`")
         if self.shell and not (self.detach or self.dry_run or sys.stdin.isatty()):
             raise click.UsageError("--shell needs a terminal")
 
@@ -95,12 +97,7 @@ class _Shape:
     "--secret", "secrets", multiple=True, metavar="NAME[:PATH]", help="Add a Secret as variables or files. Repeatable."
 )
 @click.option(
-    "-v",
-    "--volume",
-    "volumes",
-    multiple=True,
-    metavar="SOURCE:PATH[:ro]",
-    help="Mount a claim, a directory that the nodes share, or SERVER:/EXPORT. Repeatable.",
+    "-v", "--volume", "volumes", multiple=True, metavar="SOURCE:PATH[:ro]", help="Mount a claim or a shared directory."
 )
 @click.option("--include", multiple=True, metavar="PATH", help="Send a file or directory that is left out. Repeatable.")
 @click.option("--output", metavar="DIR[:PATH]", help="Bring back what the run writes to DIR, or to PATH.")

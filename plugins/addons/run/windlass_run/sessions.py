@@ -126,12 +126,12 @@ class Session:
             files = output.fetch(self._scope, self._job, directory, report)
         except WindlassError as error:
             raise WindlassError(f"{error}. The files stay in the cluster; try `{self.command('fetch')}`") from error
-        for text in files.skipped:
+        for text in dict.fromkeys(files.skipped):
             report(f"warning: left out of the output: {text}")
         shown = directory.relative_to(Path.cwd()) if directory.is_relative_to(Path.cwd()) else directory
         count, size = len(files.sizes), sum(files.sizes.values())
         if count:
-            report(f"fetched {count} file{'s' * (count > 1)} ({size / 1e6:.1f} MB) into {shown}")
+            report(f"fetched {count} file{'s' * (count > 1)} into {shown}" + f" ({size / 1e6:.0f} MB)" * (size > 1e6))
         else:
             report(f"warning: the run has written no files to {shown}")
         is_kept_for_this = self._job["spec"].get("ttlSecondsAfterFinished") == KEEP_OUTPUT_SECONDS

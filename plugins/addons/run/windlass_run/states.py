@@ -146,7 +146,7 @@ def waiting_reason(job: Obj, pods: Iterable[Obj]) -> str:
         scheduling = find_condition(_conditions(pod), "PodScheduled") or {}
         waiting = _container_state(pod).get("waiting") or {}
         if scheduling.get("status") == "False":
-            return str(scheduling.get("message") or scheduling.get("reason", ""))
+            return str(scheduling.get("message") or scheduling.get("reason", "")).partition(" preemption: ")[0]
         if waiting.get("message") or waiting.get("reason", STARTING[0]) not in STARTING:
             return f"{waiting.get('reason')}: {waiting.get('message', '')}".removesuffix(": ")
     return ""

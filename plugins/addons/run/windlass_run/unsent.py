@@ -32,7 +32,7 @@ def describe_unsent(
     mounted += [cwd / options.output.partition(":")[0]] if options.output else []
     bases = [root] if cwd.is_relative_to(root) else [cwd]
     names = [
-        os.path.relpath(path, cwd) if path.is_relative_to(cwd) else str(path)
+        os.path.relpath(path, cwd) if path.is_relative_to(bases[0]) else str(path)
         for path in dict.fromkeys(paths)
         if _is_data(path, root)
         and path not in (script, root, cwd)

@@ -13,8 +13,8 @@ from windlass_run import names, results, states
 from windlass_run.programs import Report
 
 RETRY_SECONDS = 0.5
-WAIT_SECONDS = 1.0
-"""How often the reason for waiting is looked up. Most runs start sooner, and report none."""
+WAIT_SECONDS = 0.8
+"""How often the reason for waiting is looked up. It is reported when it is found twice, since most pass at once."""
 DENIED = (401, 403)
 PROGRESS_REPORTS = 40
 
@@ -108,19 +108,20 @@ class Watcher:
             self._report(f"{self._name}: {text}")
 
     async def _report_waiting(self) -> None:
-        reported = ""
+        reason = reported = ""
         while True:
             await asyncio.sleep(WAIT_SECONDS)
-            active = [pod for uid, pod in self.pods.items() if uid not in self._stopped]
-            waiting = [pod for pod in active if not states.has_started(pod)]
-            is_busy = len(waiting) < len(active) and (states.is_array(self.job) or not waiting)
-            if is_busy or states.is_cancelled(self.job) or states.failure_of(self.job):
-                reported = ""
-            elif (
-                reason := states.waiting_reason(self.job, waiting) or await self._event(waiting)
-            ) and reason != reported:
-                reported = reason
+            before, reason = reason, await self._waiting_reason()
+            if reason == before != reported and (reported := reason):
                 self._report(f"{self._name} is waiting: {reason}")
+
+    async def _waiting_reason(self) -> str:
+        active = [pod for uid, pod in self.pods.items() if uid not in self._stopped]
+        waiting = [pod for pod in active if not states.has_started(pod)]
+        is_busy = len(waiting) < len(active) and (states.is_array(self.job) or not waiting)
+        if is_busy or states.is_cancelled(self.job) or states.failure_of(self.job):
+            return ""
+        return states.waiting_reason(self.job, waiting) or await self._event(waiting)
 
     async def _event(self, waiting: list[Obj]) -> str:
         """Return what only an Event shows: a pull, a volume that cannot be mounted, or a quota that is used up."""

@@ -52,6 +52,12 @@ MAIN_JOBS = [
         f"{INTEGRATION}/queues/test_queues.py::test_preemption_stops_the_whole_gang_and_is_no_failure",
     ),
     main_job("replay", f"{INTEGRATION}/replay/test_modes.py::test_tasks_wait_run_and_leave"),
+    main_job(
+        "run",
+        f"{INTEGRATION}/run/test_submission.py::test_a_gang_has_its_ranks_on_two_nodes_and_is_cleaned_up",
+        needs=["images"],
+    ),
+    main_job("users", f"{INTEGRATION}/users/test_users.py::test_a_user_is_added_listed_and_removed"),
 ]
 
 

@@ -1,0 +1,152 @@
+"""The pods of the workers. Each has its own Job: a shared one would double its delay after every killed pod."""
+
+import asyncio
+import logging
+import sys
+import time
+from collections.abc import AsyncIterator, Callable
+from concurrent.futures import Executor
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import click
+
+from windlass import ApiError, Obj, Resource, WindlassError
+from windlass.apis.resources import EVENTS, JOBS, PODS
+from windlass.client import Client
+from windlass.commands import connection_of
+from windlass.objects import find_condition, is_being_deleted
+from windlass_cli.public import open_channels
+from windlass_run import manifests, names, states
+from windlass_run.executor.link import BOOTSTRAP, KEEPER, PYTHON, Link, WorkerLostError, worker_source
+from windlass_run.options import Options
+from windlass_run.programs import APP, Program, package
+from windlass_run.submission import submit
+
+HOPELESS = ("ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
+EXPLANATION_SECONDS = 3
+HEARTBEAT_FILE = "/dev/shm/.windlass-heartbeat"  # noqa: S108 - the pod's own
+report = logging.getLogger("windlass_run").warning
+
+
+@dataclass(eq=False)
+class Host:
+    """The place of one worker: a Job, which is replaced when its pod has ended."""
+
+    client: Client
+    namespace: str
+    new_job: Callable[[], Obj]
+    source: bytes
+    start_seconds: float
+    grace_seconds: float
+    reported: set[str]  # shared, so that an Executor reports only once that it waits
+    name: str = ""
+    has_job: bool = False
+
+    @asynccontextmanager
+    async def connect(self, printer: Executor) -> AsyncIterator[Link]:
+        """Start a worker. Raises WorkerLostError if its pod has ended, and WindlassError if it cannot start."""
+        began = admitted = time.monotonic()
+        async with AsyncExitStack() as stack:
+            while True:
+                try:
+                    if not self.has_job:
+                        self.name = (await submit(self.client, [self.new_job()]))["metadata"]["name"]
+                        self.has_job = True
+                    job, pod = await self._read()
+                    if states.is_running(pod):
+                        words = (pod["spec"]["containers"][0]["command"][0], "-c", BOOTSTRAP)
+                        params = [("container", names.CONTAINER), *(("command", word) for word in words)]
+                        params += [(stream, "true") for stream in ("stdin", "stdout", "stderr")]
+                        path = f"/api/v1/namespaces/{self.namespace}/pods/{pod['metadata']['name']}/exec"
+                        channels = await stack.enter_async_context(open_channels(self.client, path, params))
+                        break
+                    turn = find_condition(job.get("status", {}).get("conditions"), "Admitted") or {}  # in a Queue
+                    admitted = time.monotonic() if turn.get("reason", "").startswith("WaitingFor") else admitted
+                    reason = states.waiting_reason(job, [pod] if pod else [])
+                    warnings = f"involvedObject.uid={(pod or job)['metadata']['uid']},type=Warning"
+                    reason = reason or (await self._last(EVENTS, field_selector=warnings)).get("message", "")
+                except ApiError as error:
+                    if error.code in (401, 403) or (error.code < 429 and not self.has_job):
+                        raise
+                    reason = str(error)
+                if reason.startswith(HOPELESS) or time.monotonic() - admitted > self.start_seconds:
+                    raise WindlassError(reason or f"the pod of {self.name} did not start within `start_timeout`")
+                if reason and time.monotonic() - began > 1 and not self.reported:
+                    self.reported.add(reason)
+                    report(f"a worker is waiting: {reason}")
+                await asyncio.sleep(min(0.05 + (time.monotonic() - began) / 10, 5))
+            await channels.send(0, self.source)
+            yield Link(channels, printer, self.grace_seconds)
+
+    async def explain(self, reason: str) -> str:
+        """Return why a worker was lost. Its pod may report a better reason than its stream did, a moment later."""
+        try:
+            with suppress(ApiError, TimeoutError):
+                async with asyncio.timeout(EXPLANATION_SECONDS):
+                    while self.has_job and "exited with" not in reason and await self._read():  # noqa: ASYNC110
+                        await asyncio.sleep(0.2)
+        except WorkerLostError as error:
+            return str(error)
+        return reason
+
+    async def release(self) -> None:
+        """Delete the Job. If that fails, its pod ends after the grace period."""
+        with suppress(ApiError, TimeoutError):
+            if self.has_job:
+                deletion = self.client.delete(JOBS, self.name, self.namespace, propagation_policy="Background")
+                await asyncio.wait_for(deletion, 10)
+        self.has_job = False
+
+    async def _read(self) -> tuple[Obj, Obj]:
+        """Return the Job and its pod, which is empty if there is none yet. Raises WorkerLostError if either has ended."""
+        job = await self._last(JOBS, label_selector=f"{names.LABEL}={self.name}")
+        pod = await self._last(PODS, label_selector=f"{names.LABEL}={self.name}")
+        reason = "its Job was cancelled"
+        if pod and (states.has_ended(pod) or is_being_deleted(pod)):
+            outcome = states.outcome(pod)
+            reason = f"its pod {outcome}" if outcome.code or outcome.reason else "this client was silent for too long"
+        elif job and not states.is_finished(job):
+            return job, pod
+        await self.release()
+        raise WorkerLostError(reason)
+
+    async def _last(self, resource: Resource, **selectors: Any) -> Obj:
+        return next(reversed((await self.client.list(resource, self.namespace, **selectors))["items"]), Obj())
+
+
+def _find_program(*, has_image: bool) -> tuple[Program, list[str]]:
+    """Return the project, or else the main script, and the places in its image that correspond to `sys.path`."""
+    main = sys.modules["__main__"]
+    is_script = getattr(main, "__file__", "").endswith(".py") and not main.__spec__ and not has_image
+    found = Program.of_command(Path.cwd(), [str(main.__file__)]) if is_script else Program.of_project(Path.cwd())
+    paths = (path for one in sys.path if (path := Path(one).resolve()).is_relative_to(found.home))
+    return found, [*(f"{APP}/{path.relative_to(found.home)}" for path in paths), "."]
+
+
+@asynccontextmanager
+async def opened_hosts(count: int, settings: dict[str, Any]) -> AsyncIterator[list[Host]]:
+    """Build the image, and yield the hosts. Afterwards, delete their Jobs."""
+    context, file = click.Context(click.Command("executor")), settings.pop("kubeconfig", None)
+    context.params = {"kubeconfig": file and Path(file), "context": settings.pop("context", "")}
+    connection = connection_of(context)
+    namespace = settings.pop("namespace", "") or connection.kubeconfig.namespace or "default"
+    start, grace = settings.pop("start_timeout", 600), max(settings.pop("grace_period", 120), 1)
+    options = replace(Options.read(Path.cwd(), settings, connection), output="")
+    program, paths = _find_program(has_image=bool(options.image))
+    source, reported = worker_source(HEARTBEAT_FILE, grace, paths), set[str]()
+    async with AsyncExitStack() as stack:
+        stack.push_async_callback((client := Client(connection.kubeconfig.transport())).close)
+        built = await package(client, namespace, program, options, report, PYTHON)
+        command = ["python" if built.directory else "python3", "-c", KEEPER, HEARTBEAT_FILE, str(grace)]
+
+        def new_job() -> Obj:
+            job = manifests.job(manifests.new_name(f"{program.home.name}-worker"), namespace, built, command, options)
+            job["metadata"]["annotations"][names.COMMAND] = "a worker of an Executor"
+            return job
+
+        hosts = [Host(client, namespace, new_job, source, start, grace, reported) for _ in range(count)]
+        stack.push_async_callback(lambda: asyncio.gather(*(host.release() for host in hosts)))
+        yield hosts

@@ -1,0 +1,130 @@
+import asyncio
+import codecs
+import inspect
+import io
+import marshal
+import pickle
+import pkgutil
+import sys
+from collections.abc import Callable, Iterator
+from concurrent.futures import BrokenExecutor, Executor, Future
+from concurrent.futures.process import _RemoteTraceback
+from types import CodeType, SimpleNamespace
+from typing import Any
+
+import cloudpickle  # type: ignore[import-untyped, unused-ignore]
+
+from windlass import WindlassError
+from windlass.aio import first
+from windlass_cli.public import Channels
+from windlass_run.executor import worker
+from windlass_run.executor.worker import CALL, CHUNK_BYTES, DATA, ERROR, HEADER, HEARTBEAT, RESULT, STDERR, STDOUT
+
+HEARTBEATS_PER_GRACE = 20
+PYTHON = "{}.{}".format(*sys.version_info)
+REDUCERS = {CodeType: lambda code: (marshal.loads, (marshal.dumps(code),))}  # keeps file names for tracebacks
+MAIN_GLOBALS = SimpleNamespace(__reduce_ex__=lambda _: (pkgutil.resolve_name, ("__main__:__dict__",)))
+KEEPER = """import os, sys, time
+path, grace, seen, silent = sys.argv[1], float(sys.argv[2]), False, 0
+while silent < 100:
+    time.sleep(grace / 100)
+    latest = os.path.exists(path) and os.stat(path).st_mtime
+    seen, silent = latest, silent + 1 if latest == seen else 0
+"""
+"""The main program of a worker's pod. It exits with 0 when the heartbeat file has not changed for the grace period."""
+BOOTSTRAP = f"""import sys
+if sys.version_info[:2] != {sys.version_info[:2]}:
+    sys.exit("the image has Python %d.%d, but needs the client's {PYTHON}" % sys.version_info[:2])
+exec(compile(sys.stdin.buffer.read(int(sys.stdin.buffer.readline())), "<worker>", "exec"), {{}})
+"""
+
+
+class WorkerLostError(WindlassError):
+    """A task's worker was lost in each of its attempts. Other tasks continue."""
+
+
+class BrokenExecutorError(WindlassError, BrokenExecutor):
+    """No worker can start, or the initializer failed. All unfinished tasks fail, and so does `submit`."""
+
+
+def worker_source(heartbeat_file: str, grace_seconds: float, paths: list[str]) -> bytes:
+    """Return the input with which BOOTSTRAP becomes a worker that imports from `paths`."""
+    modules = {module.__name__: inspect.getsource(module) for module in (cloudpickle.cloudpickle, cloudpickle)}
+    arguments = (heartbeat_file, grace_seconds / HEARTBEATS_PER_GRACE, modules, paths)
+    source = f"{inspect.getsource(worker)}\nmain{arguments!r}\n".encode()
+    return b"%d\n%b" % (len(source), source)
+
+
+class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
+    dispatch_table = cloudpickle.Pickler.dispatch_table.new_child(REDUCERS)
+
+
+def pack(function: Callable[..., Any], arguments: tuple[Any, ...], keywords: dict[str, Any]) -> bytes:
+    """Pickle a call. The functions of `__main__` share their globals in the worker, as they do here."""
+    pickler = _Pickler(buffer := io.BytesIO())
+    pickler.globals_ref[id(vars(sys.modules["__main__"]))] = MAIN_GLOBALS
+    pickler.dump((function, arguments, keywords))
+    return buffer.getvalue()
+
+
+def settle(future: Future[Any], kind: int, data: bytes) -> None:
+    """Give a future a reply's result or exception. If that cannot be unpickled, give it that error."""
+    text, data = ("", data) if kind == RESULT else pickle.loads(data)  # noqa: S301 - the manual says who is trusted
+    try:
+        value = pickle.loads(data)  # noqa: S301
+    except BaseException as error:  # noqa: BLE001
+        kind, value = ERROR, error
+    if text:
+        BaseException.__setattr__(value, "__cause__", _RemoteTraceback(f"\n{text}"))  # type: ignore[arg-type]  # it may be frozen
+    (future.set_result if kind == RESULT else future.set_exception)(value)
+
+
+def _split(buffer: bytearray, data: bytes) -> Iterator[tuple[int, bytes]]:
+    """Add data to the buffer, and take out its complete frames or messages."""
+    buffer += data
+    while len(buffer) >= HEADER.size:
+        kind, length = HEADER.unpack_from(buffer)
+        if len(buffer) < (end := HEADER.size + length):
+            return
+        body = bytes(memoryview(buffer)[HEADER.size : end])
+        del buffer[:end]
+        yield kind, body
+
+
+class Link:
+    """Sends calls to a worker, one at a time. The thread `printer` prints their output."""
+
+    def __init__(self, channels: Channels, printer: Executor, grace_seconds: float) -> None:
+        self._channels, self._printer, self._grace_seconds = channels, printer, grace_seconds
+        self._replies: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue()
+        self._silent_intervals = 0
+
+    async def call(self, call: bytes) -> tuple[int, bytes]:
+        """Return the reply to a packed call. `receive` and `send_heartbeats` must be running."""
+        for start in range(0, len(call), CHUNK_BYTES):
+            data = (b"" if start else HEADER.pack(CALL, len(call))) + call[start : start + CHUNK_BYTES]
+            await self._channels.send(0, HEADER.pack(DATA, len(data)) + data)
+        return await self._replies.get()
+
+    async def receive(self) -> None:
+        """Raise WorkerLostError when the stream ends."""
+        frames, messages, last_words = bytearray(), bytearray(), b""
+        decoders = {kind: codecs.getincrementaldecoder("utf-8")("replace") for kind in (STDOUT, STDERR)}
+        async for channel, received in self._channels:
+            self._silent_intervals = 0
+            last_words += received if channel == STDERR else b""
+            for kind, data in _split(frames, received if channel == STDOUT else b""):
+                if kind in decoders:
+                    file = sys.stdout if kind == STDOUT else sys.stderr
+                    self._printer.submit(print, decoders[kind].decode(data), end="", file=file, flush=True)
+                for reply in _split(messages, data if kind == DATA else b""):
+                    self._replies.put_nowait(reply)
+        raise WorkerLostError(last_words.decode(errors="replace").strip() or "its connection was closed")
+
+    async def send_heartbeats(self) -> None:
+        """Raise WorkerLostError when the worker has been silent for the grace period, not counting pauses of this process."""
+        while self._silent_intervals < HEARTBEATS_PER_GRACE:
+            self._silent_intervals += 1
+            await asyncio.sleep(self._grace_seconds / HEARTBEATS_PER_GRACE)
+            await first(self._channels.send(0, HEADER.pack(HEARTBEAT, 0)), asyncio.sleep(0.01))  # it may be stalled
+        raise WorkerLostError("it stopped responding")

@@ -1,0 +1,144 @@
+"""Gives the tasks to the workers. One thread runs the event loop; another unpickles, prints and runs callbacks."""
+
+import asyncio
+import itertools
+import logging
+import threading
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import AbstractAsyncContextManager, suppress
+from typing import Any
+
+from windlass import WindlassError
+from windlass.aio import first
+from windlass_run.executor.hosts import Host, report
+from windlass_run.executor.link import BrokenExecutorError, Link, WorkerLostError, settle
+
+START_ATTEMPTS, PAUSE_SECONDS = 3, 30
+RESULTS_THREAD = "windlass-results"
+Hosts = AbstractAsyncContextManager[list[Host]]
+Task = tuple[int, Future[Any], bytes, int]  # its number, future, packed call and lost attempts
+
+
+class Pool:
+    """The state of an Executor, which it does not refer to. Any thread may call the public methods."""
+
+    def __init__(self, hosts: Hosts, initializer: bytes, retries: int) -> None:
+        self._initializer, self._retries = initializer, retries
+        self.started, self.ended = Future[None](), Future[None]()
+        self._failure, self._is_closed = "", False
+        self._lock = threading.RLock()  # the garbage collector may call `close` at any point
+        self._unfinished: set[Future[Any]] = set()
+        self._waiting: asyncio.PriorityQueue[Task] = asyncio.PriorityQueue()
+        self._running: dict[Host, Task] = {}
+        self._failed: dict[Host, bool] = {}
+        self._results = ThreadPoolExecutor(1, RESULTS_THREAD)
+        self._loop, self._must_end, self._numbers = asyncio.new_event_loop(), asyncio.Event(), itertools.count()
+        threading.Thread(target=self._main, args=(hosts,), daemon=True).start()
+
+    def add(self, future: Future[Any], call: bytes) -> None:
+        """Queue a packed call, unless its future is done. Raises BrokenExecutorError, or RuntimeError after `close`."""
+        with self._lock:
+            if self._failure:
+                raise BrokenExecutorError(self._failure)
+            if self._is_closed:
+                raise RuntimeError("cannot schedule new futures after shutdown")
+            if not future.done():
+                self._unfinished.add(future)
+                future.add_done_callback(self._forget)
+                self._loop.call_soon_threadsafe(self._waiting.put_nowait, (next(self._numbers), future, call, 0))
+
+    def close(self, *, cancel_futures: bool = False, failure: str = "") -> None:
+        """End the workers when all tasks are done. With a `failure`, end them now, and fail the unfinished tasks."""
+        with self._lock:
+            self._failure, self._is_closed = self._failure or failure, True
+        for future in list(self._unfinished) if cancel_futures else ():
+            future.cancel()
+        self._forget(None)
+
+    def wait(self, milestone: Future[None]) -> None:
+        """Wait for `started` or `ended`, except in a callback. Before raising, as after Ctrl-C, end the workers."""
+        try:
+            if not threading.current_thread().name.startswith(RESULTS_THREAD):
+                milestone.result()
+        except BaseException:
+            self.close(failure="the executor was interrupted")
+            self.ended.result()
+            raise
+
+    def _forget(self, future: Future[Any] | None) -> None:
+        self._unfinished.discard(future)
+        if self._failure or (self._is_closed and not self._unfinished):
+            with suppress(RuntimeError):  # the loop has ended
+                self._loop.call_soon_threadsafe(self._must_end.set)
+
+    def _main(self, hosts: Hosts) -> None:
+        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+            try:
+                runner.run(first(self._serve(hosts), self._must_end.wait()))
+            except Exception as error:  # noqa: BLE001 - no future may be left waiting
+                self.close(failure=f"the executor failed: {error!r}")
+                self._results.submit(self.started.set_exception, error)
+        while not self._waiting.empty():
+            if (future := self._waiting.get_nowait()[1]).cancelled():
+                future.set_running_or_notify_cancel()  # or `wait` would not return
+        for future in list(self._unfinished):
+            self._results.submit(future.set_exception, BrokenExecutorError(self._failure))  # unless its result is ahead
+        self._results.shutdown()
+        self.ended.set_result(None)
+
+    async def _serve(self, opening: Hosts) -> None:
+        async with opening as hosts:
+            self._failed = dict.fromkeys(hosts, False)
+            self._results.submit(self.started.set_result, None)
+            await first(*map(self._keep_worker, hosts))
+
+    async def _keep_worker(self, host: Host) -> None:
+        """Run a worker, and after its loss another one as soon as there is a task for it."""
+        failed_starts = 0
+        while True:
+            is_ready = asyncio.Event()
+            try:
+                async with host.connect(self._results) as link:
+                    await first(link.receive(), link.send_heartbeats(), self._work(host, link, is_ready))
+            except WorkerLostError as error:
+                reason = await host.explain(str(error))
+                failed_starts = 0 if is_ready.is_set() else failed_starts + 1
+            except WindlassError as error:
+                reason, failed_starts = str(error), START_ATTEMPTS
+            if host in self._running:
+                self._retry_or_fail(self._running.pop(host), f"the worker {host.name} was lost: {reason}")
+            if failed_starts >= START_ATTEMPTS:
+                await self._pause(host, reason)
+            self._waiting.put_nowait(await self._waiting.get())
+
+    def _retry_or_fail(self, task: Task, reason: str) -> None:
+        number, future, call, losses = task
+        if losses < self._retries:
+            report(f"{reason}; its task will run again")
+            self._waiting.put_nowait((number, future, call, losses + 1))
+        else:
+            self._results.submit(future.set_exception, WorkerLostError(f"{reason} (attempt {losses + 1})"))
+
+    async def _pause(self, host: Host, reason: str) -> None:
+        if not any(self._failed.values()) and len(self._failed) > 1:
+            report(f"a worker cannot start: {reason}")
+        self._failed[host] = True
+        if all(self._failed.values()):
+            self.close(failure=f"no worker can start: {reason}")
+        await asyncio.sleep(PAUSE_SECONDS)
+
+    async def _work(self, host: Host, link: Link, is_ready: asyncio.Event) -> None:
+        settle(initialized := Future[None](), *await link.call(self._initializer))
+        if (error := initialized.exception()) is not None:
+            logging.getLogger("concurrent.futures").critical("Exception in initializer:", exc_info=error)
+            self.close(failure=f"the initializer failed: {error!r}")
+            await asyncio.Future()  # until the pool ends
+        is_ready.set()
+        self._failed[host] = False
+        while True:
+            _, future, call, losses = task = await self._waiting.get()
+            if losses or future.set_running_or_notify_cancel():
+                self._running[host] = task
+                self._results.submit(settle, future, *await link.call(call))
+                del self._running[host]
+            del future, call, task  # an idle worker must not keep them alive

@@ -2,9 +2,11 @@ import asyncio
 import codecs
 import inspect
 import io
+import linecache
 import marshal
 import pickle
 import pkgutil
+import re
 import sys
 from collections.abc import Callable, Iterator
 from concurrent.futures import BrokenExecutor, Executor, Future
@@ -23,6 +25,7 @@ from windlass_run.executor.worker import CALL, CHUNK_BYTES, DATA, ERROR, HEADER,
 HEARTBEATS_PER_GRACE = 20
 PYTHON = "{}.{}".format(*sys.version_info)
 REDUCERS = {CodeType: lambda code: (marshal.loads, (marshal.dumps(code),))}  # keeps file names for tracebacks
+FRAME_WITHOUT_SOURCE = re.compile(r'  File "([^<].*)", line (\d+), in .+\n(?!    )')  # only the client has its file
 MAIN_GLOBALS = SimpleNamespace(__reduce_ex__=lambda _: (pkgutil.resolve_name, ("__main__:__dict__",)))
 KEEPER = """import os, sys, time
 path, grace, seen, silent = sys.argv[1], float(sys.argv[2]), False, 0
@@ -50,8 +53,8 @@ class BrokenExecutorError(WindlassError, BrokenExecutor):
 def worker_source(heartbeat_file: str, grace_seconds: float, paths: list[str]) -> bytes:
     """Return the input with which BOOTSTRAP becomes a worker that imports from `paths`."""
     modules = {module.__name__: inspect.getsource(module) for module in (cloudpickle.cloudpickle, cloudpickle)}
-    arguments = (heartbeat_file, grace_seconds / HEARTBEATS_PER_GRACE, modules, paths)
-    source = f"{inspect.getsource(worker)}\nmain{arguments!r}\n".encode()
+    arguments = f"Path({heartbeat_file!r}), {grace_seconds / HEARTBEATS_PER_GRACE}, {modules!r}, {paths!r}"
+    source = f"{inspect.getsource(worker)}\nmain({arguments})\n".encode()
     return b"%d\n%b" % (len(source), source)
 
 
@@ -75,6 +78,7 @@ def settle(future: Future[Any], kind: int, data: bytes) -> None:
     except BaseException as error:  # noqa: BLE001
         kind, value = ERROR, error
     if text:
+        text = FRAME_WITHOUT_SOURCE.sub(lambda at: f"{at[0]}    {linecache.getline(at[1], int(at[2])).strip()}\n", text)
         BaseException.__setattr__(value, "__cause__", _RemoteTraceback(f"\n{text}"))  # type: ignore[arg-type]  # it may be frozen
     (future.set_result if kind == RESULT else future.set_exception)(value)
 

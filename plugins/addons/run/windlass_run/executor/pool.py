@@ -6,7 +6,7 @@ import logging
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import AbstractAsyncContextManager, suppress
-from typing import Any
+from typing import Any, Literal
 
 from windlass import WindlassError
 from windlass.aio import first
@@ -15,22 +15,21 @@ from windlass_run.executor.link import BrokenExecutorError, Link, WorkerLostErro
 
 START_ATTEMPTS, PAUSE_SECONDS = 3, 30
 RESULTS_THREAD = "windlass-results"
-Hosts = AbstractAsyncContextManager[list[Host]]
 Task = tuple[int, Future[Any], bytes, int]  # its number, future, packed call and lost attempts
 
 
 class Pool:
     """The state of an Executor, which it does not refer to. Any thread may call the public methods."""
 
-    def __init__(self, hosts: Hosts, initializer: bytes, retries: int) -> None:
+    def __init__(self, hosts: AbstractAsyncContextManager[list[Host]], initializer: bytes, retries: int) -> None:
         self._initializer, self._retries = initializer, retries
         self.started, self.ended = Future[None](), Future[None]()
         self._failure, self._is_closed = "", False
         self._lock = threading.RLock()  # the garbage collector may call `close` at any point
-        self._unfinished: set[Future[Any]] = set()
+        self._unfinished: dict[Any, None] = {}  # the futures, oldest first
         self._waiting: asyncio.PriorityQueue[Task] = asyncio.PriorityQueue()
         self._running: dict[Host, Task] = {}
-        self._failed: dict[Host, bool] = {}
+        self._states: dict[Host, Literal["starting", "ready", "failed"]] = {}
         self._results = ThreadPoolExecutor(1, RESULTS_THREAD)
         self._loop, self._must_end, self._numbers = asyncio.new_event_loop(), asyncio.Event(), itertools.count()
         threading.Thread(target=self._main, args=(hosts,), daemon=True).start()
@@ -43,7 +42,7 @@ class Pool:
             if self._is_closed:
                 raise RuntimeError("cannot schedule new futures after shutdown")
             if not future.done():
-                self._unfinished.add(future)
+                self._unfinished[future] = None
                 future.add_done_callback(self._forget)
                 self._loop.call_soon_threadsafe(self._waiting.put_nowait, (next(self._numbers), future, call, 0))
 
@@ -51,8 +50,8 @@ class Pool:
         """End the workers when all tasks are done. With a `failure`, end them now, and fail the unfinished tasks."""
         with self._lock:
             self._failure, self._is_closed = self._failure or failure, True
-        for future in list(self._unfinished) if cancel_futures else ():
-            future.cancel()
+        for future in list(self._unfinished)[list(self._states.values()).count("ready") :] if cancel_futures else ():
+            future.cancel()  # the oldest ones run, or are about to
         self._forget(None)
 
     def wait(self, milestone: Future[None]) -> None:
@@ -66,12 +65,12 @@ class Pool:
             raise
 
     def _forget(self, future: Future[Any] | None) -> None:
-        self._unfinished.discard(future)
+        self._unfinished.pop(future, None)
         if self._failure or (self._is_closed and not self._unfinished):
             with suppress(RuntimeError):  # the loop has ended
                 self._loop.call_soon_threadsafe(self._must_end.set)
 
-    def _main(self, hosts: Hosts) -> None:
+    def _main(self, hosts: AbstractAsyncContextManager[list[Host]]) -> None:
         with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
             try:
                 runner.run(first(self._serve(hosts), self._must_end.wait()))
@@ -86,9 +85,9 @@ class Pool:
         self._results.shutdown()
         self.ended.set_result(None)
 
-    async def _serve(self, opening: Hosts) -> None:
+    async def _serve(self, opening: AbstractAsyncContextManager[list[Host]]) -> None:
         async with opening as hosts:
-            self._failed = dict.fromkeys(hosts, False)
+            self._states = dict.fromkeys(hosts, "starting")
             self._results.submit(self.started.set_result, None)
             await first(*map(self._keep_worker, hosts))
 
@@ -96,13 +95,13 @@ class Pool:
         """Run a worker, and after its loss another one as soon as there is a task for it."""
         failed_starts = 0
         while True:
-            is_ready = asyncio.Event()
             try:
                 async with host.connect(self._results) as link:
-                    await first(link.receive(), link.send_heartbeats(), self._work(host, link, is_ready))
+                    await first(link.receive(), link.send_heartbeats(), self._work(host, link))
             except WorkerLostError as error:
+                failed_starts = 0 if self._states[host] == "ready" else failed_starts + 1
+                self._states[host] = "starting" if failed_starts < START_ATTEMPTS else self._states[host]
                 reason = await host.explain(str(error))
-                failed_starts = 0 if is_ready.is_set() else failed_starts + 1
             except WindlassError as error:
                 reason, failed_starts = str(error), START_ATTEMPTS
             if host in self._running:
@@ -120,21 +119,20 @@ class Pool:
             self._results.submit(future.set_exception, WorkerLostError(f"{reason} (attempt {losses + 1})"))
 
     async def _pause(self, host: Host, reason: str) -> None:
-        if not any(self._failed.values()) and len(self._failed) > 1:
+        if "failed" not in self._states.values() and len(self._states) > 1:
             report(f"a worker cannot start: {reason}")
-        self._failed[host] = True
-        if all(self._failed.values()):
+        self._states[host] = "failed"
+        if set(self._states.values()) == {"failed"}:
             self.close(failure=f"no worker can start: {reason}")
         await asyncio.sleep(PAUSE_SECONDS)
 
-    async def _work(self, host: Host, link: Link, is_ready: asyncio.Event) -> None:
+    async def _work(self, host: Host, link: Link) -> None:
         settle(initialized := Future[None](), *await link.call(self._initializer))
         if (error := initialized.exception()) is not None:
             logging.getLogger("concurrent.futures").critical("Exception in initializer:", exc_info=error)
             self.close(failure=f"the initializer failed: {error!r}")
             await asyncio.Future()  # until the pool ends
-        is_ready.set()
-        self._failed[host] = False
+        self._states[host] = "ready"
         while True:
             _, future, call, losses = task = await self._waiting.get()
             if losses or future.set_running_or_notify_cancel():

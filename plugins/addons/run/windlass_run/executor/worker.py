@@ -15,7 +15,7 @@ import traceback
 import types
 from contextlib import suppress
 from pathlib import Path
-from typing import IO
+from typing import IO, Any
 
 HEADER = struct.Struct("!BQ")
 """The kind and length of a frame or a message. Messages travel in DATA frames, so heartbeats can pass a large one."""
@@ -24,9 +24,8 @@ CALL, RESULT, ERROR = range(3)
 CHUNK_BYTES = 256 * 1024
 
 
-def main(heartbeat_file: str, interval_seconds: float, modules: dict[str, str], paths: list[str]) -> None:
+def main(heartbeat: Path, interval_seconds: float, modules: dict[str, str], paths: list[str]) -> None:
     """Serve the client on stdin and stdout, until it disconnects or the child exits."""
-    heartbeat = Path(heartbeat_file)
     with suppress(PermissionError):  # the runtime made this process a session leader
         os.setpgid(0, 0)
     with suppress(OSError, ValueError):  # the worker of a half-open connection may still run a task
@@ -99,15 +98,11 @@ def _serve(calls: IO[bytes], replies: IO[bytes], modules: dict[str, str]) -> Non
     sys.stdin, sys.stdout, sys.stderr = open(0), *outputs  # noqa: SIM115 - the old one has buffered frames
     initialized: set[str] = set()
     while True:
-        reply = _call(calls, initialized)
+        _write(replies, *_call(calls, initialized, outputs))
         initialized = initialized or set(vars(sys.modules["__main__"]))  # the first call is the initializer
-        for output in outputs:
-            output.flush()
-        _write(replies, *reply)
-        del reply  # it may be large
 
 
-def _call(calls: IO[bytes], initialized: set[str]) -> tuple[int, bytes]:
+def _call(calls: IO[bytes], initialized: set[str], outputs: list[Any]) -> tuple[int, bytes]:
     dumps, variables = sys.modules["cloudpickle"].dumps, vars(sys.modules["__main__"])
     try:
         # A function of `__main__` brings the client's values of its globals, which must not undo the initializer's work.
@@ -118,9 +113,11 @@ def _call(calls: IO[bytes], initialized: set[str]) -> tuple[int, bytes]:
             variables.update(kept)
         return RESULT, dumps(function(*arguments, **keywords))
     except BaseException as error:  # noqa: BLE001 - SystemExit too belongs to the task's future
-        text = traceback.format_exc()
         try:
             pickled = dumps(error)
         except Exception as problem:  # noqa: BLE001
             pickled = dumps(pickle.PicklingError(f"the task's {type(error).__name__} cannot be pickled: {problem}"))
-        return ERROR, pickle.dumps((text, pickled))
+        return ERROR, pickle.dumps((traceback.format_exc(), pickled))
+    finally:
+        for output in outputs:
+            output.flush()

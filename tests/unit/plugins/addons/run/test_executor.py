@@ -126,7 +126,9 @@ def test_an_exception_keeps_its_type_and_has_the_remote_traceback(start):
     executor = start()
     error = executor.submit(fail).exception()
     assert (type(error), error.args) == (OwnError, (7,))
-    assert f'File "{__file__}", line {fail.__code__.co_firstlineno + 1}, in fail' in str(error.__cause__)
+    assert f'File "{__file__}", line {fail.__code__.co_firstlineno + 1}, in fail\n    raise OwnError(7)\n' in str(
+        error.__cause__
+    )
     assert executor.submit(sys.exit, 4).exception().code == 4
 
 
@@ -195,6 +197,15 @@ def test_shutdown_without_waiting_finishes_the_running_task_and_cancels_the_othe
     gate.open()
     assert running.result() == "passed"
     wait_until(lambda: not cluster.jobs)
+
+
+def test_shutdown_does_not_cancel_the_task_for_an_idle_worker(start, gate):
+    executor = start()
+    executor.submit(int).result()
+    wait_until(lambda: not executor._pool._unfinished)
+    futures = [executor.submit(gate.task) for _ in range(2)]
+    executor.shutdown(wait=False, cancel_futures=True)
+    assert [future.cancelled() for future in futures] == [False, True]
 
 
 def test_a_callback_may_shut_down(cluster, start, gate):

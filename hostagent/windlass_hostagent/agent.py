@@ -80,6 +80,7 @@ from windlass_hostagent.static.directory import StaticPodDirectory
 from windlass_hostagent.static.mirror import MirrorKeeper
 from windlass_hostagent.stats.exposition import KubeletMetrics
 from windlass_hostagent.workers.runner import WorkerRunner
+from windlass_hostlib.hostnet.following import NodeAccess, NodeFollowing
 from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 from windlass_hostlib.reachability.verdicts import write_verdicts
 
@@ -380,6 +381,10 @@ class HostAgent:
             api_addresses=api_addresses(self._client),
         )
         node_network = self.context.node_network = NodeNetwork(network, config, self._clock, reporter.poke)
+        if isinstance(network, NodeFollowing):
+            await informer.wait_synced()
+            network.use_api(NodeAccess(informer, self._client, self._clock))
+            group.create_task(network.follow_nodes(), name="network-nodes")
         await node_network.set_up()
         group.create_task(node_network.maintain(), name="network")
         remember_pod_cidrs(self.settings.data_dir, pod_cidrs(node))

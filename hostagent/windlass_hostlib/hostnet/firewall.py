@@ -153,6 +153,8 @@ def nftables_advice(table: str, listing: str, traffic: ClusterTraffic) -> list[s
             matches.append(f'oifname "{traffic.bridge}"')
         elif traffic.tunnel is not None and traffic.tunnel.peers:
             matches.append(f"udp dport {traffic.tunnel.port}")
+        elif traffic.udp_port:
+            matches.append(f"udp dport {traffic.udp_port}")
         commands += [f"insert rule {table} {chain} {match} accept" for match in matches]
     return _rule_advice(table, "pod traffic", commands)
 

@@ -9,7 +9,7 @@ are trusted instead.
 
 import asyncio
 import json
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -77,19 +77,20 @@ async def _connect() -> AsyncIterator[MessageBus | None]:
             await bus.wait_for_disconnect()  # type: ignore[no-untyped-call]
 
 
-async def _port_settings(bus: MessageBus, server: HostPorts) -> list[Setting]:
+async def _port_settings(bus: MessageBus, ports: Sequence[int], protocol: str) -> list[Setting]:
     """Open the ports in every zone that is in use, as a translated connection is accepted in all of them."""
     zones = {await _call(bus, (NAME, PATH, NAME), "getDefaultZone"), *await _zones(bus, "getActiveZones")} - {TRUSTED}
-    rules = [f'rule port port="{port}" protocol="tcp" accept' for port in server.ports]
+    rules = [f'rule port port="{port}" protocol="{protocol}" accept' for port in ports]
     return [Setting("RichRule", zone, rule) for zone in sorted(zones) for rule in rules]
 
 
 async def _wanted(bus: MessageBus, traffic: ClusterTraffic | HostPorts) -> list[Setting]:
     """Return the settings for some traffic. firewalld accepts translated connections by itself."""
     if isinstance(traffic, HostPorts):
-        return await _port_settings(bus, traffic)
+        return await _port_settings(bus, traffic.ports, "tcp")
     settings = [Setting("Interface", TRUSTED, link) for link in traffic.links]
     settings += [Setting("Source", TRUSTED, source) for source in (*traffic.remote_pods, *traffic.unbridged_pods)]
+    settings += await _port_settings(bus, [traffic.udp_port], "udp") if traffic.udp_port else []
     tunnel = traffic.tunnel
     if tunnel is not None and tunnel.peers:
         zone = await _zones(bus, "getZoneOfInterface", tunnel.underlay)

@@ -60,6 +60,9 @@ def accept_rules(traffic: ClusterTraffic, version: int) -> dict[str, list[str]]:
         "OUTPUT": [*(f"-o {link}" for link in traffic.links), services],
         "FORWARD": [f"-i {bridge}", f"-o {bridge} -m conntrack --ctstate RELATED,ESTABLISHED,DNAT", services],
     }
+    if traffic.udp_port:
+        matches["INPUT"].append(f"-p udp -m udp --dport {traffic.udp_port}")
+        matches["OUTPUT"].append(f"-p udp -m udp --sport {traffic.udp_port}")
     if tunnel is not None:
         matches["FORWARD"].append(f"-i {tunnel.link} -o {bridge}")
         for peer in _networks(tunnel.peers, version):

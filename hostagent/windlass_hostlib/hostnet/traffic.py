@@ -25,7 +25,7 @@ class ClusterTraffic:
 
     `remote_pods` (ranges that arrive without a tunnel) and `machines` (addresses of nodes and API servers) may also open
     connections into the bridge. `versions` are the IP versions in use. `unbridged_pods` are ranges of local pods whose
-    veth links are not ports of the bridge; they are treated like it.
+    veth links are not ports of the bridge; they are treated like it. Everyone may send to `udp_port`, unless it is 0.
     """
 
     bridge: str
@@ -34,6 +34,7 @@ class ClusterTraffic:
     remote_pods: Sequence[str] = ()
     machines: Sequence[str] = ()
     unbridged_pods: Sequence[str] = ()
+    udp_port: int = 0
 
     @property
     def links(self) -> list[str]:

@@ -17,6 +17,8 @@ REJECTING = (6, 7, 8)
 """The route types blackhole, unreachable and prohibit."""
 FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 NFT_FAMILIES = {4: "ip", 6: "ip6"}
+VXLAN_MATCH = "udp dport 8472 @th,96,24 1"
+"""The port and the network identifier of the bridge driver's tunnel. Another program's may share the port."""
 
 
 class Route(NamedTuple):

@@ -2,6 +2,7 @@
 
 import asyncio
 import errno
+import socket
 from collections.abc import Callable, Iterator
 from concurrent.futures import Executor
 from contextlib import contextmanager
@@ -9,6 +10,7 @@ from typing import Any, TypeVar
 
 from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
+from pyroute2.netlink.rtnl.ifaddrmsg import IFA_F_NODAD
 
 from windlass import NetworkDriverError
 from windlass_hostlib.hostnet.namespaces import entered
@@ -46,3 +48,26 @@ def ignoring(*codes: int) -> Iterator[None]:
     except NetlinkError as error:
         if error.code not in codes:
             raise
+
+
+def index_of(name: str) -> int | None:
+    """Return the index of a link in the calling thread's network namespace; None when there is none."""
+    try:
+        return socket.if_nametoindex(name)
+    except OSError:
+        return None
+
+
+def add_address(netlink: Any, index: int, address: str) -> None:
+    """Add an address without duplicate address detection, which takes a second. IPAM never assigns one twice."""
+    ip, _, prefix = address.partition("/")
+    flags = {"flags": IFA_F_NODAD} if ":" in ip else {}
+    with ignoring(errno.EEXIST):
+        netlink.addr("add", index=index, address=ip, prefixlen=int(prefix), **flags)
+
+
+def remove_link(netlink: Any, name: str) -> None:
+    """Remove a link and its peer, if it exists."""
+    if (index := index_of(name)) is not None:
+        with ignoring(*MISSING):
+            netlink.link("del", index=index)

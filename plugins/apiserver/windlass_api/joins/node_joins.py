@@ -4,7 +4,7 @@ The certificate covers the node's name and addresses, and both must be unused: t
 pods, and the API server trusts whatever serves at the address. Creating the Node reserves both in one write, so only one
 of two competing machines succeeds.
 
-A dry run returns no certificate, and the same key may repeat a request.
+A dry run returns no certificate, but shows a machine whether it is behind a NAT. The same key may repeat a request.
 """
 
 import base64
@@ -38,6 +38,7 @@ from windlass_api.certificates.api_hosts import (
     HostSet,
     addresses_of,
     api_hosts,
+    is_control_plane,
     parse_address,
     server_addresses,
 )
@@ -62,6 +63,8 @@ class NodeJoinStatus(ObjectSchema):
     openapi_name = "dev.windlass.v1.NodeJoinStatus"
 
     certificate = Str("The certificate, PEM in base64.")
+    source = Str("Of a dry run: the address from which the request came, unless a node forwarded it.")
+    encryption = Str("Of a dry run: the setting of the encrypted network, if there is one.")
 
 
 class NodeJoin(ApiObject):
@@ -111,13 +114,25 @@ class NodeJoinHandler:
             key, fingerprint = authority.read_request(base64.b64decode(join["spec"]["request"]))
         except ValueError as error:
             raise invalid(NODE_JOINS, name, [FieldError("spec.request", f"Invalid value: {error}")]) from error
-        await self._reserve_name(context, join, fingerprint, source=(req.scope.get("client") or ("",))[0])
-        if not context.dry_run:  # a dry run reserves no name, so it gets no certificate
+        source = (req.scope.get("client") or ("",))[0]
+        await self._reserve_name(context, join, fingerprint, source)
+        if context.dry_run:  # it reserves no name, so it gets no certificate
+            setting = self._reader.get("configmaps", "kube-system", "windlass-encryption") or {}
+            view = {"source": self._outer_address(source), "encryption": (setting.get("data") or {}).get("setting")}
+            join["status"] = {name: value for name, value in view.items() if value}
+        else:
             revoked = revocation_time(self._nodes.backend.cache.lookup, name)
             certificate = authority.certify_node(name, join["spec"]["addresses"], key, revoked)
             await record_issue(self._nodes.backend.store, name, authority.read_own(certificate)[1].issued)
             join["status"] = {"certificate": base64.b64encode(certificate).decode()}
         return json_response(join, 201)
+
+    def _outer_address(self, source: str) -> str:
+        """Return '' for the address of a control plane or its pods, which a request to the shared address may get."""
+        planes = filter(is_control_plane, self._reader.list("nodes"))
+        ranges = [cidr for node in planes for cidr in (node.get("spec") or {}).get("podCIDRs") or ()]
+        is_inner = validate_ip_address(source) or source in HostSet(server_addresses(self._reader), ranges)
+        return "" if is_inner else str(parse_address(source))
 
     async def _reserve_name(
         self, context: RequestContext, join: Mapping[str, Any], fingerprint: str, source: str

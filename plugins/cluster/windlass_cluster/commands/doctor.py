@@ -145,7 +145,7 @@ def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Itera
         with closing(Api.of(cluster, data_dir)) as api:
             leases = api.visible(clocks.LEASES, cluster)
         yield clocks.check_clocks(leases, {node["metadata"]["name"] for node in ready}, datetime.now(UTC))
-    for message in (*degradations.of_options(cluster, data_dir), *degradations.of_nodes(nodes)):
+    for message in degradations.of_cluster(cluster, data_dir, nodes):
         yield Finding(Level.WARNING, "degraded", message)
     if cluster.joined:
         yield Finding(Level.SKIPPED, "pods", "run `windlass doctor` on the control plane's machine to test pods")

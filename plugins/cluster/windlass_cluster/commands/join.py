@@ -49,6 +49,7 @@ from windlass_cluster.joining.network_choice import (
     choose_network,
     read_settings,
 )
+from windlass_cluster.joining.node_address import with_node_address
 from windlass_cluster.lifecycle.members import run_joined
 from windlass_cluster.lifecycle.sequence import sync_ingress
 from windlass_cluster.lifecycle.zookeeper import check_member
@@ -81,7 +82,7 @@ OTHERWISE_RECORDED = frozenset({"cluster_cidrs", "pod_cidr"})
     "--node-ip",
     default="",
     callback=check_address,
-    help="Address of the Node.  [default: the source address of its connection to SERVER]",
+    help="Address of the Node.  [default: the source address of its connection to SERVER; behind a NAT, a private one]",
 )
 @runtime_option
 @click.option(
@@ -145,6 +146,8 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
         check_network_host(cluster, drivers)
         check_node_ip(cluster.node_ip)
         drivers.require(f"runtimes/{cluster.runtime}", cluster)
+        may_hide = options["node_ip"] in ("", AUTO) and not given["control_plane"]
+        cluster = with_node_address(cluster, known, joining, may_hide=may_hide)
         if known is not None:
             _prepare_return(joining, known, cluster, data_dir, processes, as_control_plane=given["control_plane"])
         if given["control_plane"]:
@@ -201,6 +204,8 @@ def _recall_node(context: click.Context, known: Cluster, data_dir: DataDir) -> N
         "service_cidr": worker.service_cidrs,
         "config_path": recall_plugins(data_dir),
     }
+    if context.params["control_plane"] and known.joined and known.has_private_address:
+        raise ConfigError(f"{known.node_name} is behind a NAT, so it cannot be a control plane")
     if context.params["control_plane"] and is_local_address(known.node_ip):
         recorded["node_ip"] = known.node_ip
     for name, value in recorded.items():

@@ -24,6 +24,7 @@ from windlass_cluster.doctor.ensemble import add_ensemble, members_without_node
 from windlass_cluster.doctor.node_states import describe_node, node_states
 from windlass_cluster.doctor.problems import describe_diagnosis, read_diagnosis
 from windlass_cluster.doctor.volume_backups import describe_backups
+from windlass_cluster.encryption.host import describe, tunnels_of
 from windlass_cluster.expiry import describe_expiry
 from windlass_cluster.lifecycle.daemons import daemon_names
 from windlass_cluster.lifecycle.ingress import ingress_urls, ingress_warnings
@@ -66,6 +67,7 @@ def _add_cluster(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> N
     )
     if all_run:
         _add_from_api(report, cluster, data_dir)
+        _add_tunnels(report, cluster, data_dir)
     else:
         add_advice(report, degradations.lost_address(cluster) or "Run `windlass up` to start the stopped processes")
     if cluster.ingress:
@@ -99,7 +101,15 @@ def _add_from_api(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> 
     if is_serving and not cluster.joined:  # a joined machine has only its node's permissions
         diagnosis = read_diagnosis(api)
         report.add("diagnosis", diagnosis, [*describe_diagnosis(diagnosis), *describe_backups(diagnosis)])
-    report.warn(*degradations.of_options(cluster, data_dir), *degradations.of_nodes(nodes))
+    report.warn(*degradations.of_cluster(cluster, data_dir, nodes))
+
+
+def _add_tunnels(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> None:
+    tunnels = [(one.name, tunnel) for one in members(cluster, data_dir) for tunnel in tunnels_of(data_dir, one.name)]
+    if tunnels:
+        findings = [describe(*one) for one in tunnels]
+        lines = [f"tunnel {one.detail}" + f"; {one.fix}" * bool(one.fix) for one in findings]
+        report.add("tunnels", [{"node": node, **tunnel._asdict()} for node, tunnel in tunnels], lines)
 
 
 def _add_api_address(report: StatusReport, service: Obj) -> None:

@@ -2,6 +2,7 @@
 
 import shlex
 import time
+from contextlib import closing
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -25,6 +26,7 @@ from windlass.cli.local.rollout_default import note_new_machine
 from windlass.cli.options import config_option, data_dir_option
 from windlass.config import load_config
 from windlass.errors import ConfigError, WindlassError
+from windlass_cluster.api import Api
 from windlass_cluster.api_address.checks import check_possible
 from windlass_cluster.api_address.setting import set_address, wait_for_address
 from windlass_cluster.cluster import Cluster, issue_identities
@@ -38,6 +40,7 @@ from windlass_cluster.commands.options import (
 from windlass_cluster.commands.service import report_outdated_units
 from windlass_cluster.commands.starting import describe_readiness, report_ingress, supervised, supervision_options
 from windlass_cluster.doctor.degradations import lost_address, note_auto_warning, report_degradations
+from windlass_cluster.encryption import switching
 from windlass_cluster.growth.preflight import check_api_port, check_objects_follow, is_opened_to_lan
 from windlass_cluster.hosts import simulated
 from windlass_cluster.joining.network_choice import check_network_host
@@ -149,6 +152,13 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
     "Give it once, on any control plane. Also works on a running cluster.",
 )
 @click.option("--no-api-address", is_flag=True, help="Remove the cluster's --api-address.")
+@click.option(
+    "--encrypt/--no-encrypt",
+    default=None,
+    help="Encrypt the traffic between nodes with WireGuard, which also lets nodes join from behind a NAT. "
+    "Give it once, on any control plane. Also works on a running cluster.",
+)
+@click.option("--rotate-keys", is_flag=True, help="Give every node of an encrypted network a new WireGuard key.")
 @partial(data_dir_option, on_choice=_recall_options)
 @config_option
 @supervision_options
@@ -175,6 +185,8 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
             raise
         check_ingress(cluster, known, data_dir, drivers)
         api_address = _choose_api_address(context.params, cluster)
+        if context.params["encrypt"] is not None or context.params["rotate_keys"]:
+            switching.check_possible(cluster, encrypts=bool(context.params["encrypt"]))
         data_dir.prepare()
         _stop_for_first_agent(known, cluster, data_dir, processes)
         _reject_other_options(known, cluster, data_dir, processes)
@@ -187,6 +199,7 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
             report_degradations(cluster, data_dir)
             return
         _apply_api_address(api_address, cluster, data_dir, processes)
+        _apply_encryption(context.params, cluster, data_dir, processes)
         server = cluster.server_at(ApiAccess.load(data_dir).address)
         names = ", ".join(member.name for member in members(cluster, data_dir))
         nodes = f"node{'s' * (cluster.nodes > 1)} {names}, runtime {cluster.runtime}" if names else "no host agent"
@@ -219,6 +232,21 @@ def _apply_api_address(address: str | None, cluster: Cluster, data_dir: DataDir,
     except WindlassError as error:
         processes.keep_running()
         raise WindlassError(f"{error}\nThe rest of the cluster is running.") from error
+
+
+def _apply_encryption(options: dict[str, Any], cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    if options["encrypt"] is None and not options["rotate_keys"]:
+        return
+    try:
+        with closing(Api.of(cluster, data_dir)) as api:
+            switch = switching.Switch(api, cluster)
+            if options["encrypt"] is not None:
+                (switch.turn_on if options["encrypt"] else switch.turn_off)()
+            if options["rotate_keys"]:
+                switch.rotate()
+    except WindlassError as error:
+        processes.keep_running()
+        raise WindlassError(f"{error}\nThe cluster is running.") from error
 
 
 def plan_cluster(context: click.Context, known: Cluster | None, processes: ProcessTable, drivers: Drivers) -> Cluster:

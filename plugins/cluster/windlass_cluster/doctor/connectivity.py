@@ -65,7 +65,7 @@ async def check_connectivity(client: Client, nodes: Sequence[str]) -> list[Findi
 
 def plan_probes(servers: Sequence[Obj], service: Obj) -> list[Probe]:
     """Return a probe for each server pod, the Service, DNS and the API. The client runs beside the first server."""
-    between_nodes = "open UDP port 8472 (VXLAN) between the nodes"
+    between_nodes = "open UDP port 8472 (VXLAN) between the nodes, or in an encrypted network see the tunnels"
     to_pods = [
         Probe(
             "pod to pod",

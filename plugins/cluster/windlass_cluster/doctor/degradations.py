@@ -11,6 +11,7 @@ from windlass.cli.local.preflight import is_local_address, is_loopback
 from windlass.files import write_atomically
 from windlass_cluster.api import read_nodes
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.encryption.host import advice
 from windlass_cluster.expiry import REJOIN
 
 if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
@@ -22,8 +23,13 @@ AUTO_WARNING = "auto-warning"
 
 def report_degradations(cluster: Cluster, data_dir: DataDir) -> None:
     """Print a warning for each degradation."""
-    for message in (*of_options(cluster, data_dir), *of_nodes(read_nodes(cluster, data_dir))):
+    for message in of_cluster(cluster, data_dir, read_nodes(cluster, data_dir)):
         warn(message)
+
+
+def of_cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> list[str]:
+    """Describe all degradations."""
+    return [*of_options(cluster, data_dir), *of_nodes(nodes), *advice(cluster, nodes)]
 
 
 def lost_address(cluster: Cluster) -> str:

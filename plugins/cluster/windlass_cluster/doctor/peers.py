@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from windlass.cli.local.datadir import DataDir
 from windlass.plugin.interfaces.prerequisites import Finding, Level
+from windlass_cluster.encryption.host import describe, tunnels_of
 from windlass_hostlib.reachability.detector import DISCARD_PORT, State
 from windlass_hostlib.reachability.verdicts import read_verdicts
 
@@ -11,12 +12,15 @@ MAX_NAMES = 5
 
 
 def check_peers(data_dir: DataDir, node: str) -> Iterator[Finding]:
-    """Report a running agent's verdicts. It has none if it is the only node, or if `probe_nodes` is off."""
+    """Report a running agent's tunnels and verdicts. It has no verdict if it is the only node, or if `probe_nodes` is off."""
+    tunnels = tunnels_of(data_dir, node)
+    yield from (describe(node, tunnel) for tunnel in tunnels)
     verdicts = read_verdicts(data_dir.agent(node))
     names = {state: sorted(name for name, (found, _) in verdicts.items() if found is state) for state in State}
     if unreachable := names[State.UNREACHABLE]:
         detail = f"{node} cannot reach {_listed(unreachable)}, and sends Service traffic to the pods of other nodes"
-        fix = "start or reconnect the machine. If it is running, open UDP port 8472 (VXLAN) between the nodes"
+        ports = "see its tunnel above" if tunnels else "open UDP port 8472 (VXLAN) between the nodes"
+        fix = f"start or reconnect the machine. If it is running, {ports}"
         yield Finding(Level.WARNING, "peers", detail, fix)
     if unknown := names[State.UNKNOWN]:
         detail = f"{node} gets no response to its probes from {_listed(unknown)}, and would notice a failure late"

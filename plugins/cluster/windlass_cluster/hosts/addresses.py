@@ -1,9 +1,10 @@
-"""Choose the address ranges and the Node address of a local cluster so that they hide no network of the host. Pure."""
+"""Choose the address ranges and the Node address of a local cluster so that they hide no network of the host."""
 
 import ipaddress
+import secrets
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import chain
+from itertools import chain, repeat
 
 from windlass.errors import ConfigError
 
@@ -49,6 +50,13 @@ def choose_node_address(used: Sequence[UsedNetwork]) -> str:
     """Return a private address that nothing uses. Raises ConfigError."""
     ranges = map(ipaddress.IPv4Network, chain((NODE_CIDR,), _fallback_ranges()))
     return _first_free((str(network[host]) for network in ranges for host in range(1, 17)), used, "--node-ip")
+
+
+def draw_node_address(used: Sequence[UsedNetwork]) -> str:
+    """Return a random private address that nothing here uses, apart from those of `choose_node_address`. Raises ConfigError."""
+    ranges = map(ipaddress.IPv4Network, chain((NODE_CIDR,), _fallback_ranges()))
+    hosts = (256 * (1 + secrets.randbelow(255)) + 1 + secrets.randbelow(254) for _ in repeat(None))
+    return _first_free((str(network[host]) for network, host in zip(ranges, hosts, strict=False)), used, "--node-ip")
 
 
 def _first_free(candidates: Iterable[str], used: Sequence[UsedNetwork], option: str) -> str:

@@ -6,12 +6,15 @@ Only then does it send the token.
 
 import base64
 import json
+import secrets
 import shutil
 import socket
 import ssl
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 from urllib.parse import quote, urlsplit
 
@@ -71,6 +74,11 @@ def server_url(server: str) -> str:
     raise ConfigError(f"{server}: expected the API server's address, such as https://192.0.2.1:6443")
 
 
+def _node_join(name: str, address: str, request: bytes) -> dict[str, Any]:
+    spec = {"request": base64.b64encode(request).decode(), "addresses": [address]}
+    return {"apiVersion": "windlass.dev/v1", "kind": "NodeJoin", "metadata": {"name": name}, "spec": spec}
+
+
 @dataclass(frozen=True, slots=True)
 class Joining:
     """The arguments that `windlass token create` printed. The methods that send requests raise JoinError."""
@@ -104,17 +112,18 @@ class Joining:
         path = f"/api/v1/namespaces/{NAMESPACE}/secrets/{prefix}{quote(self.token.partition('.')[0], safe='')}"
         return self._request(path, client_context(self._read_authority()), with_token=True, fixes=fixes)
 
+    def preview(self, address: str) -> dict[str, str]:
+        """Return the status of a dry run for a new node with an address."""
+        with TemporaryDirectory() as scratch:
+            body = _node_join(f"preview-{secrets.token_hex(8)}", address, signing_request(Path(scratch), "preview"))
+        context = client_context(self._read_authority())
+        return dict(self._request(f"{JOIN_PATH}?dryRun=All", context, body, with_token=True).get("status") or {})
+
     def become_node(self, cluster: Cluster, data_dir: DataDir) -> None:
         """Fetch the cluster's CA and this node's certificate. A failed attempt leaves only the key."""
         authority = self._read_authority()
         user = f"node-{cluster.node_name}"
-        request = base64.b64encode(signing_request(data_dir.pki, user)).decode()
-        body = {
-            "apiVersion": "windlass.dev/v1",
-            "kind": "NodeJoin",
-            "metadata": {"name": cluster.node_name},
-            "spec": {"request": request, "addresses": [cluster.node_ip]},
-        }
+        body = _node_join(cluster.node_name, cluster.node_ip, signing_request(data_dir.pki, user))
         response = self._send_join(body, authority, data_dir)
         if is_rotating(data_dir.pki):  # the rotation has ended without this machine
             shutil.rmtree(data_dir.pki / ROTATION)

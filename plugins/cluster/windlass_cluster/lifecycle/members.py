@@ -18,7 +18,7 @@ from windlass.errors import WindlassError
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster, renew_node_certificate
 from windlass_cluster.expiry import REJOIN, check_node_certificate
-from windlass_cluster.hosts import simulated
+from windlass_cluster.hosts import host_network, simulated
 from windlass_cluster.hosts.simulated import Host
 from windlass_cluster.lifecycle.daemons import start_daemon, stop_daemons
 from windlass_cluster.lifecycle.ready import wait_for_node, wait_untainted
@@ -101,6 +101,8 @@ def start_agent(
             renew_node_certificate(data_dir, cluster, member.name, keep_date=not may_register)
         except OSError as error:  # on a full disk, it is the agent that frees space
             warn(f"node {member.name} keeps its previous certificate: {error}")
+    elif cluster.has_private_address:
+        host_network.add_node_address(cluster.node_ip)
     if member.host is not None:
         simulated.connect(member.host, connected=True)
     endpoint = runtime_endpoint(cluster, member, drivers)

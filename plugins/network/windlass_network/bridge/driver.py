@@ -7,6 +7,8 @@ import asyncio
 import re
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -16,6 +18,8 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.network import Attachment, NodeNetworkConfig, NodePeer
 from windlass_hostlib.hostnet.br_netfilter import load_br_netfilter
+from windlass_hostlib.hostnet.encryption import DEFAULT_PORT
+from windlass_hostlib.hostnet.following import NodeAccess
 from windlass_hostlib.hostnet.ipam import FileIpam
 from windlass_hostlib.hostnet.ranges import check_ranges
 from windlass_hostlib.hostnet.traffic import NODE_LINK
@@ -31,7 +35,10 @@ from windlass_network.bridge.peers_plan import (
     spans_hosts,
 )
 from windlass_network.bridge.plan import NodePlan, SandboxPlan, host_interface, plan_node, plan_sandbox
-from windlass_network.netlink import with_netlink
+from windlass_network.host_routes import HostRoutes
+from windlass_network.netlink import index_of, remove_link, with_netlink
+from windlass_network.wireguard.node import Encryption
+from windlass_network.wireguard.site import Site
 
 T = TypeVar("T")
 THREADS = 4
@@ -55,13 +62,18 @@ class BridgeDriver:
         mtu: int = 0,
         mode: str = VXLAN,
         masquerade: bool = True,
+        wireguard_port: int = DEFAULT_PORT,
         namespace: str = "",
         pod_links: re.Pattern[str] | None = None,
         is_unbridged: Callable[[], bool] = lambda: False,
     ) -> None:
         self._bridge = bridge
         self._configured_mtu = mtu
-        self._mtu = 0
+        self._mtu = self._plain_mtu = 0
+        self._wireguard_port = wireguard_port
+        self._encryption = Encryption(self._read_routes, self._fit_mtu)
+        self._sandboxes: dict[str, str] = {}
+        """The network namespace of each sandbox, whose MTU changes with the encryption."""
         self._mode = mode
         self._namespace = namespace
         self._host = HostIntegration(
@@ -69,7 +81,7 @@ class BridgeDriver:
         )
         self._config: NodeNetworkConfig | None = None
         self._underlay = ""
-        self._peers: Sequence[NodePeer] = ()
+        self._peers: Sequence[NodePeer] | None = None
         self._overlay: OverlayPlan | None = None
         self._skipped: Sequence[str] = []
         self._plan: NodePlan | None = None
@@ -106,17 +118,46 @@ class BridgeDriver:
         except ValueError as error:
             raise NetworkDriverError(str(error)) from error
         self._ipams = [FileIpam(Path(config.state_dir) / "ipam", network) for network in plan.ranges]
-        self._plan = plan
+        self._plan, self._encryption.is_ready = plan, True
+        await self._encryption.sync()
+
+    def use_api(self, access: NodeAccess) -> None:
+        """Keep the access, by which the node learns whether to encrypt."""
+        self._encryption.access = access
+
+    async def follow_nodes(self) -> None:
+        """Keep the encrypted tunnels as the Nodes describe them."""
+        await self._encryption.run()
+
+    def _read_routes(self, netlink: Any) -> HostRoutes:
+        assert self._config is not None
+        return self._host.read_routes(netlink, self._config)
+
+    async def _fit_mtu(self) -> None:
+        mtu = int(min(self._plain_mtu, self._encryption.mtu_limit))
+        if mtu != self._mtu:
+            self._mtu = mtu
+            await self._run(lambda netlink: netlink.link("set", index=self._index, mtu=mtu))
+            for sandbox_id in list(self._sandboxes):
+                async with self._lock(sandbox_id):
+                    await self._run(partial(self._set_mtu, sandbox_id))
+
+    def _set_mtu(self, sandbox_id: str, netlink: Any) -> None:
+        if path := self._sandboxes.get(sandbox_id):
+            links.set_mtu(netlink, host_interface(sandbox_id), path, self._mtu)
 
     def _set_up(self, netlink: Any, config: NodeNetworkConfig, plan: NodePlan) -> int:
+        site = Site(config, self._bridge, overlay_interface(self._bridge), self._wireguard_port)
+        self._host.encrypted_link = site.link
+        underlay, path_mtu = links.find_underlay(netlink, config.node_ip)
+        self._encryption.use(replace(site, path_mtu=path_mtu, is_private=underlay == NODE_LINK))
         if conflict := self._host.find_conflict(self._host.read_routes(netlink, config), config):
-            links.remove_link(netlink, overlay_interface(self._bridge))
-            links.remove_link(netlink, self._bridge)
+            remove_link(netlink, overlay_interface(self._bridge))
+            remove_link(netlink, self._bridge)
             raise NetworkDriverError(conflict)
         for name in (self._bridge, overlay_interface(self._bridge)):
             links.remove_former_addresses(netlink, name, plan, config.cluster_cidrs)
         load_br_netfilter()
-        underlay, path_mtu = links.find_underlay(netlink, config.node_ip)
         self._underlay = underlay if spans_hosts(config.node_ip) else ""
         self._overlay = None
         if self._mode == VXLAN and self._underlay not in {"", NODE_LINK}:
@@ -124,8 +165,9 @@ class BridgeDriver:
             overlay.ensure_overlay(netlink, tunnel)
             self._overlay = tunnel
         else:
-            links.remove_link(netlink, overlay_interface(self._bridge))
-        self._mtu = choose_mtu(self._configured_mtu, path_mtu, overlay=self._overlay)
+            remove_link(netlink, overlay_interface(self._bridge))
+        self._plain_mtu = choose_mtu(self._configured_mtu, path_mtu, overlay=self._overlay)
+        self._mtu = int(min(self._plain_mtu, self._encryption.mtu_limit))
         host = self._host.read_routes(netlink, config)
         self._host.sync(netlink, host, config, self._underlay, self._peers, force=True)
         return links.ensure_bridge(netlink, plan, self._mtu, config.state_dir)
@@ -153,7 +195,7 @@ class BridgeDriver:
 
     async def degradations(self) -> Sequence[Degradation]:
         """Return the features that the host's configuration breaks."""
-        return self._host.degradations
+        return [*self._host.degradations, *self._encryption.degradations()]
 
     def node_addresses(self) -> Sequence[str]:
         """Return the bridge's own addresses: the pods' gateways."""
@@ -170,6 +212,7 @@ class BridgeDriver:
             return plan
 
         async with self._lock(sandbox_id):
+            self._sandboxes[sandbox_id] = netns_path
             return _attachment(sandbox_id, await self._run(work))
 
     async def check(self, sandbox_id: str, netns_path: str) -> Attachment:
@@ -178,9 +221,11 @@ class BridgeDriver:
 
         def work(netlink: Any) -> SandboxPlan:
             plan = plan_sandbox(node, sandbox_id, self._addresses(sandbox_id))
-            links.verify(netlink, plan, bridge=self._index, netns_path=netns_path)
+            if links.verify(netlink, plan, bridge=self._index, netns_path=netns_path) != self._mtu:
+                self._set_mtu(sandbox_id, netlink)
             return plan
 
+        self._sandboxes[sandbox_id] = netns_path
         return _attachment(sandbox_id, await self._run(work))
 
     def _addresses(self, sandbox_id: str) -> list[str]:
@@ -194,17 +239,19 @@ class BridgeDriver:
         """Remove the veth pair before freeing its addresses, so that no address is ever on two links."""
 
         def work(netlink: Any) -> None:
-            links.remove_link(netlink, host_interface(sandbox_id))
+            remove_link(netlink, host_interface(sandbox_id))
             for ipam in self._ipams:
                 ipam.release(sandbox_id)
 
         async with self._lock(sandbox_id):
             await self._run(work, self._removal_pool)
         self._locks.pop(sandbox_id, None)
+        self._sandboxes.pop(sandbox_id, None)
 
     async def gc(self, valid_sandbox_ids: Sequence[str]) -> None:
         """Remove pairs and reservations of every other sandbox."""
         valid = set(valid_sandbox_ids)
+        self._sandboxes = {name: path for name, path in self._sandboxes.items() if name in valid}
         keep = {host_interface(i) for i in valid}
 
         def work(netlink: Any) -> tuple[list[str], int]:
@@ -229,7 +276,7 @@ class BridgeDriver:
             damage = self._host.find_conflict(host, config) or links.find_damage(netlink, plan)
             if damage := damage or self._host.find_damage():
                 raise NetworkDriverError(damage)
-            if tunnel and links.index_of(tunnel.interface) is None:
+            if tunnel and index_of(tunnel.interface) is None:
                 raise NetworkDriverError(f"interface {tunnel.interface} no longer exists")
             self._host.sync(netlink, host, config, self._underlay, self._peers)
 
@@ -242,14 +289,15 @@ class BridgeDriver:
         def work(netlink: Any) -> None:
             if config is not None and self._mode == HOST_GATEWAY:
                 overlay.sync_peers(netlink, (), None)
-            links.remove_link(netlink, overlay_interface(self._bridge))
+            remove_link(netlink, overlay_interface(self._bridge))
             links.remove_node(netlink, self._bridge)
             for ipam in self._ipams:
                 ipam.release_all_but(())
             self._host.remove(netlink, config.state_dir if config is not None else "")
 
+        await self._encryption.remove()
         await self._run(work)
-        self._plan, self._peers = None, ()
+        self._plan, self._peers = None, None
 
     def _lock(self, sandbox_id: str) -> asyncio.Lock:
         return self._locks.setdefault(sandbox_id, asyncio.Lock())
@@ -266,4 +314,5 @@ def build(config: Mapping[str, Any]) -> BridgeDriver:
         mtu=int(config.get("mtu") or 0),
         mode=str(config.get("mode") or VXLAN),
         masquerade=bool(config.get("masquerade", True)),
+        wireguard_port=int(config.get("wireguard_port") or DEFAULT_PORT),
     )

@@ -54,6 +54,8 @@ class HostIntegration:
         self._is_unbridged = is_unbridged
         self._pod_links = pod_links
         self._bridge, self._tunnel = bridge, overlay_interface(bridge)
+        self.encrypted_link = self._tunnel
+        """The name of the WireGuard link, which is the cluster's like the tunnel."""
         self._mode = mode
         self._masquerade = masquerade
         self._lock = threading.Lock()
@@ -77,7 +79,7 @@ class HostIntegration:
                 return routes
 
     def _own_links(self) -> set[int]:
-        named = {self._bridge, self._tunnel}
+        named = {self._bridge, self._tunnel, self.encrypted_link}
         return {index for index, name in socket.if_nameindex() if name in named or self._is_pod_link(name)}
 
     def _is_pod_link(self, name: str) -> bool:
@@ -97,14 +99,17 @@ class HostIntegration:
         host: HostRoutes,
         config: NodeNetworkConfig,
         underlay: str,
-        peers: Sequence[NodePeer],
+        peers: Sequence[NodePeer] | None,
         *,
         force: bool = False,
     ) -> None:
-        """Apply everything. `underlay` is the link of the Node address, or ''; `force` rewrites the table."""
+        """Apply everything. `underlay` is the link of the Node address, or ''; `force` rewrites the table.
+
+        `peers` is None until they are known, so that an agent that starts does not shut them out.
+        """
         with self._lock:
             found = self._sync_table(self._table_plan(netlink, config, underlay, peers), host, force=force)
-            problems = self._open_firewall(self._traffic(config, underlay, peers), force=force)
+            problems = self._open_firewall(self._traffic(config, underlay, peers or ()), force=force)
             found += [Degradation(DegradedCondition.NETWORK, "HostFirewall", problem) for problem in problems]
             for cidr in config.cluster_cidrs or config.pod_cidrs:
                 # In mode `none`, the administrator adds the routes to other nodes' pods.
@@ -124,7 +129,7 @@ class HostIntegration:
         return problems
 
     def _table_plan(
-        self, netlink: Any, config: NodeNetworkConfig, underlay: str, peers: Sequence[NodePeer]
+        self, netlink: Any, config: NodeNetworkConfig, underlay: str, peers: Sequence[NodePeer] | None
     ) -> ruleset.TablePlan:
         names = self._other_links([name for _, name in socket.if_nameindex()])
         closed = forwarding.enable_forwarding(Path(config.state_dir), _versions(config.pod_cidrs), names)
@@ -136,16 +141,17 @@ class HostIntegration:
             own=[ipaddress.ip_network(cidr) for cidr in config.pod_cidrs],
             cluster_cidrs=config.cluster_cidrs,
             service_cidrs=config.service_cidrs,
-            routed=[ipaddress.ip_network(cidr) for cidr in self._routed_pods(peers)],
+            routed=[ipaddress.ip_network(cidr) for cidr in self._routed_pods(peers or ())],
             masquerade=self._masquerade,
             private_address=config.node_ip if underlay == NODE_LINK else "",
-            trusted_links=["lo", NODE_LINK, self._bridge, *local],
+            trusted_links=["lo", NODE_LINK, self._bridge, self.encrypted_link, *local],
             closed_links={version: sorted(set(found) - bridges.keys()) for version, found in closed.items()},
             is_unbridged=self._is_unbridged(),
+            tunnel_peers=None if peers is None or self._mode != VXLAN else [one.addresses[0] for one in peers],
         )
 
     def _other_links(self, names: Sequence[str]) -> list[str]:
-        own = {"lo", NODE_LINK, self._bridge, self._tunnel}
+        own = {"lo", NODE_LINK, self._bridge, self._tunnel, self.encrypted_link}
         return [
             name for name in names if name not in own and not (name.startswith(VETH_PREFIX) or self._is_pod_link(name))
         ]

@@ -15,7 +15,6 @@ from typing import Any
 
 from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
-from pyroute2.netlink.rtnl.ifaddrmsg import IFA_F_NODAD
 
 from windlass import NetworkDriverError, NetworkInUseError
 from windlass_hostlib.hostnet.namespaces import entered
@@ -23,7 +22,7 @@ from windlass_hostlib.hostnet.traffic import NODE_LINK
 from windlass_network.bridge.forwarding import ignore_router_advertisements
 from windlass_network.bridge.plan import SANDBOX_INTERFACE, VETH_PREFIX, NodePlan, SandboxPlan, link_alias, mac_address
 from windlass_network.host_routes import UNICAST
-from windlass_network.netlink import LOOPBACK, MISSING, ignoring
+from windlass_network.netlink import LOOPBACK, MISSING, add_address, ignoring, index_of, remove_link
 from windlass_network.nftables.bridged import filter_bridge
 
 IFF_UP = 1
@@ -56,22 +55,6 @@ def _forbid_ipv6(link: str) -> None:
     switch = Path(f"/proc/sys/net/ipv6/conf/{link}/disable_ipv6")
     if os.access(switch, os.W_OK):  # the kernel may lack IPv6, and /proc/sys may be read-only in a container
         switch.write_text("1")
-
-
-def index_of(name: str) -> int | None:
-    """Return the index of a link in the calling thread's network namespace; None when there is none."""
-    try:
-        return socket.if_nametoindex(name)
-    except OSError:
-        return None
-
-
-def add_address(netlink: Any, index: int, address: str) -> None:
-    """Add an address without duplicate address detection, which takes a second. IPAM never assigns one twice."""
-    ip, _, prefix = address.partition("/")
-    flags = {"flags": IFA_F_NODAD} if ":" in ip else {}
-    with ignoring(errno.EEXIST):
-        netlink.addr("add", index=index, address=ip, prefixlen=int(prefix), **flags)
 
 
 def remove_former_addresses(netlink: Any, name: str, plan: NodePlan, cluster_cidrs: Sequence[str]) -> None:
@@ -271,8 +254,18 @@ def _configure_inside(sandbox: Any, plan: SandboxPlan) -> None:
             sandbox.route("add", dst=target, gateway=gateway, oif=index)
 
 
-def verify(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str) -> None:
-    """Raise NetworkDriverError naming what is wrong with an attachment."""
+def set_mtu(netlink: Any, host_interface: str, netns_path: str, mtu: int) -> None:
+    """Change the MTU of both ends of a sandbox's link, unless the sandbox was removed meanwhile."""
+    with suppress(FileNotFoundError), ignoring(*MISSING), inside(netns_path) as sandbox:
+        if (index := index_of(SANDBOX_INTERFACE)) is not None:
+            sandbox.link("set", index=index, mtu=mtu)
+    if (index := index_of(host_interface)) is not None:
+        with ignoring(*MISSING):
+            netlink.link("set", index=index, mtu=mtu)
+
+
+def verify(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str) -> int:
+    """Return an attachment's MTU. Raises NetworkDriverError naming what is wrong with it."""
     index = index_of(plan.host_interface)
     if index is None:
         raise NetworkDriverError(f"interface {plan.host_interface} is missing on the host")
@@ -287,13 +280,7 @@ def verify(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str) -> 
         missing = [a for a in plan.addresses if a not in present]
         if missing:
             raise NetworkDriverError(f"address {missing[0]} is missing in the sandbox")
-
-
-def remove_link(netlink: Any, name: str) -> None:
-    """Remove a link and its peer, if it exists."""
-    if (index := index_of(name)) is not None:
-        with ignoring(*MISSING):
-            netlink.link("del", index=index)
+    return int(link.get_attr("IFLA_MTU"))
 
 
 def collect(netlink: Any, bridge: str, keep: Collection[str]) -> list[str]:

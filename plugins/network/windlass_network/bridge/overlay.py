@@ -9,10 +9,9 @@ from typing import Any
 
 from windlass import NetworkDriverError
 from windlass_network.bridge.forwarding import ignore_router_advertisements
-from windlass_network.bridge.links import add_address, index_of, remove_link
 from windlass_network.bridge.peers_plan import OverlayPlan, PeerRoute
 from windlass_network.host_routes import PEER_ROUTES
-from windlass_network.netlink import MISSING, ignoring
+from windlass_network.netlink import MISSING, add_address, ignoring, index_of, remove_link
 
 PERMANENT = 0x80
 SELF = 0x02

@@ -49,6 +49,10 @@ class BridgeSchema(NodeNetworkSchema):
             "default": '`"vxlan"`',
         },
     )
+    wireguard_port = fields.Integer(
+        validate=validate.Range(1, 65534),
+        metadata={"description": "UDP port of the encrypted network.", "default": "`8473`"},
+    )
 
 
 def _build(context: NodeContext) -> Any:

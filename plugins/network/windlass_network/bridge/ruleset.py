@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from windlass_hostlib.hostnet.ipam import Network
-from windlass_network.host_routes import NFT_FAMILIES, HostRoutes, nft_set, subtract
+from windlass_network.host_routes import NFT_FAMILIES, VXLAN_MATCH, HostRoutes, nft_set, subtract
 
 _PLAIN_NAME = re.compile(r"[\w.@+-]+", re.ASCII)
 
@@ -17,7 +17,8 @@ class TablePlan:
 
     `routed` are pod ranges that a node serves. `private_address` is a Node address that only `trusted_links` may reach.
     `closed_links`, by IP version, did not forward before Windlass enabled forwarding, and must not route to each other.
-    `is_unbridged` means that the pods' veth links are not ports of the bridge.
+    `is_unbridged` means that the pods' veth links are not ports of the bridge. Only `tunnel_peers` may send VXLAN packets,
+    unless that is None.
     """
 
     bridge: str
@@ -30,6 +31,7 @@ class TablePlan:
     trusted_links: Sequence[str] = ()
     closed_links: Mapping[int, Sequence[str]] = field(default_factory=dict)
     is_unbridged: bool = False
+    tunnel_peers: Sequence[str] | None = None
 
 
 def table_name(bridge: str) -> str:
@@ -51,7 +53,11 @@ def ruleset(plan: TablePlan, host: HostRoutes) -> str:
     chains = {
         # Conntrack treats a connection that predates it as new, so only SYN packets are rejected.
         "unrouted": ["tcp flags & (syn | ack) != syn accept", "reject with icmpx type host-unreachable"],
-        "prerouting": ["type filter hook prerouting priority -150;", *_private_address_rules(plan, host)],
+        "prerouting": [
+            "type filter hook prerouting priority -150;",
+            *_tunnel_rules(plan),
+            *_private_address_rules(plan, host),
+        ],
         "forward": ["type filter hook forward priority 10;", *unrouted, *_closed_link_rules(plan)],
         "output": ["type filter hook output priority 10;", *unrouted],
         "postrouting": ["type nat hook postrouting priority 101;", *masquerade],
@@ -102,6 +108,17 @@ def _private_address_rules(plan: TablePlan, host: HostRoutes) -> list[str]:
             target = f"{NFT_FAMILIES[parts[0].version]} daddr {nft_set(parts)}"
             rules.append(f"{target} {outside} ct state new fib daddr type != local drop")
     return rules
+
+
+def _tunnel_rules(plan: TablePlan) -> list[str]:
+    """Accept VXLAN only from nodes. A pod's would be masqueraded, and then look like its node's."""
+    if plan.tunnel_peers is None:
+        return []
+    peers = [ipaddress.ip_network(address) for address in plan.tunnel_peers]
+    known = [f"{NFT_FAMILIES[peers[0].version]} saddr {nft_set(peers)}"] if peers else []
+    from_pods = [f'{VXLAN_MATCH} iifname "{plan.bridge}" {match.replace("saddr", "daddr")} drop' for match in known]
+    accepted = [f'{VXLAN_MATCH} iifname != "{plan.bridge}" {match} accept' for match in known]
+    return [*from_pods, *accepted, f"{VXLAN_MATCH} fib daddr type local drop"]
 
 
 def _closed_link_rules(plan: TablePlan) -> list[str]:

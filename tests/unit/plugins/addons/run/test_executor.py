@@ -324,6 +324,7 @@ def test_heartbeats_continue_while_a_task_and_a_callback_block(cluster, start, g
     finally:
         release.set()
     assert (frozen.result(), len(cluster.streams)) == (None, 1)
+    assert [keeper.poll() for keeper in cluster.keepers.values()] == [None]
 
 
 def admission(reason, message):

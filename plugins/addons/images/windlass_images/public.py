@@ -2,22 +2,20 @@
 
 from windlass_images.building.bases import archive_path
 from windlass_images.building.builder import PythonBuild
-from windlass_images.building.declarations import PROJECT_FILES
-from windlass_images.building.scripts import imported_names, inline_metadata
 from windlass_images.building.session import Builder, image_name
 from windlass_images.image import Image
+from windlass_images.programs.program import Program, is_shared
 from windlass_images.pushing import push_image
 from windlass_images.references import PushedReference
 
 __all__ = [
-    "PROJECT_FILES",
     "Builder",
     "Image",
+    "Program",
     "PushedReference",
     "PythonBuild",
     "archive_path",
     "image_name",
-    "imported_names",
-    "inline_metadata",
+    "is_shared",
     "push_image",
 ]

@@ -15,6 +15,7 @@ from windlass import ConfigError
 from windlass.commands import Connection, Seconds
 from windlass.documents import EncodingError, decode_text
 from windlass.objects import cpu_millis, int_value
+from windlass_images.public import is_shared
 from windlass_run.names import LABEL
 
 TABLE = "tool.windlass.run"
@@ -181,11 +182,6 @@ def _find_table(directory: Path) -> tuple[Path, Mapping[str, Any]]:
         if not isinstance(table := table.get(name, {}), dict):
             raise ConfigError(f"{path}: {TABLE} must be a table")
     return path, table
-
-
-def is_shared(directory: Path) -> bool:
-    """Return whether any user can put files into a directory, as into /tmp. Its files must not configure a run."""
-    return directory.stat().st_mode & 0o1002 == 0o1002
 
 
 def _is_own_file(path: Path) -> bool:

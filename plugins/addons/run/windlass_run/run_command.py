@@ -11,9 +11,10 @@ import click
 from windlass import ConfigError, Obj
 from windlass.client import Client
 from windlass.commands import Scope, ScopedCommand, scoped_command
+from windlass_images.public import Program
 from windlass_run import manifests, names, output, states
 from windlass_run.options import Options
-from windlass_run.programs import Package, Program, package
+from windlass_run.programs import Package, package
 from windlass_run.sessions import Session, report
 from windlass_run.submission import submit
 

@@ -19,8 +19,6 @@ from windlass_images.image import digest_of
 UV_LOCK, PYLOCK, REQUIREMENTS = "uv.lock", "pylock.toml", "requirements.txt"
 POETRY_LOCK, PDM_LOCK, PIPENV_LOCK = EXPORTED = "poetry.lock", "pdm.lock", "Pipfile.lock"
 PRECEDENCE = (UV_LOCK, PYLOCK, REQUIREMENTS, *EXPORTED, "requirements.lock")
-PROJECT_FILES = (PYPROJECT, *PRECEDENCE)
-"""The names of the files that make a directory a project."""
 LOCKS = (UV_LOCK, "pylock*.toml", *EXPORTED, "requirements.lock", "pixi.lock", "conda-lock.yml")
 CHOOSE = "choose a file with --dependencies, or with `dependencies` in [tool.windlass.build]"
 INCLUDE = re.compile(r"^\s*(?:-[rc]|--requirement|--constraint)[=\s]*(\S+)", re.MULTILINE)

@@ -19,10 +19,11 @@ from windlass.client import Client
 from windlass.commands import connection_of
 from windlass.objects import find_condition, is_being_deleted
 from windlass_cli.public import open_channels
+from windlass_images.public import Program
 from windlass_run import manifests, names, states
 from windlass_run.executor.link import BOOTSTRAP, KEEPER, PYTHON, Link, WorkerLostError, worker_source
 from windlass_run.options import Options
-from windlass_run.programs import APP, Program, package
+from windlass_run.programs import APP, package
 from windlass_run.submission import submit
 
 HOPELESS = ("ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")

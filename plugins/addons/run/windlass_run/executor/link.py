@@ -1,3 +1,5 @@
+"""The client's end of the stream to one worker, and the pickling of calls and replies."""
+
 import asyncio
 import codecs
 import inspect

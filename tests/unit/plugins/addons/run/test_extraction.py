@@ -1,5 +1,4 @@
 import io
-import os
 import tarfile
 
 import pytest
@@ -22,6 +21,10 @@ def outside(tmp_path):
     assert [(path.name, path.read_text(), path.stat().st_nlink) for path in (tmp_path / "outside").iterdir()] == [
         ("file", "mine", 1)
     ]
+
+
+def names_in(directory):
+    return [path.name for path in (directory / "out").iterdir()]
 
 
 def unpack(directory, *members, prefix=()):
@@ -55,7 +58,7 @@ def test_files_links_and_empty_directories_arrive(tmp_path):
 )
 def test_what_could_leave_the_directory_is_skipped_and_the_rest_arrives(tmp_path, outside, member):
     done = unpack(tmp_path, member, entry("good", b"x"))
-    assert (len(done.skipped), os.listdir(tmp_path / "out")) == (1, ["good"])
+    assert (len(done.skipped), names_in(tmp_path)) == (1, ["good"])
 
 
 def test_local_links_are_never_followed(tmp_path, outside):
@@ -73,7 +76,7 @@ def test_local_links_are_never_followed(tmp_path, outside):
 def test_a_local_directory_is_not_replaced_by_a_file(tmp_path):
     unpack(tmp_path, entry("model/weights", b"old"))
     assert unpack(tmp_path, entry("model", b"new")).skipped == ["model: a local file, directory or link is in its way"]
-    assert os.listdir(tmp_path / "out") == ["model"]
+    assert names_in(tmp_path) == ["model"]
 
 
 def test_a_cut_archive_leaves_the_earlier_file_whole(tmp_path):
@@ -90,4 +93,4 @@ def test_a_full_disk_is_an_error(tmp_path, monkeypatch):
     monkeypatch.setattr("shutil.copyfileobj", fill)
     with pytest.raises(OSError, match="No space"):
         unpack(tmp_path, entry("model", b"new"))
-    assert os.listdir(tmp_path / "out") == []
+    assert names_in(tmp_path) == []

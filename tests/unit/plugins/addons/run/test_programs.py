@@ -9,8 +9,9 @@ from tests.support.python_images import python_base, write_files
 from tests.support.saved_images import docker_archive
 from windlass import ConfigError
 from windlass.cli.plugin_commands import _values
+from windlass_images.public import Program
 from windlass_run.options import Options
-from windlass_run.programs import Program, package
+from windlass_run.programs import package
 
 PROJECT = {"pyproject.toml": "", ".gitignore": "data/\nlocal.py\n", "lib.py": "", "data/a.csv": ""}
 INLINE = "# /// script\n# dependencies = []\n# ///\n"

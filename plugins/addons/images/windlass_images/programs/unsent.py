@@ -7,8 +7,6 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from windlass_run.options import Options
-
 DATA = re.compile(
     r"(.*[_-])?data(sets?)?|.*\.(csv|tsv|jsonl|parquet|arrow|feather|np[yz]|h5|hdf5|nc|zarr|pt|pth|ckpt|safetensors|onnx"
     r"|pkl|pickle|sqlite3?|db|tar|t?gz|zip)",
@@ -19,7 +17,7 @@ MAX_NAMED = 5
 
 
 def describe_unsent(
-    root: Path, cwd: Path, sent: Collection[str], words: Sequence[str], script: Path | None, options: Options
+    root: Path, cwd: Path, sent: Collection[str], words: Sequence[str], script: Path | None, mounted: Sequence[Path]
 ) -> str:
     """Return a warning about what the command line or the script mentions, and about what looks like data, or ''."""
     mentioned = [word.rpartition("=")[2] for word in words[1:]]
@@ -28,8 +26,6 @@ def describe_unsent(
         quoted = QUOTED.findall(script.read_text(errors="replace"))
         mentioned += [text for text in quoted if re.search(r"\w[./]", text) or DATA.fullmatch(text)]
     paths = [*(Path(os.path.normpath(cwd / text)) for text in mentioned if text), *_likely_data(root, sent)]
-    mounted = [cwd / volume.path for volume in options.volumes]
-    mounted += [cwd / options.output.partition(":")[0]] if options.output else []
     bases = [root] if cwd.is_relative_to(root) else [cwd]
     names = [
         os.path.relpath(path, cwd) if path.is_relative_to(bases[0]) else str(path)

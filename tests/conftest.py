@@ -77,6 +77,11 @@ def _lacks_pebble() -> str:
     return "" if shutil.which("pebble") else "needs Debian package pebble"
 
 
+def _lacks_wireguard() -> str:
+    found = shutil.which("wireguard-go") or Path("/sys/module/wireguard").exists()
+    return _lacks_root() or ("" if found else "needs the kernel module wireguard, or Debian package wireguard-go")
+
+
 def _lacks_cni() -> str:
     found = Path("/usr/lib/cni/bridge").exists()
     return _lacks_root() or ("" if found else "needs Debian package containernetworking-plugins")
@@ -119,6 +124,7 @@ NEEDS: dict[str, Callable[[], str]] = {
     "nginx_lua": _lacks_nginx_lua,
     "pebble": _lacks_pebble,
     "cni": _lacks_cni,
+    "wireguard": _lacks_wireguard,
     "chromium": _lacks_chromium,
     "containerd": _lacks_containerd,
     "crun": _lacks_crun,

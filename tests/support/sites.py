@@ -1,5 +1,6 @@
 """Machines on a simulated internet, each a network namespace. The test's own namespace is a client on that internet."""
 
+import itertools
 import json
 import os
 import shlex
@@ -8,6 +9,8 @@ import sys
 from contextlib import contextmanager, suppress
 
 from tests.support.cluster import Cluster
+from tests.support.containers import import_busybox
+from tests.support.pods import pod_manifest
 from tests.support.waiting import wait_until
 
 PUBLIC = "203.0.113"
@@ -45,6 +48,15 @@ class Host:
     def windlass(self, *arguments, check=True):
         variables = (f"WINDLASS_DATA_DIR={self.data_dir}", f"KUBECONFIG={self.data_dir}/admin.kubeconfig")
         return shell(*self.enter, "env", *variables, sys.executable, "-m", "windlass.cli", *arguments, check=check)
+
+    def kill(self, name):
+        """Kill one of the node's processes, which stays dead until the next `up`."""
+        Cluster(self.data_dir, 0, {}).kill(name)
+
+    def traces(self):
+        """Return the lines about links, rules and tables that the encrypted network has left."""
+        lines = self.sh("ip -br link; ip rule; ip -6 rule; nft list tables").splitlines()
+        return [line for line in lines if any(word in line for word in ("wlw", "847", "wireguard"))]
 
     def tunnels(self):
         """Return by peer whether its tunnel is `direct`, `relayed` or `down`."""
@@ -133,10 +145,10 @@ class Internet:
         return [host.windlass(*command, "--runtime=process", f"--node-name={host.name}") for host in hosts]
 
     @contextmanager
-    def capture(self):
-        """Record the packets on all links of the internet. The result has them after the block."""
+    def capture(self, host=None):
+        """Record the packets on all links of a host, or of the internet. The result has them after the block."""
         path, packets = self.root / "capture", bytearray()
-        command = [*self.router.enter, sys.executable, "-c", CAPTURE, path]
+        command = [*(host or self.router).enter, sys.executable, "-c", CAPTURE, path]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
             try:
                 process.stdout.readline()
@@ -160,6 +172,49 @@ class Internet:
         shell("ip", "link", "delete", self._link)
         for host in self.hosts.values():
             shell("ip", "netns", "delete", host.namespace)
+
+
+MARKER = "plain-text-marker"
+SERVER = f"mkdir /tmp/w; yes {MARKER} | head -n 20000 >/tmp/w/large; echo {MARKER} | tee /tmp/w/small; exec httpd -f -p $PORT -h /tmp/w"
+
+
+class Servers:
+    """A pod on each host that serves `small` and `large`, both full of MARKER, behind the Service `web`."""
+
+    def __init__(self, cluster, *hosts):
+        self.cluster, self.names = cluster, [host.name for host in hosts]
+        import_busybox(cluster)
+        for name in self.names:
+            self.create(name, name, SERVER, labels={"app": "web"})
+        ports = [{"port": 80, "targetPort": 8000, "nodePort": 30080}]
+        spec = {"type": "NodePort", "selector": {"app": "web"}, "ports": ports, "ipFamilyPolicy": "PreferDualStack"}
+        cluster.create("default", {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": spec})
+        cluster.wait_ready("default", *self.names)
+
+    def create(self, name, node, script, port=8000, **fields):
+        container = {"command": ["sh", "-c", script], "env": [{"name": "PORT", "value": str(port)}]}
+        fields = {"image": "busybox:local", "terminationGracePeriodSeconds": 0, **fields}
+        self.cluster.create("default", pod_manifest(name, container=container, nodeName=node, **fields))
+
+    def addresses(self, name):
+        return [one["ip"] for one in self.cluster.get("pod", name)["status"]["podIPs"]]
+
+    def sh(self, name, script):
+        """Return the output of a script in a pod, or '' if it cannot run."""
+        return self.cluster.run("kubectl", "exec", name, "--", "sh", "-c", script, check=False).stdout.strip()
+
+    def fetches(self, name, address, port=8000):
+        host = f"[{address}]" if ":" in address else address
+        return self.sh(name, f"timeout 5 wget -qO- http://{host}:{port}/large | wc -l") == "20000"
+
+    def wait_connected(self):
+        """Wait until every pod has fetched a large file from every other, in each IP family."""
+        for source, target in itertools.permutations(self.names, 2):
+            for address in self.addresses(target):
+                wait_until(lambda source=source, address=address: self.fetches(source, address))
+
+    def containers(self):
+        return [self.cluster.get("pod", name)["status"]["containerStatuses"][0]["containerID"] for name in self.names]
 
 
 CAPTURE = """

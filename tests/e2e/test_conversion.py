@@ -50,9 +50,9 @@ def test_a_killed_conversion_leaves_sqlite_serving_and_the_next_one_loses_no_wri
     assert b"write-" in transactions
     assert secret not in transactions
 
-    assert f"in clear text in {kept}" in converted.stderr
+    assert f"can be read from {kept}" in converted.stderr
     log = kept.rename(f"{kept}-wal")
     assert f"`rm {log}" in cluster.windlass("doctor", check=False).stdout
     for path in cluster.data_dir.glob("state.db.converted-*"):
         path.unlink()
-    assert "clear text" not in cluster.windlass("doctor", check=False).stdout
+    assert "can be read from" not in cluster.windlass("doctor", check=False).stdout

@@ -16,9 +16,9 @@ from kazoo.protocol.serialization import (
     Transaction,
 )
 
+from windlass.store.encryption import Cipher
 from windlass.store.zookeeper.changelog import ChangeLog
 from windlass.store.zookeeper.commits import Committer
-from windlass.store.zookeeper.encryption import Cipher
 from windlass.store.zookeeper.layout import Paths, decode_entry
 from windlass.store.zookeeper.reply import Reply
 from windlass.store.zookeeper.versions import Versions

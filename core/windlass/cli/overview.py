@@ -22,9 +22,9 @@ KUBECTL_COMMANDS = """
 """
 CORE_ALONE = "Run an orchestrator on the core of Windlass. Pods, Nodes and their commands need the whole of Windlass."
 WHOLE_COMMANDS = """
-    backup compose config convert cordon create dashboard demote describe diff doctor drain erase-history exec explain hello
-    history host hostagent images ingress join logs port-forward recover remove replay reset-identity restore rollout
-    rotate-ca run runs scale service token top uncordon upgrade usage users volumes why
+    backup compose config convert cordon create dashboard demote describe diff doctor drain encrypt-secrets erase-history
+    exec explain hello history host hostagent images ingress join logs port-forward recover remove replay reset-identity
+    restore rollout rotate-ca run runs scale service token top uncordon upgrade usage users volumes why
 """
 """The commands that core alone lacks."""
 SYNONYMS = {

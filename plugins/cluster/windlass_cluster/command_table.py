@@ -31,6 +31,7 @@ COMMANDS = [
     _command("restore", "backup:restore", "Restore a backup."),
     _command("recover", "ensemble:recover", "Continue after losing most control planes."),
     _command("rotate-ca", "rotate_ca:rotate_ca", "Replace the CA and all keys while the cluster runs."),
+    _command("encrypt-secrets", "encryption:encrypt_secrets", "Encrypt the Secrets in an existing SQLite store."),
     _command("reset-identity", "backup:reset_identity", "Let the cluster switch to another CA or token key."),
 ]
 """In the order of `windlass --help`."""

@@ -53,7 +53,7 @@ from windlass.version import needs_whole
 PROCESSES = APISERVER, MANAGER = "apiserver", "manager"
 CHANGEABLE_BY_RESTART = frozenset({"config", "plugins_dirs"})
 CREATED_ENTRIES = frozenset({
-    *CORE_ENTRIES, "run", "rollouts", "state.db", "state.db-wal", "state.db-shm", ".state.db.lock",
+    *CORE_ENTRIES, "run", "rollouts", "state.db", "state.db-wal", "state.db-shm", ".state.db.lock", "state.key",
     "admin.kubeconfig", "manager.kubeconfig", MARKER_FILE, PREEXISTING, api_access.FILE,
 })  # fmt: skip
 """What a control plane creates in its data directory. `--purge` leaves everything else."""

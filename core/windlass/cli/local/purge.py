@@ -37,6 +37,8 @@ def _remove_own_entries(data_dir: DataDir, keep: Collection[Path]) -> list[str]:
     A mount point stays, empty. What is mounted below keeps its files. Raises WindlassError.
     """
     entries = [entry for entry in data_dir.own_entries() if entry not in keep]
+    if data_dir.database.exists() and data_dir.database not in entries:  # a store that stays needs its key
+        entries = [entry for entry in entries if entry.name != "state.key"]
     try:
         for entry in entries:
             if not entry.is_symlink():

@@ -2,13 +2,12 @@
 
 import sqlite3
 from collections.abc import Iterable
-from contextlib import closing
 from pathlib import Path
 
 from windlass.store.interface import Change, ChangeType, Stored
 
-FORMAT_VERSION = 1
-STAMP_VERSION = f"PRAGMA user_version = {FORMAT_VERSION}"
+FORMAT_VERSION = 2
+"""That of a file with encrypted Secrets. Any other has version 1, so that earlier releases open it."""
 OBJECTS = """
 CREATE TABLE objects (
     key TEXT PRIMARY KEY NOT NULL, revision INTEGER NOT NULL, create_revision INTEGER NOT NULL, value BLOB NOT NULL
@@ -38,12 +37,9 @@ _PAGE = _SELECT + " WHERE key {} ? AND key < ? ORDER BY key LIMIT ?"
 PAGE_FROM, PAGE_AFTER = _PAGE.format(">="), _PAGE.format(">")
 
 
-def initialize(path: Path) -> None:
-    """Turn an empty file into a database with the schema."""
-    with closing(sqlite3.connect(path, isolation_level=None)) as connection:
-        connection.execute(f"PRAGMA page_size = {PAGE_BYTES}")
-        connection.executescript(f"BEGIN; {OBJECTS} {HISTORY} {STAMP_VERSION}; COMMIT")
-        connection.execute("PRAGMA journal_mode = WAL")
+def initialize(connection: sqlite3.Connection) -> None:
+    """Give an empty file the schema."""
+    connection.executescript(f"PRAGMA page_size = {PAGE_BYTES}; BEGIN; {OBJECTS} {HISTORY} COMMIT")
 
 
 def connect(path: Path) -> sqlite3.Connection:

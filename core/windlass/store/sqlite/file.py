@@ -11,6 +11,7 @@ from pathlib import Path
 from windlass.errors import CorruptStoreError, StoreUnavailableError, UnusableStoreError
 from windlass.files import sync_directory
 from windlass.store.sqlite import database
+from windlass.store.sqlite.encryption import KEY_FILE, load_key, mark_encrypted
 from windlass.store.sqlite.layout import convert_layout
 
 FILE_NAME = "state.db"
@@ -91,16 +92,6 @@ def check_writable(path: Path, inode: int) -> None:
         raise StoreUnavailableError(f"the disk of {path} is full ({free} bytes free); free some space")
 
 
-def move_aside(path: Path, label: str) -> Path:
-    """Rename a database that no process has open, with its log, and return its new path."""
-    path = path.resolve()
-    target = path.with_name(f"{path.name}.{label}")
-    for suffix in SUFFIXES:
-        if (part := Path(f"{path}{suffix}")).exists():
-            part.rename(f"{target}{suffix}")
-    return target
-
-
 def _create_unless_present(path: Path) -> None:
     """Creation is atomic, so an empty file is always damaged. SQLite would treat it as new and delete the log."""
     if path.exists():
@@ -113,8 +104,12 @@ def _create_unless_present(path: Path) -> None:
     temporary = target.with_name(f".{target.name}.new")
     for suffix in SUFFIXES:
         Path(f"{temporary}{suffix}").unlink(missing_ok=True)
+    cipher = load_key(path.with_name(KEY_FILE))
     temporary.touch(0o600)
-    database.initialize(temporary)
+    with closing(sqlite3.connect(temporary, isolation_level=None)) as connection:
+        database.initialize(connection)
+        mark_encrypted(connection, cipher)
+        connection.execute("PRAGMA journal_mode = WAL")
     temporary.rename(target)
     sync_directory(target.parent)
 
@@ -123,7 +118,7 @@ def _check(connection: sqlite3.Connection, path: Path, *, verify: bool) -> None:
     version = database.format_version(connection)
     if version > database.FORMAT_VERSION:
         raise UnusableStoreError(
-            f"{path} has format version {version}, but this release of Windlass reads only version "
+            f"{path} has format version {version}, but this release of Windlass reads only up to version "
             f"{database.FORMAT_VERSION}. Upgrade Windlass, or move the file away and restore a backup from this release"
         )
     if missing := TABLES - {name for (name,) in connection.execute("SELECT name FROM sqlite_master")}:

@@ -15,7 +15,7 @@ import orjson
 from windlass.errors import GuardError, KeyExistsError, RevisionMismatchError, WindlassError
 from windlass.store.interface import Change, ChangeType, Guard
 from windlass.store.sequences import batches
-from windlass.store.sqlite.database import STAMP_VERSION, last_revision
+from windlass.store.sqlite.database import format_version, last_revision
 
 ROWS = 64
 """The maximum number of rows in one statement. It stays well below SQLite's limit on parameters."""
@@ -90,7 +90,7 @@ class Group:
             elif isinstance(operation, RaiseRevision):
                 advance(self._connection, operation.revision)
             elif isinstance(operation, Probe):
-                self._connection.execute(STAMP_VERSION)
+                self._connection.execute(f"PRAGMA user_version = {format_version(self._connection)}")
         return outcomes
 
     def _read_known(self) -> tuple[int, dict[str, tuple[int, int]]]:

@@ -5,16 +5,19 @@ import sqlite3
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
 from windlass.errors import CompactedError, CorruptStoreError, StoreUnavailableError, TooLargeError
 from windlass.logs import get_logger
+from windlass.store.encryption import ENCRYPTED, Cipher, UndecryptableError
 from windlass.store.interface import LARGEST_VALUE_BYTES, Change, Guard, Page, Progress, Stored
 from windlass.store.sequences import changes_after
 from windlass.store.sqlite import database
 from windlass.store.sqlite.committer import Committer
+from windlass.store.sqlite.encryption import cipher_of
 from windlass.store.sqlite.file import check_writable, describe_failure, open_database
 from windlass.store.sqlite.file_watch import FileWatch
 from windlass.store.sqlite.group import Compaction, Operation, Probe, RaiseRevision
@@ -26,6 +29,7 @@ POLL_DELAYS_SECONDS = (0.001, 0.002, 0.004, 0.01, 0.02, 0.05)
 """The pauses between polls after a write to the WAL. A commit becomes visible only after its fsync."""
 FALLBACK_POLL_SECONDS = 1.0
 T = TypeVar("T")
+Row = TypeVar("Row", Stored, Change)
 log = get_logger(__name__)
 
 
@@ -41,6 +45,7 @@ class SqliteStore:
     def __init__(self, path: Path, *, shared: bool = False, verify: bool = True, convert: bool = False) -> None:
         self._path = path
         self._open = partial(open_database, path, verify=verify, convert=convert)
+        self._cipher = Cipher("")
         self._inode = 0
         self._corruption: CorruptStoreError | None = None
         self._shared = shared
@@ -66,6 +71,7 @@ class SqliteStore:
         if self._committer is not None:
             return
         self._reader = await self._in_thread(self._open)
+        self._cipher = await self._read(partial(cipher_of, path=self._path)) or self._cipher
         self._inode = self._path.stat().st_ino
         self._revision = self._recent_start = await self._read(database.last_revision)
         self._committer = Committer(self._path, self._committed, shared=self._shared)
@@ -91,14 +97,12 @@ class SqliteStore:
 
     async def create(self, key: str, value: bytes, *, guard: Guard | None = None) -> int:
         """See `Store.create`."""
-        _check_size(value)
-        return await self._started().commit(Operation(key, value, guard=guard))
+        return await self._started().commit(Operation(key, self._encrypted(key, value), guard=guard))
 
     async def update(self, key: str, value: bytes, *, revision: int, guard: Guard | None = None) -> int:
         """See `Store.update`."""
-        _check_size(value)
         # No key is ever at revision 0, which would create one.
-        return await self._started().commit(Operation(key, value, revision or -1, guard))
+        return await self._started().commit(Operation(key, self._encrypted(key, value), revision or -1, guard))
 
     async def delete(self, key: str, *, revision: int, guard: Guard | None = None) -> int:
         """See `Store.delete`."""
@@ -106,12 +110,13 @@ class SqliteStore:
 
     async def get(self, key: str) -> Stored | None:
         """See `Store.get`."""
-        return await self._read(lambda reader: database.read_one(reader, key))
+        stored = await self._read(lambda reader: database.read_one(reader, key))
+        return stored and self._decrypted(stored)
 
     async def list(self, prefix: str, *, limit: int = 0, after: str = "") -> Page:
         """See `Store.list`."""
         items, revision, more = await self._read(lambda reader: database.read_page(reader, prefix, after, limit))
-        return Page(items, revision, more)
+        return Page([self._decrypted(item) for item in items], revision, more)
 
     async def watch(self, since: int) -> AsyncIterator[Change | Progress]:
         """See `Store.watch`."""
@@ -192,7 +197,7 @@ class SqliteStore:
     def _append(self, change: Change) -> None:
         if len(self._recent) == self._recent.maxlen:
             self._recent_start = self._recent[0].revision
-        self._recent.append(change)
+        self._recent.append(self._decrypted(change))
         self._revision = change.revision
 
     async def _changes_after(self, position: int) -> Sequence[Change]:
@@ -201,7 +206,8 @@ class SqliteStore:
         compacted = await self._read(database.compacted_revision)
         if position < compacted:
             raise CompactedError(f"revision {position} has been compacted: history begins after revision {compacted}")
-        return await self._read(lambda reader: database.read_changes(reader, position, READ_CHANGES))
+        found = await self._read(lambda reader: database.read_changes(reader, position, READ_CHANGES))
+        return [self._decrypted(change) for change in found]
 
     async def _follow_other_writers(self) -> None:
         """Poll after every write to the WAL by any process, and periodically in case no notification arrives."""
@@ -236,7 +242,14 @@ class SqliteStore:
         self._changed.set()
         self._changed = asyncio.Event()
 
+    def _encrypted(self, key: str, value: bytes) -> bytes:
+        if len(value) > LARGEST_VALUE_BYTES:
+            raise TooLargeError(f"a value of {len(value)} bytes exceeds the store's limit of {LARGEST_VALUE_BYTES}")
+        return self._cipher.encrypt(key, value)
 
-def _check_size(value: bytes) -> None:
-    if len(value) > LARGEST_VALUE_BYTES:
-        raise TooLargeError(f"a value of {len(value)} bytes exceeds the store's limit of {LARGEST_VALUE_BYTES}")
+    def _decrypted(self, row: Row) -> Row:
+        """Leave a damaged value as it is. The watch cache reports it, like any other that is not JSON."""
+        if row.value.startswith(ENCRYPTED):
+            with suppress(UndecryptableError):
+                return row._replace(value=self._cipher.decrypt(row.key, row.value))
+        return row

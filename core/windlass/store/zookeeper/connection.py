@@ -13,8 +13,8 @@ from kazoo.security import ACL, OPEN_ACL_UNSAFE, make_digest_acl
 
 from windlass.errors import StoreUnavailableError, UnusableStoreError
 from windlass.logs import get_logger
+from windlass.store.encryption import Cipher
 from windlass.store.managed import read_servers
-from windlass.store.zookeeper.encryption import Cipher
 from windlass.store.zookeeper.reply import DisconnectedError, Reply
 from windlass.store.zookeeper.settings import ZooKeeperSettings
 from windlass.store.zookeeper.tls import tls_context

@@ -15,6 +15,7 @@ from kazoo.protocol.serialization import Exists, GetData
 
 from windlass.errors import CompactedError, StoreUnavailableError
 from windlass.logs import get_logger
+from windlass.store.encryption import UndecryptableError
 from windlass.store.interface import Change, Progress
 from windlass.store.zookeeper.changelog import OPEN, TRIMMED, ChangeLog, Place
 from windlass.store.zookeeper.connection import Connection
@@ -180,7 +181,7 @@ class Follower:
             value = self._connection.cipher.decrypt(entry.key, value)
             change = Change(entry.type, entry.key, value, revision, entry.create_revision or revision)
             self._on_entry(entry, revision, segment)
-        except MalformedZnodeError as error:
+        except (MalformedZnodeError, UndecryptableError) as error:
             self.malformed += 1
             log.warning("zookeeper_malformed_entry", segment=segment, sequence=sequence, error=str(error))
         except NoNodeError as error:

@@ -7,6 +7,7 @@ from kazoo.exceptions import NoNodeError
 from kazoo.protocol.serialization import GetChildren, GetData, Sync
 
 from windlass.logs import get_logger
+from windlass.store.encryption import UndecryptableError
 from windlass.store.interface import Page, Stored
 from windlass.store.zookeeper.changelog import ChangeLog
 from windlass.store.zookeeper.connection import Connection
@@ -72,7 +73,7 @@ class Lister:
             if node.blob:
                 value, _ = await self._connection.call(GetData(self._paths.blob(node.blob), None))
             value = self._connection.cipher.decrypt(key, value)
-        except (MalformedZnodeError, NoNodeError) as error:
+        except (MalformedZnodeError, UndecryptableError, NoNodeError) as error:
             self._skip(key, self._paths.object(key), error)
             return None
         return Stored(key, value, stat.mzxid, node.create_revision or stat.mzxid)

@@ -2,14 +2,12 @@
 
 import os
 import re
-import secrets
-from contextlib import suppress
 from pathlib import Path
 
 from kazoo.hosts import collect_hosts
 
 from windlass.errors import ConfigError
-from windlass.files import atomic_file
+from windlass.store.encryption import own_credentials
 
 PATTERN = re.compile(r"zookeeper://(?:([^:@/]+:[^@/]+)@)?([^/@]+)(/[A-Za-z0-9_./-]*)?")
 ENVIRONMENT = "WINDLASS_ZOOKEEPER_CREDENTIALS"
@@ -46,13 +44,4 @@ def parse_url(url: str, data_dir: Path) -> tuple[str, str]:
     """
     credentials, servers, root = split_url(url)
     server_addresses(url)
-    return servers + root, credentials or os.environ.get(ENVIRONMENT) or _own_credentials(data_dir)
-
-
-def _own_credentials(data_dir: Path) -> str:
-    path = data_dir / CREDENTIALS_FILE
-    if not path.exists():
-        # The only key to the tree must be complete on the disk before the tree exists. Another worker may be faster.
-        with suppress(FileExistsError), atomic_file(path, sync=True, exclusive=True) as file:
-            file.write(f"windlass:{secrets.token_urlsafe(24)}".encode())
-    return path.read_text().strip()
+    return servers + root, credentials or os.environ.get(ENVIRONMENT) or own_credentials(data_dir / CREDENTIALS_FILE)

@@ -37,6 +37,7 @@ from windlass_cluster.lifecycle.members import members
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.plugins.overview import read_overview
+from windlass_cluster.store.encryption import check_encryption
 
 MAX_PROBED_NODES = 10
 """Each probed node gets a pod and, the first time, the image."""
@@ -78,8 +79,7 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
     yield from check_drivers(cluster, Drivers.recall(data_dir, thorough=True))
     if cluster is not None and cluster.has_member:
         yield from check_ensemble(data_dir, is_running=bool(running))
-    if retired := check_retired_database(data_dir):
-        yield retired
+    yield from _sqlite(cluster, data_dir)
     if cluster is not None:
         expiry = describe_expiry(cluster, data_dir)
         level = Level.WARNING if expiry.advice else Level.OK
@@ -95,6 +95,13 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
     yield from _backups(cluster, data_dir)
     if cluster.has_agents:
         yield from _cluster(cluster, data_dir, nodes)
+
+
+def _sqlite(cluster: Cluster | None, data_dir: DataDir) -> Iterator[Finding]:
+    if cluster is not None and cluster.store.startswith("sqlite") and data_dir.database.exists():
+        yield check_encryption(data_dir)
+    if retired := check_retired_database(data_dir):
+        yield retired
 
 
 def _backups(cluster: Cluster, data_dir: DataDir) -> Iterator[Finding]:

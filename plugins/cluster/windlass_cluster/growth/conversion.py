@@ -26,13 +26,12 @@ from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass.store.backup import transfer
 from windlass.store.identity import IDENTITY
 from windlass.store.interface import Store, value_limit
-from windlass.store.sqlite.file import move_aside
 from windlass.store.zookeeper.url import ENVIRONMENT
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.zookeeper import start_member
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.sockets import hold_sockets
-from windlass_cluster.store.access import StoreAccess
+from windlass_cluster.store.access import StoreAccess, move_aside
 
 SYSTEM_NAMESPACE = "core/namespaces/_/kube-system"
 """Its UID identifies a cluster, also in a copy."""
@@ -117,7 +116,7 @@ def check_retired_database(data_dir: DataDir) -> Finding | None:
     paths = sorted(map(str, database.parent.glob(f"{glob.escape(database.name)}.converted-*")))
     if not paths:
         return None
-    detail = f"all Secrets from before the conversion are in clear text in {', '.join(paths)}"
+    detail = f"all Secrets from before the conversion can be read from {', '.join(paths)}"
     return Finding(Level.WARNING, "SQLite", detail, f"take a new `windlass backup`, then run `rm {shlex.join(paths)}`")
 
 

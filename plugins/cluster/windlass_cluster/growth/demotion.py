@@ -169,7 +169,9 @@ def delete_keys(worker: Cluster, data_dir: DataDir) -> None:
         _delete(path)
     for path in sorted(data_dir.root.glob(f"{data_dir.database.name}*")):
         if not path.name.endswith(("-wal", "-shm")):
-            warn(f"{path} has the Secrets from before the conversion; move it to a control plane, or delete it")
+            warn(
+                f"{path} has the Secrets from before the conversion; move it to a control plane with any state.key, or delete it"
+            )
     _delete(data_dir.pki / CA_KEY)
 
 

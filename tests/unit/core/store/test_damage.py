@@ -64,9 +64,9 @@ async def test_a_damaged_file_is_rejected_and_left_as_it_is(path, store, damage,
 
 
 async def test_a_newer_format_is_rejected_but_not_as_corrupt(path, store):
-    assert execute(path, "PRAGMA user_version") == [(1,)]
-    execute(path, "PRAGMA user_version = 2")
-    with pytest.raises(UnusableStoreError, match="has format version 2") as raised:
+    assert execute(path, "PRAGMA user_version") == [(2,)]
+    execute(path, "PRAGMA user_version = 3")
+    with pytest.raises(UnusableStoreError, match="has format version 3") as raised:
         await store.start()
     assert not isinstance(raised.value, CorruptStoreError)
 

@@ -2,8 +2,7 @@
 
 import pytest
 
-from windlass.store.zookeeper.encryption import Cipher
-from windlass.store.zookeeper.layout import MalformedZnodeError
+from windlass.store.encryption import Cipher, UndecryptableError
 
 KEY, VALUE = "core/secrets/default/one", b'{"data":{"password":"Y2FuYXJ5"}}'
 
@@ -19,7 +18,7 @@ def test_only_the_same_credentials_and_key_open_it():
         (Cipher("a:b"), KEY, stored[:-1]),
         (Cipher("a:b"), KEY, stored[:9]),
     ):
-        with pytest.raises(MalformedZnodeError):
+        with pytest.raises(UndecryptableError):
             cipher.decrypt(key, data)
 
 

@@ -7,9 +7,9 @@ import pytest
 from kazoo.exceptions import NoNodeError
 from kazoo.protocol.serialization import Exists, GetData
 
+from windlass.store.encryption import Cipher
 from windlass.store.interface import Change, ChangeType
 from windlass.store.zookeeper.changelog import Place
-from windlass.store.zookeeper.encryption import Cipher
 from windlass.store.zookeeper.follower import Follower
 from windlass.store.zookeeper.layout import EntryNode, Paths, encode_entry
 from windlass.store.zookeeper.reply import Reply

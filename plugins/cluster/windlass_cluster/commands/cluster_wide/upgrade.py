@@ -1,5 +1,6 @@
 """`windlass upgrade` and `windlass restart --cluster`."""
 
+import os
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -13,7 +14,7 @@ from windlass.cli.local.output import progress, report, warn
 from windlass.cli.options import FILE, data_dir_option
 from windlass.errors import ConfigError, PluginError
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.commands.backup import backup, passphrase_option
+from windlass_cluster.commands.backup import PASSPHRASE_VARIABLE, backup, passphrase_option
 from windlass_cluster.commands.cluster_wide.session import call, follow
 from windlass_cluster.resolving.resolution import Resolution
 from windlass_cluster.resolving.resolver import Resolver
@@ -22,6 +23,7 @@ from windlass_cluster.rollouts.client import Machine, Rollouts, check_idle
 from windlass_cluster.rollouts.model import SETTLE_SECONDS, Change, Rollout, RolloutError
 from windlass_cluster.rollouts.progress import SKIPPED
 from windlass_cluster.rollouts.upgrade.checks import RESTART, UPGRADE, Release, check_restart, check_upgrade
+from windlass_cluster.store.encryption import key_in_use
 
 
 @click.command()
@@ -139,6 +141,8 @@ def _back_up(connection: Connection, data_dir: DataDir, file: Path | None, passp
             f"cannot make a backup, because {data_dir.root} is not a control plane of this cluster; run this command on "
             "one, or run `windlass backup` there and pass --no-backup"
         )
+    if not (file or passphrase_file or os.environ.get(PASSPHRASE_VARIABLE)):
+        passphrase_file = key_in_use(data_dir)
     file = file or data_dir.root / f"before-upgrade-{datetime.now(UTC):%Y%m%dT%H%M%SZ}.backup"
     progress("Writing a backup")
     click.get_current_context().invoke(backup, file=file, data_dir=data_dir, passphrase_file=passphrase_file)

@@ -1,24 +1,30 @@
-"""Encrypt Secrets at rest, so that they cannot be read from a server's disk, a snapshot or a copy of the tree.
+"""Encrypt Secrets at rest, so that they cannot be read from a server's disk, a snapshot or a copy of the store.
 
-The key is derived from the credentials that protect the tree. Every API server has them, and losing them means losing
-the tree anyway. A slow key derivation would not help: ZooKeeper stores a plain SHA-1 of the same credentials in every
-ACL.
+The key is derived from credentials: a random file for SQLite, and for ZooKeeper those that protect the tree. Every API
+server has them. A slow key derivation would not help: ZooKeeper stores a plain SHA-1 of the credentials in every ACL.
 """
 
 import hashlib
 import os
+import secrets
+from contextlib import suppress
 from functools import cached_property
+from pathlib import Path
 from typing import TYPE_CHECKING
 
-from windlass.store.zookeeper.layout import MalformedZnodeError
+from windlass.files import atomic_file
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 SECRETS = "core/secrets/"
 ENCRYPTED = b"\x01"
-"""First byte of an encrypted value. Others are JSON: Secrets of a tree without credentials, or of older releases."""
+"""First byte of an encrypted value. Others are JSON: Secrets of a store without credentials, or of older releases."""
 NONCE_BYTES = 12
+
+
+class UndecryptableError(ValueError):
+    """A value is damaged, or was encrypted with other credentials."""
 
 
 class Cipher:
@@ -41,7 +47,7 @@ class Cipher:
         return ENCRYPTED + nonce + self._aead.encrypt(nonce, value, key.encode())
 
     def decrypt(self, key: str, value: bytes) -> bytes:
-        """Undo `encrypt`. Raises MalformedZnodeError for what was not encrypted for this key with these credentials."""
+        """Undo `encrypt`. Raises UndecryptableError for what was not encrypted for this key with these credentials."""
         if not value.startswith(ENCRYPTED) or not key.startswith(SECRETS):
             return value
         from cryptography.exceptions import InvalidTag  # noqa: PLC0415
@@ -50,6 +56,15 @@ class Cipher:
         try:
             return self._aead.decrypt(value[len(ENCRYPTED) : start], value[start:], key.encode())
         except (InvalidTag, ValueError) as error:
-            raise MalformedZnodeError(
+            raise UndecryptableError(
                 "cannot decrypt the value: it was not encrypted for this key with the configured credentials"
             ) from error
+
+
+def own_credentials(path: Path) -> str:
+    """Return the credentials in a file, which is created if there is none. Raises OSError."""
+    if not path.exists():
+        # The only key to a store must be complete on the disk before the store exists. Another worker may be faster.
+        with suppress(FileExistsError), atomic_file(path, sync=True, exclusive=True) as file:
+            file.write(f"windlass:{secrets.token_urlsafe(24)}".encode())
+    return path.read_text().strip()

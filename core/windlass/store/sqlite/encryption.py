@@ -1,0 +1,54 @@
+"""Whether a file's Secrets are encrypted. The file records that, so that a lost key is an error instead of clear text."""
+
+import os
+import sqlite3
+from pathlib import Path
+
+from windlass.errors import CorruptStoreError, UnusableStoreError
+from windlass.store.encryption import SECRETS, Cipher, UndecryptableError, own_credentials
+from windlass.store.sqlite.database import FORMAT_VERSION
+
+KEY_FILE = "state.key"
+"""It is outside `pki/`, which restores and rotations replace. Backups do not need it, because they read through the store."""
+MIN_KEY_CHARACTERS = 32
+_MARK = f"""
+CREATE TABLE encryption (proof BLOB NOT NULL);
+CREATE TRIGGER encrypted BEFORE INSERT ON compaction BEGIN
+    SELECT RAISE(ABORT, 'its Secrets are encrypted; run `windlass encrypt-secrets --undo` with the newer release');
+END;
+PRAGMA user_version = {FORMAT_VERSION};
+"""
+"""The trigger stops release 0.1.0, which ignores the version but runs that INSERT whenever it opens a file."""
+
+
+def load_key(key_file: Path) -> Cipher:
+    """Return the cipher of a key file, which is created if there is none. Raises UnusableStoreError."""
+    try:
+        key = own_credentials(key_file)
+    except (OSError, UnicodeError) as error:
+        raise UnusableStoreError(f"cannot use {key_file}, the key to the store's Secrets: {error}") from error
+    if len(key) < MIN_KEY_CHARACTERS:
+        raise UnusableStoreError(f"{key_file} is too short to be a key. Put the right file back, or delete it")
+    return Cipher(key)
+
+
+def mark_encrypted(connection: sqlite3.Connection, cipher: Cipher) -> None:
+    """Record that a database, which is not in use yet, has its Secrets encrypted with `cipher`."""
+    connection.executescript(_MARK)
+    connection.execute("INSERT INTO encryption VALUES (?)", (cipher.encrypt(SECRETS, b""),))
+
+
+def cipher_of(connection: sqlite3.Connection, path: Path) -> Cipher | None:
+    """Return the cipher of the open file at `path`, or None if it is not encrypted. Raises UnusableStoreError."""
+    if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'encryption'").fetchone() is None:
+        return None
+    key_file = path.with_name(KEY_FILE)
+    advice = "Put the key back. If it is lost, restore a backup with `windlass restore FILE --force`"
+    if not os.path.lexists(key_file):
+        raise CorruptStoreError(f"the Secrets in {path} are encrypted, but {key_file} is missing. {advice}")
+    cipher = load_key(key_file)
+    try:
+        cipher.decrypt(SECRETS, connection.execute("SELECT proof FROM encryption").fetchone()[0])
+    except UndecryptableError:
+        raise CorruptStoreError(f"{key_file} is not the key to the Secrets in {path}. {advice}") from None
+    return cipher

@@ -31,7 +31,6 @@ from windlass_cluster.lifecycle.zookeeper import stop_member
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.restoring import restore_plugins
 from windlass_cluster.store.access import StoreAccess, check_stopped, move_aside
-from windlass_cluster.store.encryption import key_of_backup
 from windlass_cluster.store.keys import install_keys
 from windlass_cluster.zookeeper.member_dir import MemberDir
 
@@ -125,7 +124,7 @@ def restore(  # noqa: PLR0913 - one per option
         raise click.UsageError("--keys-only cannot be combined with --skip-keys")
     check_stopped(data_dir)
     label = SystemClock().now().strftime("%Y%m%dT%H%M%S.%fZ")
-    with open_backup(file, partial(_passphrase, passphrase_file or key_of_backup(file, data_dir))) as (opened, keys):
+    with open_backup(file, partial(_passphrase, passphrase_file)) as (opened, keys):
         summary = transfer.verify(opened)
         if keys_only and not keys:
             raise BackupError(f"{file} has no keys; `windlass backup --include-keys` includes them")

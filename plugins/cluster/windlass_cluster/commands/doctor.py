@@ -79,7 +79,10 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
     yield from check_drivers(cluster, Drivers.recall(data_dir, thorough=True))
     if cluster is not None and cluster.has_member:
         yield from check_ensemble(data_dir, is_running=bool(running))
-    yield from _sqlite(cluster, data_dir)
+    has_sqlite = cluster is not None and cluster.store.startswith("sqlite") and data_dir.database.exists()
+    yield from [check_encryption(data_dir)] if has_sqlite else ()
+    if retired := check_retired_database(data_dir):
+        yield retired
     if cluster is not None:
         expiry = describe_expiry(cluster, data_dir)
         level = Level.WARNING if expiry.advice else Level.OK
@@ -95,13 +98,6 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
     yield from _backups(cluster, data_dir)
     if cluster.has_agents:
         yield from _cluster(cluster, data_dir, nodes)
-
-
-def _sqlite(cluster: Cluster | None, data_dir: DataDir) -> Iterator[Finding]:
-    if cluster is not None and cluster.store.startswith("sqlite") and data_dir.database.exists():
-        yield check_encryption(data_dir)
-    if retired := check_retired_database(data_dir):
-        yield retired
 
 
 def _backups(cluster: Cluster, data_dir: DataDir) -> Iterator[Finding]:

@@ -7,7 +7,6 @@ import click
 
 from windlass.cli.local.control_plane import recover_records
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.output import report
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError
 from windlass.plugin.interfaces.prerequisites import Level
@@ -24,9 +23,7 @@ from windlass_cluster.store.access import StoreAccess
 
 
 @click.command("encrypt-secrets")
-@click.option(
-    "--undo", is_flag=True, help="Store them in clear text again, so that an earlier release can open the file."
-)
+@click.option("--undo", is_flag=True, help="Decrypt them, so that an earlier release can open the store.")
 @data_dir_option
 def encrypt_secrets(data_dir: DataDir, *, undo: bool) -> None:
     """Encrypt the Secrets in the SQLite store, as a new cluster does. Pods keep running.
@@ -36,9 +33,7 @@ def encrypt_secrets(data_dir: DataDir, *, undo: bool) -> None:
     """
     cluster = Cluster.load(data_dir)
     if cluster is not None and (cluster.joined or cluster.store.partition("://")[0] != "sqlite"):
-        raise ConfigError(
-            f"the cluster in {data_dir.root} has no SQLite store on this machine; ZooKeeper always encrypts Secrets"
-        )
+        raise ConfigError(f"the cluster in {data_dir.root} has no SQLite store here; ZooKeeper always encrypts Secrets")
     if not undo and Installation.current().read_switch()[0] in ("trial", "confirmed"):
         raise ConfigError("an upgrade may still return to the previous release; let `windlass upgrade` finish first")
     StoreAccess(data_dir, "sqlite", None).check_exists()
@@ -48,8 +43,7 @@ def encrypt_secrets(data_dir: DataDir, *, undo: bool) -> None:
     if undo:
         click.echo(f"Secrets are in clear text in {data_dir.database}")
         return
-    for path in encryption.encrypt_upgrade_backups(data_dir):
-        report(f"Encrypted {path}")
+    encryption.encrypt_upgrade_backups(data_dir)
     finding = encryption.check_encryption(data_dir)
     if finding.level is not Level.OK:
         raise ConfigError(f"Secrets are {finding.detail}; {finding.fix}")

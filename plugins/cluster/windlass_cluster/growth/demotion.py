@@ -169,9 +169,7 @@ def delete_keys(worker: Cluster, data_dir: DataDir) -> None:
         _delete(path)
     for path in sorted(data_dir.root.glob(f"{data_dir.database.name}*")):
         if not path.name.endswith(("-wal", "-shm")):
-            warn(
-                f"{path} has the Secrets from before the conversion; move it to a control plane with any state.key, or delete it"
-            )
+            warn(f"{path} has the Secrets from before the conversion; delete it, or move it and any state.key")
     _delete(data_dir.pki / CA_KEY)
 
 

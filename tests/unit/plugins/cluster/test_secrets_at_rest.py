@@ -25,7 +25,7 @@ from windlass.store.sqlite.group import Probe
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.cluster_wide import upgrade
 from windlass_cluster.rollouts.upgrade.installation import Installation
-from windlass_cluster.store.encryption import check_encryption, key_in_use, key_of_backup
+from windlass_cluster.store.encryption import check_encryption, key_in_use
 
 MARKER = b"marker-of-a-secret"
 SECRET = "core/secrets/ns/kept"
@@ -182,7 +182,7 @@ def test_a_rewrite_that_stops_in_the_middle_loses_nothing(old, is_killed):
         assert result.returncode == -signal.SIGXFSZ
         assert (old / "state.db").stat().st_size > len(before)
     else:
-        assert "SQLite could not rewrite" in result.stderr
+        assert "which is unchanged" in result.stderr
     assert dump(old) == rows
     run("encrypt-secrets", "--data-dir", old)
     assert files_with_marker(old) == []
@@ -192,7 +192,7 @@ def test_a_file_in_use_is_not_rewritten(old, monkeypatch):
     monkeypatch.setattr("windlass.store.sqlite.database.BUSY_TIMEOUT_MS", 1)
 
     async def encrypt(_store):
-        with pytest.raises(StoreUnavailableError, match="is in use"):
+        with pytest.raises(StoreUnavailableError, match=r"database is locked.*no API server"):
             run("encrypt-secrets", "--data-dir", old)
 
     in_store(old, encrypt)
@@ -205,7 +205,7 @@ def test_the_backups_of_upgrades_are_encrypted_and_still_restore(old, monkeypatc
     (passphrase := old.parent / "passphrase").write_text("mine")
     run("backup", own, "--data-dir", old, "--passphrase-file", passphrase)
     assert run("encrypt-secrets", "--data-dir", old).output.count("Encrypted") == 1
-    assert key_of_backup(own, DataDir(old)) is None
+    run("restore", own, "--force", "--data-dir", old, "--passphrase-file", passphrase)
 
     monkeypatch.setattr(upgrade, "_is_same_cluster", lambda *_: True)
     Cluster.load(DataDir(stored.RELEASE_0_3_0)).save(DataDir(old))
@@ -214,7 +214,8 @@ def test_the_backups_of_upgrades_are_encrypted_and_still_restore(old, monkeypatc
     (later,) = old.glob("before-upgrade-*Z.backup")
     for file in (earlier, later):
         assert file.read_bytes().startswith(backups.MAGIC)
-        assert run("restore", file, "--force", "--data-dir", old).output.startswith("restored")
+        result = run("restore", file, "--force", "--data-dir", old, "--passphrase-file", old / "state.key")
+        assert result.output.startswith("restored")
 
 
 def test_copies_in_clear_text_are_named(old):

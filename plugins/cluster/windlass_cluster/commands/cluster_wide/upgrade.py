@@ -144,7 +144,7 @@ def _back_up(connection: Connection, data_dir: DataDir, file: Path | None, passp
     if not (file or passphrase_file or os.environ.get(PASSPHRASE_VARIABLE)):
         passphrase_file = key_in_use(data_dir)
     file = file or data_dir.root / f"before-upgrade-{datetime.now(UTC):%Y%m%dT%H%M%SZ}.backup"
-    progress("Writing a backup")
+    progress("Writing a backup" + (f" with --passphrase-file {passphrase_file}" if passphrase_file else ""))
     click.get_current_context().invoke(backup, file=file, data_dir=data_dir, passphrase_file=passphrase_file)
 
 

@@ -71,7 +71,7 @@ class SqliteStore:
         if self._committer is not None:
             return
         self._reader = await self._in_thread(self._open)
-        self._cipher = await self._read(partial(cipher_of, path=self._path)) or self._cipher
+        self._cipher = await self._read(lambda reader: cipher_of(reader, self._path) or Cipher(""))
         self._inode = self._path.stat().st_ino
         self._revision = self._recent_start = await self._read(database.last_revision)
         self._committer = Committer(self._path, self._committed, shared=self._shared)

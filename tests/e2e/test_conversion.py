@@ -46,7 +46,7 @@ def test_a_killed_conversion_leaves_sqlite_serving_and_the_next_one_loses_no_wri
     secret = base64.b64encode(VALUE.encode())
     (kept,) = cluster.data_dir.glob("state.db*Z")
     transactions = b"".join(path.read_bytes() for path in (cluster.data_dir / "zookeeper").rglob("log.*"))
-    assert secret in kept.read_bytes()
+    assert secret not in kept.read_bytes()
     assert b"write-" in transactions
     assert secret not in transactions
 

@@ -222,7 +222,7 @@ def test_a_demoted_machine_keeps_only_its_own_key(data_dir, source, capsys):
     assert "n1 is a worker" in (output := windlass(data_dir, "demote"))
     assert "has the Secrets from before the conversion" in output
     left = {str(path.relative_to(data_dir.root)) for path in data_dir.root.rglob("*") if path.is_file()}
-    assert {name for name in left if "state.db" not in name and Path(name).suffix != ".json"} == {
+    assert {name for name in left if not name.startswith(("state.", ".state.")) and Path(name).suffix != ".json"} == {
         "pki/ca.crt",
         "pki/node-n1.crt",
         "pki/node-n1.key",

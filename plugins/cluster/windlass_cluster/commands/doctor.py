@@ -37,6 +37,7 @@ from windlass_cluster.lifecycle.members import members
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.plugins.overview import read_overview
+from windlass_cluster.store.encryption import check_encryption
 
 MAX_PROBED_NODES = 10
 """Each probed node gets a pod and, the first time, the image."""
@@ -78,6 +79,8 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
     yield from check_drivers(cluster, Drivers.recall(data_dir, thorough=True))
     if cluster is not None and cluster.has_member:
         yield from check_ensemble(data_dir, is_running=bool(running))
+    has_sqlite = cluster is not None and cluster.store.startswith("sqlite") and data_dir.database.exists()
+    yield from [check_encryption(data_dir)] if has_sqlite else ()
     if retired := check_retired_database(data_dir):
         yield retired
     if cluster is not None:

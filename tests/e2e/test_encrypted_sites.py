@@ -99,7 +99,7 @@ def test_a_relayed_connection_outlives_new_keys_the_agents_and_the_api(sites):
     pods.create("reader", "c", f"until nc {pods.addresses('counter')[0]} 9000; do sleep 1; done", restartPolicy="Never")
 
     def wait_for_more():
-        count = lambda: len(sites.cluster.logs("default", "reader").split())  # noqa: E731
+        count = lambda: len(sites.cluster.logs("default", "reader").split())
         known = count()
         wait_until(lambda: count() > known + 5)
 

@@ -6,6 +6,7 @@ import os
 import shlex
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 
 from tests.support.cluster import Cluster
@@ -163,12 +164,14 @@ class Internet:
             wait_until(lambda: {host: host.tunnels() for host in expected} == expected)
         assert {host.name: host.tunnels() for host in expected} == {host.name: expected[host] for host in expected}
 
+    def print_logs(self):
+        for path in self.root.glob("*/logs/hostagent.log"):
+            print(f"--- {path}", *path.read_text(errors="replace").splitlines()[-20:], sep="\n")
+
     def close(self):
         machines = [host for host in self.hosts.values() if host.data_dir.exists()]
-        for path in (path for host in machines for path in host.data_dir.glob("logs/hostagent.log")):
-            print(f"--- {path}", *path.read_text(errors="replace").splitlines()[-20:], sep="\n")
-        for host in reversed(machines):
-            host.windlass("down", "--purge", "--force", "--grace=0", check=False)
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda host: host.windlass("down", "--purge", "--force", "--grace=0", check=False), machines))
         shell("ip", "link", "delete", self._link)
         for host in self.hosts.values():
             shell("ip", "netns", "delete", host.namespace)
@@ -227,9 +230,11 @@ with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3)) as packet
 
 
 @contextmanager
-def simulated_internet(root):
+def simulated_internet(root, *, prints_logs=True):
     internet = Internet(root)
     try:
         yield internet
     finally:
+        if prints_logs:
+            internet.print_logs()
         internet.close()

@@ -348,7 +348,9 @@ class DockerDriver:
         attrs = await self._inventory.inspect(container_id)
         if attrs is None:
             raise RuntimeDriverError(f"container {container_id[:12]} not found", reason="NotFound")
-        source = ContainerLog(self._engine, attrs["Id"], tty=bool(attrs["Config"].get("Tty")))
+        source = ContainerLog(
+            self._engine, attrs["Id"], tty=bool(attrs["Config"].get("Tty")), file=attrs.get("LogPath") or ""
+        )
         async with aclosing(source.lines(follow=follow, since=since, tail=tail)) as lines:
             async for line in lines:
                 yield line

@@ -2,17 +2,24 @@
 
 Docker stores a line of more than 16 KiB as several entries. It prefixes each of them with the line's timestamp, and
 its `tail` parameter counts entries, as the kubelet's does.
+
+When Docker rotates a log that it is following, it can skip whole files, or send one again. A read that does not follow is
+correct. So after a rotation, such a read catches up, and a new stream follows from there.
 """
 
+import os
 import struct
 from collections.abc import AsyncGenerator, Iterator, Mapping
-from contextlib import aclosing
+from contextlib import aclosing, suppress
+from datetime import datetime
 
 from windlass.plugin.interfaces.runtime import LogLine
 from windlass_runtime.docker.engine import DockerEngine
 from windlass_runtime.log_lines import MAX_LINE_BYTES, LineJoiner
 
 HEADER = 8
+OVERLAP_SECONDS = 1.0
+"""The entries of stdout and stderr are not strictly in order, so a repeated read begins earlier than the last one."""
 _STREAMS = {1: "stdout", 2: "stderr"}
 
 
@@ -70,25 +77,45 @@ def parse_line(stream: str, raw: bytes) -> LogLine:
 
 
 class ContainerLog:
-    """The log of one container. Reading raises RuntimeDriverError."""
+    """The log of one container. Reading raises RuntimeDriverError. `file` is where a local Docker writes it."""
 
-    def __init__(self, engine: DockerEngine, container_id: str, *, tty: bool) -> None:
+    def __init__(self, engine: DockerEngine, container_id: str, *, tty: bool, file: str = "") -> None:
+        self._file = file
         self._engine = engine
         self._path = f"/containers/{container_id}/logs"
         self._tty = tty
 
     async def lines(self, *, follow: bool, since: float, tail: int) -> AsyncGenerator[LogLine]:
         """Yield lines, with the arguments of `RuntimeDriver.container_logs`."""
-        params = {"follow": str(int(follow)), "tail": str(tail) if tail >= 0 else "all"}
+        params = {"tail": str(tail) if tail >= 0 else "all"}
         if since > 0:
             params["since"] = f"{since:.9f}"
-        joiner = LineJoiner()
-        async with aclosing(self._entries(params)) as batches:
-            async for entries in batches:
-                for line in joiner.feed(entries):
-                    yield line
+        latest: dict[str, str] = {}
+        is_following = follow
+        while True:
+            joiner, known, inode = LineJoiner(), dict(latest), self._inode()
+            async with aclosing(self._entries(params | {"follow": str(int(is_following))})) as batches:
+                async for entries in batches:
+                    if is_following and self._inode() != inode:
+                        break
+                    for line in joiner.feed(entries):
+                        if line.stream not in known or line.timestamp > known[line.stream]:
+                            known.pop(line.stream, None)
+                            latest[line.stream] = line.timestamp
+                            yield line
+            if not follow or (is_following and self._inode() == inode):
+                break
+            is_following = not is_following
+            if last := max(latest.values(), default=""):
+                resumed = max(since, datetime.fromisoformat(last).timestamp() - OVERLAP_SECONDS)
+                params = {"tail": "all", "since": f"{resumed:.9f}"}
         for line in joiner.flush():
             yield line
+
+    def _inode(self) -> int:
+        with suppress(OSError):
+            return os.stat(self._file).st_ino  # noqa: PTH116 - '' must not mean the working directory
+        return 0
 
     async def _entries(self, params: Mapping[str, str]) -> AsyncGenerator[list[LogLine]]:
         parser = TerminalParser() if self._tty else FrameParser()

@@ -32,39 +32,55 @@ def _seconds(stamp: str) -> float:
 
 
 class LogReader:
-    """Reads a file's complete lines from the last position, and follows a rotation to the new file.
+    """Reads a log's complete lines from the last position, from its oldest rotated file on, and across rotations.
 
-    A symlink or a FIFO counts as empty. With `max_bytes`, only the end of a file is read.
+    A symlink or a FIFO counts as empty. With `max_bytes`, only the end of each file is read.
     """
 
     def __init__(self, path: Path, max_bytes: int = -1) -> None:
         self._path = path
         self._max_bytes = max_bytes
         self._file = -1
+        self._newer: list[int] = []
+        """The open files that follow, the newest first."""
         self._rest = b""
 
     def read(self) -> Iterator[LogLine]:
         """Yield the lines that have been completed since the last call."""
-        if self._file < 0 and not self._open():
-            return
-        yield from self._drain()
-        while self._replaced() and self._open():
-            yield from self._drain()
+        while True:
+            self._newer = self._newer or self._open_newer()
+            if self._file >= 0:
+                yield from self._drain()  # only now is it certain that a rotated file has all its lines
+            if not self._newer:
+                return
+            self._advance()
 
-    def _open(self) -> bool:
-        self.close()
-        with contextlib.suppress(OSError):
-            self._file = open_log(self._path, os.O_RDONLY)
-            if 0 <= self._max_bytes < os.fstat(self._file).st_size:
-                os.lseek(self._file, -self._max_bytes, os.SEEK_END)
-                self._rest = b"x" * MAX_RAW_LINE_BYTES  # overlong, so the partial first line is skipped
-        return self._file >= 0
+    def _open_newer(self) -> list[int]:
+        """Open the files that are newer than the current one. Once open, no rotation can rename or remove them.
 
-    def _replaced(self) -> bool:
-        try:
-            return self._path.lstat().st_ino != os.fstat(self._file).st_ino
-        except OSError:
-            return False
+        A rotation meanwhile moves files in the direction of this search, so none is missed.
+        """
+        current, found = os.fstat(self._file) if self._file >= 0 else None, dict[int, int]()
+        for path in (self._path, *(rotated(self._path, number) for number in range(1, MAX_FILES * 4 + 1))):
+            with contextlib.suppress(OSError):
+                file = open_log(path, os.O_RDONLY)
+                status = os.fstat(file)
+                # The current file has no name if it was rotated out, or if a user has removed it.
+                is_older = current and path != self._path and status.st_mtime_ns < current.st_mtime_ns
+                is_read = is_older or (current and status.st_ino == current.st_ino)
+                if is_read or found.setdefault(status.st_ino, file) != file:
+                    os.close(file)
+                if is_read:
+                    break
+        return list(found.values())
+
+    def _advance(self) -> None:
+        if self._file >= 0:
+            os.close(self._file)
+        self._file, self._rest = self._newer.pop(), b""
+        if 0 <= self._max_bytes < os.fstat(self._file).st_size:
+            os.lseek(self._file, -self._max_bytes, os.SEEK_END)
+            self._rest = b"x" * MAX_RAW_LINE_BYTES  # overlong, so the partial first line is skipped
 
     def _drain(self) -> Iterator[LogLine]:
         while chunk := os.read(self._file, CHUNK):
@@ -77,10 +93,11 @@ class LogReader:
                     yield LogLine(stamp, stream, content + (b"\n" if complete else b""))
 
     def close(self) -> None:
-        """Close the file."""
-        if self._file >= 0:
-            os.close(self._file)
-        self._file, self._rest = -1, b""
+        """Close the files."""
+        for file in (self._file, *self._newer):
+            if file >= 0:
+                os.close(file)
+        self._file, self._newer, self._rest = -1, [], b""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,26 +116,14 @@ class LineSelection:
         return wanted if self.tail < 0 else iter(deque(wanted, maxlen=self.tail))
 
 
-def _history(path: Path, reader: LogReader, max_bytes: int) -> Iterator[LogLine]:
-    """Yield the existing lines, from the oldest rotated file on."""
-    for number in range(MAX_FILES * 4, 0, -1):
-        part = rotated(path, number)
-        if os.path.lexists(part):
-            old = LogReader(part, max_bytes)
-            yield from old.read()
-            old.close()
-    yield from reader.read()
-
-
 async def read_log(
     path: Path, wanted: LineSelection, *, watch: DirectoryWatch | None, exited: Callable[[], Awaitable[None]]
 ) -> AsyncIterator[LogLine]:
     """Yield the log, rotated files first. With a `watch` of its directory, follow it until `exited` returns."""
-    max_bytes = TAIL_BYTES if wanted.tail >= 0 else -1
-    reader = LogReader(path, max_bytes)
+    reader = LogReader(path, TAIL_BYTES if wanted.tail >= 0 else -1)
     try:
         with watch.changes(str(path.parent)) if watch else contextlib.nullcontext() as changed:
-            lines = wanted.of(_history(path, reader, max_bytes))
+            lines = wanted.of(reader.read())
             is_over = False
             while True:
                 while batch := await asyncio.to_thread(list, islice(lines, BATCH)):

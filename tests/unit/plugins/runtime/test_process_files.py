@@ -407,3 +407,24 @@ async def test_only_isolation_is_rejected_without_sys_ptrace(tmp_path, monkeypat
     await plain.close()
     with pytest.raises(RuntimeDriverError, match="needs CAP_SYS_PTRACE"):
         await build({"state_dir": tmp_path, "isolated": True}).start()
+
+
+def test_a_reader_that_has_fallen_behind_skips_no_rotated_file(tmp_path):
+    path = tmp_path / "0.log"
+    reader = LogReader(path)
+
+    def rotate_and_write(text):
+        for older, newer in (("0.log.1", "0.log.2"), ("0.log", "0.log.1")):
+            if (tmp_path / older).exists():
+                (tmp_path / older).replace(tmp_path / newer)
+        path.write_text(f"2030-01-01T00:00:00Z stdout F {text}\n")
+
+    for text in "ab":
+        rotate_and_write(text)
+    lines = reader.read()
+    assert next(lines).content == b"a\n"
+    for text in "cde":
+        rotate_and_write(text)
+    assert b"".join(line.content for line in lines) == b"b\nc\nd\ne\n"
+    assert list(reader.read()) == []
+    reader.close()

@@ -54,6 +54,8 @@ def test_the_first_example_of_the_guide(user, tmp_path):
     assert (code, out.count("\n"), out in shown) == (0, 2, True), err
     assert err.endswith(" succeeded\nfetched 1 file into checkpoints\n")
     assert (tmp_path / "checkpoints/last.txt").read_text() == content
+    account = "import os, pwd; print(pwd.getpwuid(os.getuid()).pw_dir)"
+    assert user.run("run", "--base", "./base.tar", "python", "-c", account)[0] == "/home/run\n"
 
 
 @pytest.mark.every_runtime

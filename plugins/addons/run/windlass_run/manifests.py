@@ -155,6 +155,7 @@ def _pod(name: str, package: Package, command: Sequence[str], options: Options, 
     placed = [
         {"name": volume["name"], "mountPath": posixpath.normpath(posixpath.join(directory, path))}
         | ({"readOnly": True} if is_read_only else {})
+        | ({"subPath": "passwd"} if volume["name"] == "accounts" else {})
         for volume, path, is_read_only in mounts
     ]
     if any(f"{package.directory}/".startswith(f"{mount['mountPath']}/") for mount in placed):
@@ -188,7 +189,8 @@ def _pod(name: str, package: Package, command: Sequence[str], options: Options, 
         else {}
     )
     spec = _without_empty(spec) | {"automountServiceAccountToken": False, "enableServiceLinks": False}
-    return {"metadata": _without_empty({"labels": {names.LABEL: name}, "annotations": share}), "spec": spec}
+    accounts = {names.ACCOUNTS: f"root:x:0:0::/root:/bin/sh\nrun:x:{options.user}:{options.user}::{HOME}:/bin/sh\n"}
+    return {"metadata": {"labels": {names.LABEL: name}, "annotations": accounts | share}, "spec": spec}
 
 
 def _without_empty(fields: Obj) -> Obj:
@@ -208,7 +210,7 @@ def _resources(options: Options) -> Obj:
 
 
 def _variables(name: str, options: Options) -> dict[str, str]:
-    # The image has no account for the user, and libraries look for its name and its caches.
+    # An existing image has no account for the user, and libraries look for its name and its caches.
     variables = {"WINDLASS_RUN": name, "PYTHONUNBUFFERED": "1"} | (
         {"HOME": HOME, "USER": "run"} if options.user else {}
     )
@@ -224,6 +226,9 @@ def _mounts(name: str, package: Package, options: Options, *, has_own_claims: bo
     yield {"name": "shm", "emptyDir": {"medium": "Memory"}}, "/dev/shm", False  # noqa: S108
     if options.user:
         yield {"name": "home", "emptyDir": {}}, HOME, False
+    if options.user and package.directory:
+        items = [{"path": "passwd", "fieldRef": {"fieldPath": f"metadata.annotations['{names.ACCOUNTS}']"}}]
+        yield {"name": "accounts", "downwardAPI": {"items": items}}, "/etc/passwd", True
     if package.files:
         items = [{"key": f"file-{at}", "path": path} for at, path in enumerate(package.files)]
         yield {"name": "code", "configMap": {"name": name, "items": items}}, CODE, True

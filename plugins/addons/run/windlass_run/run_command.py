@@ -67,6 +67,8 @@ class _Shape:
             raise click.UsageError("name a script, a module with -m, or a command; or use --shell")
         if "".join(words[1:2]).startswith("--image") and not words[0].endswith(".py"):
             report(f"warning: --image goes to the command {words[0]}; for a pod of that name, use `kubectl run`")
+        if len(words) == 1 and " " in words[0] and not Path(words[0]).exists():
+            raise click.UsageError(f"pass a command as separate words, or as `sh -c {shlex.quote(words[0])}`")
         if self.shell and not (self.detach or self.dry_run or sys.stdin.isatty()):
             raise click.UsageError("--shell needs a terminal")
 
@@ -144,7 +146,11 @@ def run(scope: Scope, words: tuple[str, ...], **given: Any) -> None:
             report(f"hint: follow it with `{session.command('attach')}`")
             return None
         report(f"submitted {job['metadata']['name']}")
-        await session.follow(client, cancels=True)
+        try:
+            await session.follow(client, cancels=True)
+        except Exception:  # as when the token is revoked, or the output's reader has exited
+            report(f"hint: unless it was deleted, the run goes on; see `{session.command('attach')}`")
+            raise
         return session
 
     if session := scope.run(start):

@@ -91,6 +91,8 @@ class Session:
 
     def finish(self) -> int:
         """Use the shell if there is one, report the result, fetch the output, and return the exit code."""
+        if self.is_shell and states.is_finished(self._job):  # it has ended before it could be attached to
+            self._logs.print(list(self._pods.values()))
         while not states.is_finished(self._job):
             self._use_shell()
         result = results.result_of(self._job, list(self._pods.values()))

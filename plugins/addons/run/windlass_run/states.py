@@ -118,7 +118,7 @@ def outcome(pod: Obj) -> Outcome:
         )
         return Outcome(code, f"was killed for lack of memory: {cause}")
     if terminated.get("reason") in START_ERRORS:
-        return Outcome(NOT_FOUND, f"could not start: {terminated.get('message', '').strip()}")
+        return Outcome(NOT_FOUND, f"could not start: {terminated.get('message', '').rpartition('exec: ')[2].strip()}")
     if is_being_deleted(pod):
         return Outcome(code, "was deleted")
     if not terminated:

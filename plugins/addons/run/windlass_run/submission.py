@@ -39,7 +39,9 @@ async def submit(client: Client, objects: Sequence[Obj]) -> Obj:
         job = creation.result()
         for obj in others:
             await client.create(RESOURCES[obj["kind"]], owned_by(job, obj))
-    except BaseException:
+    except BaseException as error:
+        if isinstance(error, ForbiddenError) and "exceeded quota" in error.message:
+            error.hint = "finished runs count until they expire; `windlass delete job/NAME` removes one with its files"
         with suppress(ApiError):
             await client.delete(JOBS, job["metadata"]["name"], namespace, propagation_policy="Background")
         raise

@@ -1,6 +1,7 @@
 """Follows a run's Job and pods across lost connections, and reports what happens to them."""
 
 import asyncio
+import re
 from collections.abc import Callable
 from contextlib import aclosing, suppress
 
@@ -132,5 +133,5 @@ class Watcher:
             events = (await self._client.list(EVENTS, self._namespace, field_selector=selector))["items"]
             notable = [event for event in events if event.get("type") == "Warning" or event.get("reason") == "Pulling"]
             for event in sorted(notable, key=lambda event: event.get("lastTimestamp") or "")[-1:]:
-                return str(event.get("message", ""))
+                return re.sub(r'^Error creating: pods "\S+" is forbidden: ', "", event.get("message", ""))
         return ""

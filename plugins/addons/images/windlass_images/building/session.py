@@ -9,6 +9,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+import orjson
+
 from windlass.apis.resources import NODES
 from windlass.client import Client
 from windlass.errors import ForbiddenError, NotFoundError
@@ -84,16 +86,13 @@ class Builder:
             raise BuildError(str(error)) from error
 
     async def _platform_of_nodes(self) -> str:
-        """Return the most common architecture in the cluster, or '' if there is none or the user may not see it."""
+        """Return the most common architecture in the cluster, or the API server's if the user may not list Nodes."""
         if self._bases.client is None:
             return ""
         try:
             nodes = await self._bases.client.list(NODES, limit=SAMPLED_NODES, metadata_only=True)
         except (ForbiddenError, NotFoundError):
-            self._bases.report(
-                f"warning: cannot list the nodes, so the image is for this machine's {platforms.native()}"
-            )
-            return ""
+            return str(orjson.loads((await self._bases.client.raw("GET", "/version")).body).get("platform", ""))
         labels = [node["metadata"].get("labels") or {} for node in nodes["items"]]
         architectures = sorted(found[ARCHITECTURE_LABEL] for found in labels if ARCHITECTURE_LABEL in found)
         chosen: str = max(architectures, key=architectures.count, default="")

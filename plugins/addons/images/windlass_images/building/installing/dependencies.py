@@ -5,6 +5,7 @@ import os
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
+from shlex import quote
 
 from windlass_images.building.cache import Entry
 from windlass_images.building.declarations import Declaration, Format
@@ -28,7 +29,7 @@ async def install_dependencies(
     project, interpreter = declaration.project, base.interpreter
     steps.report(f"installing {declaration.path} for Python {interpreter.version} on {interpreter.machine}")
     if declaration.format is Format.UNLOCKED and project.pyproject.find("project.dependencies"):
-        command = "uv lock" if project.pyproject.path.suffix == ".toml" else f"uv lock --script {project.script}"
+        command = "uv lock" if project.pyproject.path.suffix == ".toml" else f"uv lock --script {quote(project.script)}"
         steps.report(f"warning: without a lock file, another build may get newer versions; create one with `{command}`")
     with tempfile.TemporaryDirectory(prefix=".", dir=steps.cache.directory) as scratch:
         installer = Installer(declaration, interpreter, Path(scratch), steps.report)

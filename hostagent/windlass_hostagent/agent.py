@@ -80,7 +80,7 @@ from windlass_hostagent.static.directory import StaticPodDirectory
 from windlass_hostagent.static.mirror import MirrorKeeper
 from windlass_hostagent.stats.exposition import KubeletMetrics
 from windlass_hostagent.workers.runner import WorkerRunner
-from windlass_hostlib.hostnet.following import NodeAccess, NodeFollowing
+from windlass_hostlib.following import NodeAccess, NodeFollowing
 from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 from windlass_hostlib.reachability.verdicts import write_verdicts
 

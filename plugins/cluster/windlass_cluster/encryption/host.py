@@ -1,27 +1,26 @@
 """Whether this machine can encrypt, whether it should, and the state of its tunnels."""
 
 import ipaddress
-import subprocess
 import time
 from collections.abc import Iterator, Sequence
 
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir
-from windlass.errors import ConfigError
+from windlass.errors import ConfigError, NetworkDriverError
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.cluster import Cluster
-from windlass_hostlib.hostnet.encryption import Stage, Tunnel, read_tunnels, setting_of
-from windlass_hostlib.hostnet.tools import find_tool
+from windlass_hostlib.encryption import Stage, Tunnel, read_tunnels, setting_of
+from windlass_hostlib.hostnet.tools import find_tool, run_tool
 from windlass_hostlib.reachability.topology import host_addresses
 
 
 def check_wireguard() -> None:
     """Raise ConfigError unless the kernel or `wireguard-go` can create a link."""
-    trial = ["unshare", "--net", find_tool("ip") or "ip", "link", "add", "trial", "type", "wireguard"]
-    if not find_tool("wireguard-go") and subprocess.run(trial, capture_output=True, check=False).returncode:  # noqa: S603
-        raise ConfigError(
-            "the encrypted network needs WireGuard, which this kernel lacks; install the package wireguard-go"
-        )
+    try:
+        if not find_tool("wireguard-go"):
+            run_tool("unshare", "--net", find_tool("ip") or "ip", "link", "add", "trial", "type", "wireguard")
+    except NetworkDriverError as error:
+        raise ConfigError(f"the kernel has no WireGuard ({error}); install the package wireguard-go") from error
 
 
 def advice(cluster: Cluster, nodes: Sequence[Obj]) -> Iterator[str]:

@@ -18,8 +18,8 @@ from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.encryption.host import check_wireguard
 from windlass_cluster.zookeeper.membership import FIRST_PORT, PORTS_PER_MEMBER
-from windlass_hostlib.hostnet import encryption
-from windlass_hostlib.hostnet.encryption import REPORT, SETTING, Setting, Stage, report_of
+from windlass_hostlib import encryption
+from windlass_hostlib.encryption import REPORT, SETTING, Setting, Stage, report_of
 
 STAGES = list(Stage)
 CONFIG_MAPS = f"/api/v1/namespaces/{encryption.NAMESPACE}/configmaps"

@@ -12,7 +12,7 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.encryption.host import check_wireguard
 from windlass_cluster.hosts import addresses, host_network
 from windlass_cluster.joining.bootstrap import JoinError, Joining
-from windlass_hostlib.hostnet.encryption import Setting, Stage
+from windlass_hostlib.encryption import Setting, Stage
 
 ATTEMPTS = 3
 """Another node may have the address that was drawn."""

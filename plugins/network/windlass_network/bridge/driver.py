@@ -17,9 +17,9 @@ from windlass.aio import shielded
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.network import Attachment, NodeNetworkConfig, NodePeer
+from windlass_hostlib.encryption import DEFAULT_PORT
+from windlass_hostlib.following import NodeAccess
 from windlass_hostlib.hostnet.br_netfilter import load_br_netfilter
-from windlass_hostlib.hostnet.encryption import DEFAULT_PORT
-from windlass_hostlib.hostnet.following import NodeAccess
 from windlass_hostlib.hostnet.ipam import FileIpam
 from windlass_hostlib.hostnet.ranges import check_ranges
 from windlass_hostlib.hostnet.traffic import NODE_LINK

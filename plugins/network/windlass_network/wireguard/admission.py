@@ -6,8 +6,8 @@ from typing import Any
 
 from windlass import AdmissionRequest, ForbiddenError, ObjView
 from windlass.objects import annotations_of
-from windlass_hostlib.hostnet import encryption
-from windlass_hostlib.hostnet.encryption import SETTING, Setting, Stage, report_of
+from windlass_hostlib import encryption
+from windlass_hostlib.encryption import SETTING, Setting, Stage, report_of
 
 NODE_PREFIX = "system:node:"
 CERTIFIED = "windlass.dev/certified-addresses"

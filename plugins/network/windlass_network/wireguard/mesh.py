@@ -17,7 +17,7 @@ from pyroute2.netlink.exceptions import NetlinkError
 
 from windlass import NetworkDriverError, ObjView
 from windlass.plugin.hostfs.files import write_atomically
-from windlass_hostlib.hostnet.encryption import TUNNELS, Report, Setting, Stage, Tunnel
+from windlass_hostlib.encryption import TUNNELS, Report, Setting, Stage, Tunnel
 from windlass_hostlib.hostnet.firewall import close_firewall, open_firewall
 from windlass_hostlib.hostnet.tools import find_tool, run_tool
 from windlass_hostlib.hostnet.traffic import ClusterTraffic

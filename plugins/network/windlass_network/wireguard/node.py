@@ -17,8 +17,8 @@ from windlass.apis.resources import NODES
 from windlass.logs import get_logger
 from windlass.objects import annotations_of, is_condition_true, labels_of
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
-from windlass_hostlib.hostnet.encryption import REPORT, SETTING, Setting, Stage, setting_of
-from windlass_hostlib.hostnet.following import NodeAccess
+from windlass_hostlib.encryption import REPORT, SETTING, Setting, Stage, setting_of
+from windlass_hostlib.following import NodeAccess
 from windlass_network.host_routes import HostRoutes
 from windlass_network.netlink import in_thread, with_netlink
 from windlass_network.wireguard.site import Site

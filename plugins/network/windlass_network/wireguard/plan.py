@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from windlass import ObjView
 from windlass.objects import labels_of
-from windlass_hostlib.hostnet.encryption import Report, report_of
+from windlass_hostlib.encryption import Report, report_of
 from windlass_hostlib.hostnet.ipam import Network
 from windlass_hostlib.reachability.topology import host_addresses
 from windlass_network.host_routes import HostRoutes, overlaps

@@ -4,7 +4,7 @@ import ipaddress
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from windlass_hostlib.hostnet.encryption import Setting, Stage
+from windlass_hostlib.encryption import Setting, Stage
 from windlass_hostlib.hostnet.ipam import Network
 from windlass_network.host_routes import NFT_FAMILIES, VXLAN_MATCH, HostRoutes, nft_set, subtract
 from windlass_network.wireguard.plan import INTERNAL, Member

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from windlass.plugin.interfaces.network import NodeNetworkConfig
-from windlass_hostlib.hostnet.encryption import DIRECTORY
+from windlass_hostlib.encryption import DIRECTORY
 
 OVERHEAD = 80
 """WireGuard's headers over IPv6. A peer's endpoint may change its family at any time."""

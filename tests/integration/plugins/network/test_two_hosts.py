@@ -138,6 +138,8 @@ async def test_a_removed_peer_leaves_no_route_and_a_moved_one_is_followed(wire, 
     await drivers["one"].set_peers([NodePeer("two", ("192.0.2.9",), HOSTS["two"][1])])
     assert not ping(pod, "10.202.2.1")
     run(wire["two"], "ip", "address", "add", "192.0.2.9/24", "dev", "eth0")
+    await drivers["two"].setup(NodeNetworkConfig("two", "192.0.2.9", HOSTS["two"][1], [], [], str(tmp_path / "two")))
+    await drivers["two"].set_peers([peer("one")])
     wait_reaches(pod, "10.202.2.1")  # once the underlay has looked for the address again
     await drivers["one"].set_peers([peer("two")])
     assert run(wire["one"], "bridge", "fdb", "show", "dev", "wltest0-vx").stdout.count("dst") == 1

@@ -4,7 +4,7 @@ import pytest
 
 from windlass import ForbiddenError, UserInfo
 from windlass.serving.websocket import PEER_CERTIFICATE
-from windlass_hostlib.hostnet.encryption import REPORT, SETTING, Report, Setting, Stage
+from windlass_hostlib.encryption import REPORT, SETTING, Report, Setting, Stage
 from windlass_network.wireguard.admission import CertifiedAddresses, NodeEncryption
 
 ON, OFF = str(Setting(Stage.ON)), str(Setting(Stage.OFF))

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from windlass_hostlib.hostnet.encryption import REPORT, Report, Setting, Stage, report_of
+from windlass_hostlib.encryption import REPORT, Report, Setting, Stage, report_of
 from windlass_network.host_routes import HostRoutes, Route
 from windlass_network.wireguard.device import Session
 from windlass_network.wireguard.keys import load_key

@@ -1,4 +1,4 @@
-"""For a network driver that exchanges more with its peers than addresses and ranges. Provisional."""
+"""For a network driver that exchanges more with its peers than addresses and ranges."""
 
 from typing import TYPE_CHECKING, NamedTuple, Protocol, runtime_checkable
 

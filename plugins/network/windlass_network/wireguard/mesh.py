@@ -77,7 +77,7 @@ class Mesh:
         report = replace(published.report, port=site.port, is_private=site.is_private)
         own = self._own = replace(published, report=report, address=site.config.node_ip if published.address else "")
         self._setting, self._addresses = setting, _own_addresses(site, servers)
-        self.peers = plan_peers(own, nodes, host, servers)
+        self.peers = plan_peers(own, nodes, host, servers, site.config.cluster_cidrs)
         self._filter(own, host)
         if not self.key.private:
             return
@@ -233,10 +233,10 @@ def _try_direct(device: Device, peer: Member, endpoints: Sequence[Endpoint], rel
     key = peer.report.key
     for endpoint in endpoints:
         device.set_peer(key, endpoint)
-        before = device.sessions()[key]
+        before = device.sessions().get(key, Session())
         _probe(peer)
         time.sleep(TRY_SECONDS)
-        after = device.sessions()[key]
+        after = device.sessions().get(key, Session())
         if after.received_bytes != before.received_bytes and after.endpoint == endpoint:
             return
     device.set_peer(key, relayed)

@@ -80,10 +80,13 @@ def member_of(node: ObjView) -> Member | None:
     return Member(node["metadata"]["name"], report_of(node), address, ranges, is_relay)
 
 
-def plan_peers(own: Member, nodes: Iterable[ObjView], host: HostRoutes, api_addresses: Sequence[str]) -> list[Member]:
+def plan_peers(
+    own: Member, nodes: Iterable[ObjView], host: HostRoutes, api_addresses: Sequence[str], cluster_cidrs: Sequence[str]
+) -> list[Member]:
     """Return the peers. Of two Nodes with the same key, range or address, the older one has it."""
     ordered = sorted(nodes, key=lambda node: (node["metadata"].get("creationTimestamp", ""), node["metadata"]["name"]))
     members = [member for member in map(member_of, ordered) if member and member.name != own.name]
+    members = [member for member in members if not _hides_a_node(member, members, cluster_cidrs)]
     peers = list(_without_conflicts(own, members, host))
     relays = [peer for peer in peers if peer.is_relay]
     inside = [INTERNAL, *(network for member in (own, *peers) for network in member.ranges)]
@@ -101,6 +104,13 @@ def plan_peers(own: Member, nodes: Iterable[ObjView], host: HostRoutes, api_addr
         return replace(peer, candidates=tuple(filter(is_outside, candidates)), relay=relay)
 
     return list(map(completed, peers))
+
+
+def _hides_a_node(member: Member, members: Sequence[Member], cluster_cidrs: Sequence[str]) -> bool:
+    """Return whether a node has chosen a range that contains a Node address outside the cluster's ranges."""
+    cluster = [ipaddress.ip_network(cidr, strict=False) for cidr in cluster_cidrs]
+    chosen = [own for own in member.ranges if not any(own[0] in whole and own[-1] in whole for whole in cluster)]
+    return any(ipaddress.ip_address(other.address) in own for own in chosen for other in members if other.address)
 
 
 def _without_conflicts(own: Member, members: Sequence[Member], host: HostRoutes) -> Iterator[Member]:

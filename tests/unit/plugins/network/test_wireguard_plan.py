@@ -33,7 +33,7 @@ def node(number, address="", *, relay=False, cidr="", **report):
 
 
 def peers(*others, own=None, api=()):
-    return {peer.name: peer for peer in plan_peers(member_of(own or node(5)), others, HOME, api)}
+    return {peer.name: peer for peer in plan_peers(member_of(own or node(5)), others, HOME, api, ["10.244.0.0/16"])}
 
 
 def test_a_peer_sends_only_from_its_own_ranges_and_a_relay_adds_only_relay_addresses():
@@ -65,6 +65,7 @@ def test_only_a_labelled_node_that_both_reach_is_a_relay():
         node(2, cidr="10.244.5.128/25"),
         node(2, cidr="26.244.1.0/24"),  # the same relay address
         node(2, cidr="192.168.1.0/25"),
+        node(2, cidr="10.243.1.0/30"),  # it contains the other's address
         node(2, cidr="10.244.2.0/31"),
     ],
 )

@@ -14,9 +14,9 @@ DEFAULT_ORDER = [
     "DefaultTolerationSeconds",
     "CertificateSubjectRestriction", "LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize",
     "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ResourceClaimAdminAccess",
-    *ADD_ONS, "ValidatingAdmissionPolicy", "PodSecurity",
+    *ADD_ONS, "ValidatingAdmissionPolicy", "NodeEncryption", "PodSecurity",
 ]  # fmt: skip
-WEBHOOKS = ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
+LAST = ["QueueAdmission", "RunOutput", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
 
 
 @pytest.mark.parametrize(
@@ -24,13 +24,13 @@ WEBHOOKS = ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
     [
         ((), DEFAULT_ORDER),
         (("windlass-pod-security",), DEFAULT_ORDER[:-1]),
-        (("windlass-admission",), [*ADD_ONS, "PodSecurity"]),
+        (("windlass-admission",), [*ADD_ONS, "NodeEncryption", "PodSecurity"]),
     ],
 )
 def test_order_and_blocking(blocked, expected):
     manager = PluginManager(PluginsConfig(blocked=blocked))
     manager.load()
-    assert list(manager.build_all(hookspecs.register_admission_plugins, {})) == [*expected, "QueueAdmission", *WEBHOOKS]
+    assert list(manager.build_all(hookspecs.register_admission_plugins, {})) == [*expected, *LAST]
 
 
 def test_the_former_import_name_works():

@@ -60,7 +60,7 @@ async def test_a_name_belongs_to_the_first_machine_which_may_join_again(api, joi
 
 async def test_a_dry_run_gets_no_certificate(api, join):
     tried = await join(path=f"{JOINS}?dryRun=All")
-    assert (tried.status, "status" in tried.json) == (201, False)
+    assert (tried.status, tried.json["status"]) == (201, {"source": "127.0.0.1"})
     assert (await api.call("GET", "/api/v1/nodes/new")).status == 404
 
 

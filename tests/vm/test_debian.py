@@ -10,11 +10,12 @@ import pytest
 
 HERE = Path(__file__).parent
 MACHINE = Path(os.environ.get("WINDLASS_VM_DIR", HERE.parents[1] / "build/vm"))
-JOBS = ("main", "zookeeper", "conversion", "containerd", "csi")
+JOBS = ("main", "zookeeper", "conversion", "containerd", "csi", "wireguard")
 CHECKS = [
     (job, name)
     for job in JOBS
-    for name in re.findall(r"^ *check (\w+)$", (HERE / f"{job}-job.sh").read_text(), re.MULTILINE)
+    for path in sorted(HERE.glob(f"{job}[-_]job.*"))  # `check NAME` in the shell, `check(NAME, ...)` in Python
+    for name in re.findall(r"^ *check[ (](?:\w+\.)?(\w+)", path.read_text(), re.MULTILINE)
 ]
 HAS_KVM = os.access("/dev/kvm", os.W_OK) and not os.environ.get("WINDLASS_VM_EMULATE")
 EMULATION = [
@@ -40,10 +41,10 @@ pytestmark = [pytest.mark.root, pytest.mark.debootstrap, pytest.mark.timeout(720
 
 
 def run_job(job):
-    """Boot a new copy of the disk twice, and return what the job printed."""
+    """Boot a new copy of the disk, twice if the job tells the boots apart, and return what the job printed."""
     disk, output = MACHINE / f"{job}.img", ""
     subprocess.run(["cp", "--sparse=always", MACHINE / "disk.img", disk], check=True)
-    for boot in (1, 2):
+    for boot in (1, 2) if "$BOOT" in (HERE / f"{job}-job.sh").read_text() else (1,):
         log = MACHINE / f"{job}-job-{boot}.log"
         options = [
             *("-append", f"{KERNEL} systemd.setenv=JOB={job} systemd.setenv=BOOT={boot}"),

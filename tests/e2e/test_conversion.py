@@ -46,13 +46,13 @@ def test_a_killed_conversion_leaves_sqlite_serving_and_the_next_one_loses_no_wri
     secret = base64.b64encode(VALUE.encode())
     (kept,) = cluster.data_dir.glob("state.db*Z")
     transactions = b"".join(path.read_bytes() for path in (cluster.data_dir / "zookeeper").rglob("log.*"))
-    assert secret in kept.read_bytes()
+    assert secret not in kept.read_bytes()
     assert b"write-" in transactions
     assert secret not in transactions
 
-    assert f"in clear text in {kept}" in converted.stderr
+    assert f"can be read from {kept}" in converted.stderr
     log = kept.rename(f"{kept}-wal")
     assert f"`rm {log}" in cluster.windlass("doctor", check=False).stdout
     for path in cluster.data_dir.glob("state.db.converted-*"):
         path.unlink()
-    assert "clear text" not in cluster.windlass("doctor", check=False).stdout
+    assert "can be read from" not in cluster.windlass("doctor", check=False).stdout

@@ -8,19 +8,15 @@ import traceback
 from itertools import permutations
 from pathlib import Path
 
-from tests.support.containers import import_busybox
-from tests.support.sites import OPEN_PORTS, simulated_internet
+from tests.support.sites import MARKER, OPEN_PORTS, Servers, simulated_internet
 from tests.vm import wireguard_device as device
 from windlass_cluster.encryption.host import check_wireguard
-from windlass_hostlib.hostnet.encryption import report_of
+from windlass_hostlib.encryption import report_of
 from windlass_hostlib.hostnet.tools import find_tool
 
 ROOT = Path("/var/lib/sites")
-MARKER = "clear-text-of-a-pod"
 LINES = 200_000
 DIGEST = hashlib.sha256(f"{MARKER}\n".encode() * LINES).hexdigest()
-SERVER = f"""mkdir /www; busybox yes {MARKER} | busybox head -n {LINES} >/www/large
-echo "{MARKER} on $HOSTNAME"; exec httpd -f -p 8080 -h /www"""
 
 
 def check(function, *arguments):
@@ -36,7 +32,7 @@ def check(function, *arguments):
 
 class Sites:
     def __init__(self, internet):
-        self.internet, self.cluster = internet, None
+        self.internet, self.cluster, self.servers = internet, None, None
         self.cp = internet.server("cp", open_ports=OPEN_PORTS)
         self.a = internet.behind(internet.nat("home1"), "a", 10)
         self.b = internet.behind(internet.nat("home2", randomizes=True), "b", 10)
@@ -46,15 +42,14 @@ class Sites:
     def keys(self):
         return {report_of(node).key for node in self.cluster.get("nodes")["items"]}
 
-    def pod_address(self, node):
-        return self.cluster.get("pod", node.name)["status"]["podIP"]
+    def url(self, node):
+        return f"http://{self.servers.addresses(node.name)[0]}:8000/huge"
 
     def execute(self, node, script):
         return self.cluster.kubectl("exec", node.name, "--", "sh", "-c", script)
 
     def download(self, client, server):
-        url = f"http://{self.pod_address(server)}:8080/large"
-        output = self.execute(client, f"busybox wget -qO- {url} | busybox sha256sum")
+        output = self.execute(client, f"busybox wget -qO- {self.url(server)} | busybox sha256sum")
         assert DIGEST in output, f"{client.name} from {server.name}: {output}"
 
 
@@ -93,29 +88,20 @@ def tunnels_are_direct_and_relayed(sites):
     assert "relayed by cp" in status, status
 
 
-def pods_start(sites):
-    import_busybox(sites.cluster)
-    for node in sites.nodes:
-        container = {
-            "name": "main",
-            "image": "busybox:local",
-            "command": ["sh", "-c", SERVER],
-            "readinessProbe": {"tcpSocket": {"port": 8080}},
-        }
-        spec = {"nodeName": node.name, "containers": [container]}
-        sites.cluster.create(
-            "default", {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": node.name}, "spec": spec}
-        )
-    sites.cluster.wait_ready("default", *(node.name for node in sites.nodes))
+def pods_reach_each_other(sites):
+    sites.servers = Servers(sites.cluster, *sites.nodes)
+    sites.servers.wait_connected()
 
 
 def logs_and_exec(sites):
     for node in sites.nodes:
-        assert sites.cluster.kubectl("logs", node.name) == f"{MARKER} on {node.name}\n"
+        assert sites.cluster.kubectl("logs", node.name) == f"{MARKER}\n"
         assert sites.execute(node, "echo $HOSTNAME") == f"{node.name}\n"
 
 
 def large_transfers(sites):
+    for node in sites.nodes:
+        sites.execute(node, f"yes {MARKER} | head -n {LINES} >/tmp/w/huge")
     for client, server in permutations(sites.nodes, 2):
         sites.download(client, server)
 
@@ -133,7 +119,7 @@ def capture_has_no_marker(sites):
 
 def rotation_keeps_connections(sites):
     """The client of a relayed connection stops reading until the keys have changed."""
-    before, url = sites.keys(), f"http://{sites.pod_address(sites.b)}:8080/large"
+    before, url = sites.keys(), sites.url(sites.b)
     pause = "busybox dd bs=1 count=1; : >/tmp/began; until [ -e /tmp/rotated ]; do sleep 1; done; cat"
     sites.execute(sites.a, f"(busybox wget -qO- {url} | ({pause}) | busybox sha256sum >/tmp/sum) >/dev/null 2>&1 &")
     sites.execute(sites.a, "until [ -e /tmp/began ]; do sleep 1; done")
@@ -148,7 +134,7 @@ def rotation_keeps_connections(sites):
 
 def down_leaves_nothing(sites):
     for node in reversed(sites.nodes):
-        assert "windlass-wireguard" in network_state(node)
+        assert node.traces()
         node.windlass("down", "--grace=0")
     after = [network_state(node) for node in sites.nodes]
     assert after == sites.before, "\n".join([*sites.before, *after])
@@ -170,7 +156,7 @@ def main():
         check(up_and_join, sites)
         check(links_are_the_kernels, sites)
         check(tunnels_are_direct_and_relayed, sites)
-        check(pods_start, sites)
+        check(pods_reach_each_other, sites)
         check(logs_and_exec, sites)
         check(large_transfers, sites)
         check(capture_has_no_marker, sites)

@@ -131,6 +131,8 @@ def test_a_lost_link_sends_nothing_in_clear_text_and_is_repaired(sites):
     assert (b"control" in packets, MARKER.encode() in packets) == (True, False)
     sites.cp.windlass("up")
     wait_until(lambda: sites.pods.fetches("c", address))
+    sites.cp.ip(f"address flush dev {link}", f"link set {link} down")
+    wait_until(lambda: MARKER in sites.cp.sh(f"timeout 1 busybox wget -qO- http://{address}:8000/small", check=False))
 
 
 def test_a_node_is_back_after_its_public_and_its_own_address_have_changed(sites):

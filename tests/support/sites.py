@@ -111,7 +111,7 @@ class Internet:
         router.lan = lan
         router.ip("link add lan up type bridge", f"address add {lan}.1/24 dev lan")
         router.sh("sysctl -qw net.ipv4.ip_forward=1")
-        unasked = 'iifname "eth0" ct state new ct status != dnat drop'
+        unasked = 'iifname "eth0" ct state new ct status & dnat == 0 drop'
         router.nft(f"""table ip home {{
             chain in {{ type nat hook prerouting priority -100; }}
             chain out {{ type nat hook postrouting priority 100; oifname "eth0" masquerade {"fully-random" * randomizes}; }}
@@ -131,12 +131,16 @@ class Internet:
         host = self.behind(router, name, 5)
         for rule in open_ports.split(";"):
             router.nft(f'add rule ip home in iifname "eth0" {rule.replace("accept", f"dnat to {host.address}")}')
+        router.nft(f"insert rule ip home forward ip saddr {PUBLIC}.2 accept")  # the client, for `start`
         host.public = router.address
         return host
 
     def start(self, host, *options):
         """Start the control plane, and return the cluster as an administrator on the internet sees it."""
         host.windlass("up", "--runtime=process", f"--node-name={host.name}", f"--node-ip={host.address}", *options)
+        if public := getattr(host, "public", ""):  # only the client reaches the private address of its kubeconfig
+            shell("ip", "route", "add", host.address, "via", f"{PUBLIC}.1")
+            self.router.ip("rule add iif client table 7", f"route add {host.address} via {public} table 7")
         environment = os.environ | {"KUBECONFIG": str(host.data_dir / "admin.kubeconfig")}
         return Cluster(host.data_dir, 6443, environment, runtime="process")
 

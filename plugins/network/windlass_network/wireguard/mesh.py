@@ -28,7 +28,14 @@ from windlass_network.wireguard import routing, ruleset
 from windlass_network.wireguard.device import Device, Session, open_device
 from windlass_network.wireguard.keys import Key, load_key
 from windlass_network.wireguard.paths import Path
-from windlass_network.wireguard.plan import Endpoint, Member, allowed_ranges, member_of, plan_peers
+from windlass_network.wireguard.plan import (
+    Endpoint,
+    Member,
+    allowed_ranges,
+    hidden_control_planes,
+    member_of,
+    plan_peers,
+)
 from windlass_network.wireguard.site import Site
 
 DISCARD_PORT = 9
@@ -39,12 +46,13 @@ SCOPE_LINK = 253
 
 
 class Mesh:
-    """`peers` is what `sync` has planned, and `firewall_problems` what only the administrator can open."""
+    """`sync` plans `peers`, and finds the `firewall_problems` and the control planes' addresses that are `taken` here."""
 
     def __init__(self, site: Site) -> None:
         self._site = site
         self.peers: Sequence[Member] = ()
         self.firewall_problems: Sequence[str] = ()
+        self.taken: Sequence[str] = ()
         self.key = Key("", "")
         self._own: Member | None = None
         self._setting = Setting()
@@ -83,7 +91,9 @@ class Mesh:
             return
         self._open(netlink, own, is_published=published.report.key == self.key.public)
         self.route(netlink)
-        rules = list(routing.plan_rules(own, setting.plain_ports, host.addresses))
+        hidden = hidden_control_planes(own, nodes, servers)
+        self.taken = list(filter(host.vital_address_in, hidden))
+        rules = list(routing.plan_rules(own, setting.plain_ports, host.addresses, hidden))
         routing.sync_rules(netlink, rules)
 
     def _filter(self, own: Member, host: HostRoutes) -> None:
@@ -111,9 +121,8 @@ class Mesh:
         is_new = index_of(site.link) is None
         self._device = open_device(netlink, site.link)
         wanted = (index := index_of(site.link)), self.key, site.mtu
-        if wanted == self._configured or not (is_published or is_new) or index is None:
+        if index is None:
             return
-        is_rekeyed = self._configured is not None
         netlink.link("set", index=index, mtu=site.mtu)
         # While nodes switch, a response may take the other tunnel. Only a loose check accepts that.
         settings = {f"{site.link}/forwarding": "1", f"{site.link}/rp_filter": "2", f"{site.plain_link}/rp_filter": "2"}
@@ -125,12 +134,15 @@ class Mesh:
         for address in (own.relay_address, own.probe_address):
             with ignoring(errno.EEXIST):
                 netlink.addr("add", index=index, address=address, prefixlen=32, scope=SCOPE_LINK)
+        if wanted == self._configured or not (is_published or is_new):
+            netlink.link("set", index=index, state="up")
+            return
+        is_rekeyed = self._configured is not None
         try:
             self._device.configure(self.key.private, site.port)
             netlink.link("set", index=index, state="up")
-            self._device.configure(
-                self.key.private, site.port
-            )  # `wireguard-go` opens its port only when the link is up
+            # `wireguard-go` opens its port only when the link is up.
+            self._device.configure(self.key.private, site.port)
         except (OSError, NetlinkError) as error:
             raise NetworkDriverError(
                 f"WireGuard cannot use UDP port {site.port} ({error}); set `wireguard_port`"
@@ -179,7 +191,7 @@ class Mesh:
         for peer in self.peers:
             path, session = self._paths.get(peer.name, Path()), self._sessions.get(peer.report.key, Session())
             relay = peer.relay or "a relay" if path.working and path.working.is_relayed else ""
-            tried = list(map(str, peer.candidates))
+            tried = [str(one) for one in peer.candidates if one.port == peer.report.port]
             found.append(Tunnel(peer.name, path.is_up(now), str(path.working or ""), relay, session.handshake, tried))
         return sorted(found)
 
@@ -197,11 +209,11 @@ class Mesh:
         direct = [
             (peer, path.working)
             for peer in self.peers
-            if (path := self._paths.get(peer.name)) and path.is_up(now) and path.working and not path.working.is_relayed
+            if (path := self._paths.get(peer.name)) and path.working and not path.working.is_relayed
         ]
         is_relay = self._own is not None and self._own.is_relay
         seen = {peer.name: list(at) for peer, at in direct if is_relay and at.address not in peer.report.addresses}
-        relays = sorted(peer.name for peer, _ in direct if peer.is_relay)
+        relays = sorted(peer.name for peer, _ in direct if peer.is_relay and self._paths[peer.name].is_up(now))
         return Report(self.key.public, self._site.port, self._site.is_private, self._addresses, relays, seen)
 
 

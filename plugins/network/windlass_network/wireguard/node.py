@@ -72,6 +72,12 @@ class Encryption:
         problem = self._problem or self._rejection
         messages = [f"The encrypted network does not work: {problem}."] if problem else []
         found = [Degradation(DegradedCondition.NETWORK, "NoEncryption", message) for message in messages]
+        for address in self._mesh.taken if self._mesh else ():
+            message = (
+                f"This node's pods cannot reach the API, because the control plane's address {address} is also that of "
+                "this machine or of its gateway. Change the address in this LAN."
+            )
+            found.append(Degradation(DegradedCondition.NETWORK, "AddressConflict", message))
         blocked = self._mesh.firewall_problems if self._mesh else ()
         return found + [Degradation(DegradedCondition.NETWORK, "HostFirewall", message) for message in blocked]
 

@@ -16,7 +16,8 @@ from windlass_network.host_routes import HostRoutes, overlaps
 
 INTERNAL = ipaddress.IPv4Network("240.0.0.0/4")
 """Reserved addresses, which no network of the host has. Each node has two of them, which follow from its pod range."""
-RELAY_LABELS = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/relay")
+CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
+RELAY_LABELS = (CONTROL_PLANE, "node-role.kubernetes.io/relay")
 """A node cannot set these itself."""
 KEY = re.compile(r"[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=")
 """32 bytes, in the only spelling that admission would recognize as another node's key."""
@@ -47,6 +48,7 @@ class Member:
     address: str
     ranges: Sequence[Network]
     is_relay: bool
+    is_control_plane: bool
     candidates: Sequence[Endpoint] = ()
     relay: str = ""
 
@@ -77,7 +79,9 @@ def member_of(node: ObjView) -> Member | None:
         return None
     address = next(filter(_is_unicast, host_addresses(node)), "")
     is_relay = any(label in labels_of(node) for label in RELAY_LABELS)
-    return Member(node["metadata"]["name"], report_of(node), address, ranges, is_relay)
+    return Member(
+        node["metadata"]["name"], report_of(node), address, ranges, is_relay, CONTROL_PLANE in labels_of(node)
+    )
 
 
 def plan_peers(
@@ -89,6 +93,7 @@ def plan_peers(
     members = [member for member in members if not _hides_a_node(member, members, cluster_cidrs)]
     peers = list(_without_conflicts(own, members, host))
     relays = [peer for peer in peers if peer.is_relay]
+    public = [one for one in api_addresses if _is_unicast(one) and all(one != member.address for member in members)]
     inside = [INTERNAL, *(network for member in (own, *peers) for network in member.ranges)]
     inside += [ipaddress.ip_network(peer.address) for peer in peers if peer.address and peer.report.is_private]
 
@@ -98,12 +103,19 @@ def plan_peers(
 
     def completed(peer: Member) -> Member:
         common = (one.name for one in relays if one.name in own.report.relays and one.name in peer.report.relays)
-        candidates = dict.fromkeys(_candidates(own, peer, relays, host, api_addresses))
+        candidates = dict.fromkeys(_candidates(own, peer, relays, host, public))
         is_direct = peer.name in own.report.relays or (own.is_relay and own.name in peer.report.relays)
         relay = "" if is_direct else min(common, default="")
         return replace(peer, candidates=tuple(filter(is_outside, candidates)), relay=relay)
 
     return list(map(completed, peers))
+
+
+def hidden_control_planes(own: Member, nodes: Iterable[ObjView], api_addresses: Sequence[str]) -> list[str]:
+    """Return the private addresses of the control planes that a node behind a NAT reaches at a public one."""
+    members = filter(None, map(member_of, nodes)) if own.report.is_private and api_addresses else ()
+    addresses = {member.address for member in members if member.is_control_plane and member.address}
+    return [] if addresses & {*api_addresses} else sorted(addresses)
 
 
 def _hides_a_node(member: Member, members: Sequence[Member], cluster_cidrs: Sequence[str]) -> bool:
@@ -142,13 +154,14 @@ def _candidates(
         parsed = map(ipaddress.ip_address, published)
         published = [str(one) for one in parsed if one.is_global or any(one in network for network in networks)]
     # The address at which the API is reached may be the public one of a cloud server, which no link of it has.
-    public = list(filter(_is_unicast, api_addresses)) if peer.is_relay else []
+    public = api_addresses if peer.is_control_plane else []
     for address in [*public, *published] if own.report.is_private else [*published, *public]:
         yield Endpoint(address, peer.report.port)
     for relay in relays:
         match relay.report.seen.get(peer.name):
             case [address, int(port)] if _is_unicast(address) and 0 < port < 65536:
                 yield Endpoint(address, int(port))
+                yield Endpoint(address, peer.report.port)  # a router may forward it
 
 
 def _is_unicast(text: Any) -> bool:

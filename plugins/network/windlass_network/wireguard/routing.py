@@ -43,6 +43,8 @@ class Rule(NamedTuple):
     table: int | None = None
     src: str | None = None
     src_len: int | None = None
+    dst: str | None = None
+    dst_len: int | None = None
     ip_proto: int | None = None
     sport_range: str | None = None
     dport_range: str | None = None
@@ -69,11 +71,16 @@ def plan_routes(
         )
         if peer.address and own.address and (":" in peer.address) == (":" in own.address):
             table = CLUSTER_TABLE if peer.report.is_private else MACHINES_TABLE
-            yield Route(table, str(ipaddress.ip_network(peer.address)), own.address, limit)
+            target, source = ipaddress.ip_network(peer.address), own.address
+            if peer.report.is_private and not own.report.is_private:  # its LAN may use this node's address too
+                source = sources.get(target.version, source)
+            yield Route(table, str(target), source, limit)
 
 
-def plan_rules(own: Member, plain_ports: Sequence[int], host_addresses: Sequence[str]) -> Iterator[Rule]:
-    """Yield the rules, each before those that need it. Pure."""
+def plan_rules(
+    own: Member, plain_ports: Sequence[int], host_addresses: Sequence[str], hidden: Sequence[str]
+) -> Iterator[Rule]:
+    """Yield the rules, each before those that need it. Only the tunnels lead to the `hidden` addresses. Pure."""
     for version in sorted({4, *(network.version for network in own.ranges), 6 if ":" in own.address else 4}):
         yield Rule(FAMILIES[version], CLUSTER, FR_ACT_TO_TBL, CLUSTER_TABLE)
     version, bits = (6, 128) if ":" in own.address else (4, 32)
@@ -95,6 +102,10 @@ def plan_rules(own: Member, plain_ports: Sequence[int], host_addresses: Sequence
             yield bypass._replace(src=str(address), src_len=bits)
     for network in (one for one in own.ranges if one.version == version):
         yield Rule(bypass.family, PODS, FR_ACT_TO_TBL, MACHINES_TABLE, str(network.network_address), network.prefixlen)
+    for text in (one for one in hidden if ipaddress.ip_address(one).version == version):
+        yield Rule(
+            bypass.family, PODS, FR_ACT_TO_TBL, MACHINES_TABLE, dst=text, dst_len=bits, ip_proto=socket.IPPROTO_TCP
+        )
     yield Rule(bypass.family, MACHINES, FR_ACT_TO_TBL, MACHINES_TABLE)
 
 
@@ -116,10 +127,11 @@ def sync_rules(netlink: Any, wanted: Sequence[Rule]) -> None:
 
 
 def _rule_of(message: Any) -> Rule:
-    values = {name: message.get_attr(f"FRA_{name.upper()}") or None for name in Rule._fields[3:] if name != "src_len"}
-    return Rule(
-        message["family"], message.get("priority"), message["action"], src_len=message["src_len"] or None, **values
-    )
+    values = {
+        name: (message[name] if name.endswith("_len") else message.get_attr(f"FRA_{name.upper()}")) or None
+        for name in Rule._fields[3:]
+    }
+    return Rule(message["family"], message.get("priority"), message["action"], **values)
 
 
 def sync_routes(netlink: Any, index: int, wanted: Collection[Route]) -> None:

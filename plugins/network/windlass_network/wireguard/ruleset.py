@@ -42,7 +42,7 @@ def ruleset(plan: TablePlan, host: HostRoutes) -> str:
         "forward": [
             "type filter hook forward priority -5;",
             f"oifname {link} tcp flags syn tcp option maxseg size set rt mtu",  # a relayed path has a smaller MTU
-            f'iifname {link} oifname != {{ {link}, "{plan.bridge}" }} ct state new ct status != dnat drop',
+            f'iifname {link} oifname != {{ {link}, "{plan.bridge}" }} ct state new ct status & dnat == 0 drop',
         ],
         "postrouting": [
             "type filter hook postrouting priority 90;",

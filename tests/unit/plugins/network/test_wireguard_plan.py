@@ -12,7 +12,7 @@ from windlass_network.host_routes import HostRoutes, Route
 from windlass_network.wireguard.device import Session
 from windlass_network.wireguard.keys import load_key
 from windlass_network.wireguard.paths import Path
-from windlass_network.wireguard.plan import Endpoint, allowed_ranges, member_of, plan_peers
+from windlass_network.wireguard.plan import Endpoint, allowed_ranges, hidden_control_planes, member_of, plan_peers
 
 LAN = Route(ipaddress.ip_network("192.168.1.0/24"), 2)
 HOME = HostRoutes(["192.168.1.10"], [LAN], [Route(ipaddress.ip_network("0.0.0.0/0"), 2, "192.168.1.1")])
@@ -92,10 +92,26 @@ def test_candidates_are_in_this_lan_or_public():
     )
     assert {name: list(map(str, peer.candidates)) for name, peer in planned.items()} == {
         "n1": ["203.0.113.1:8473", "10.0.0.5:8473"],
-        "n2": ["192.168.1.11:8473", "203.0.113.9:4000"],
+        "n2": ["192.168.1.11:8473", "203.0.113.9:4000", "203.0.113.9:8473"],
         "n3": [],
         "n4": [],
     }
+
+
+def test_the_address_of_the_api_is_tried_only_for_a_control_plane_that_may_have_it():
+    relay = node(3, "203.0.113.3")
+    relay["metadata"]["labels"] = {"node-role.kubernetes.io/relay": ""}
+    others = node(1, "203.0.113.1", relay=True), node(2, "203.0.113.2", relay=True), relay
+    tried = lambda api: [[one.address for one in peer.candidates] for peer in peers(*others, api=[api]).values()]
+    assert tried("203.0.113.1") == [["203.0.113.1"], ["203.0.113.2"], ["203.0.113.3"]]
+    assert tried("203.0.113.9") == [["203.0.113.9", "203.0.113.1"], ["203.0.113.9", "203.0.113.2"], ["203.0.113.3"]]
+
+
+def test_a_control_plane_is_hidden_if_a_node_behind_a_nat_reaches_the_api_elsewhere():
+    nodes, home = [node(1, "10.0.0.5", relay=True), node(2, "10.0.0.6")], member_of(node(5))
+    assert hidden_control_planes(home, nodes, ["203.0.113.1"]) == ["10.0.0.5"]
+    assert hidden_control_planes(home, nodes, ["10.0.0.5"]) == hidden_control_planes(home, nodes, []) == []
+    assert hidden_control_planes(member_of(nodes[1]), nodes, ["203.0.113.1"]) == []
 
 
 @pytest.mark.parametrize("text", ["", "[]", "{", '{"port": "1"}', '{"seen": []}', "[" * 100_000])

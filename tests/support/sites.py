@@ -144,8 +144,9 @@ class Internet:
         environment = os.environ | {"KUBECONFIG": str(host.data_dir / "admin.kubeconfig")}
         return Cluster(host.data_dir, 6443, environment, runtime="process")
 
-    def join(self, control_plane, *hosts):
-        command = shlex.split(control_plane.windlass("token", "create").splitlines()[0])[1:]
+    def join(self, control_plane, *hosts, as_control_planes=False):
+        printed = control_plane.windlass("token", "create", *["--control-plane"] * as_control_planes)
+        command = shlex.split(printed.splitlines()[0])[1:]
         command[1] = f"https://{getattr(control_plane, 'public', control_plane.address)}:6443"
         return [host.windlass(*command, "--runtime=process", f"--node-name={host.name}") for host in hosts]
 

@@ -81,6 +81,10 @@ def test_an_address_that_is_taken_is_not_routed(address):
     assert (planned["n1"].address, planned["n2"].address) == ("10.243.1.1", "")
 
 
+def test_a_node_without_an_address_is_a_peer_beside_one_with_a_range_of_its_own_choice():
+    assert list(peers(node(1, "127.0.0.1"), node(2, cidr="172.30.0.0/24"))) == ["n1", "n2"]
+
+
 def test_candidates_are_in_this_lan_or_public():
     seen = {"n2": ["203.0.113.9", 4000], "n3": ["10.244.1.9", 1], "n4": ["203.0.113.9", 0]}
     planned = peers(

@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import logging
+import os
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import AbstractAsyncContextManager, suppress
@@ -24,7 +25,7 @@ class Pool:
     def __init__(self, hosts: AbstractAsyncContextManager[list[Host]], initializer: bytes, retries: int) -> None:
         self._initializer, self._retries = initializer, retries
         self.started, self.ended = Future[None](), Future[None]()
-        self._failure, self._is_closed = "", False
+        self._failure, self._is_closed, self._pid = "", False, os.getpid()  # a forked process lacks the threads
         self._lock = threading.RLock()  # the garbage collector may call `close` at any point
         self._unfinished: dict[Any, None] = {}  # the futures, oldest first
         self._waiting: asyncio.PriorityQueue[Task] = asyncio.PriorityQueue()
@@ -36,6 +37,8 @@ class Pool:
 
     def add(self, future: Future[Any], call: bytes) -> None:
         """Queue a packed call, unless its future is done. Raises BrokenExecutorError, or RuntimeError after `close`."""
+        if os.getpid() != self._pid:
+            raise RuntimeError("cannot use an Executor in a forked process; create another one there")
         with self._lock:
             if self._failure:
                 raise BrokenExecutorError(self._failure)
@@ -57,7 +60,7 @@ class Pool:
     def wait(self, milestone: Future[None]) -> None:
         """Wait for `started` or `ended`, except in a callback. Before raising, as after Ctrl-C, end the workers."""
         try:
-            if not threading.current_thread().name.startswith(RESULTS_THREAD):
+            if os.getpid() == self._pid and not threading.current_thread().name.startswith(RESULTS_THREAD):
                 milestone.result()
         except BaseException:
             self.close(failure="the executor was interrupted")

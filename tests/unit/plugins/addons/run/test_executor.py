@@ -84,6 +84,19 @@ def has_ended(pid):
     return state.strip()[:1] in ("", "Z")
 
 
+def test_a_forked_process_exits_and_leaves_the_executor_to_its_parent(tmp_path):
+    script = """
+import multiprocessing
+with Executor(image="python") as executor:
+    child = multiprocessing.get_context("fork").Process(target=executor.submit, args=(abs, 0), daemon=True)
+    child.start()
+    child.join(30)
+    print(child.exitcode, executor.submit(abs, -7).result())
+"""
+    done = run_script(tmp_path, script)
+    assert (done.stdout, "cannot use an Executor in a forked process" in done.stderr) == ("1 7\n", True)
+
+
 def test_closures_run_in_a_reused_worker_whose_job_is_deleted_afterwards(cluster, start):
     factor = 3
     with start(memory="1G") as executor:

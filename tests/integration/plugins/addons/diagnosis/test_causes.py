@@ -217,6 +217,8 @@ def test_a_claim_that_is_kept_for_its_clone_names_it(case):
     clone["spec"]["dataSource"] = {"kind": "PersistentVolumeClaim", "name": "data"}
     case.apply(claim(), clone, workload(**mounting(persistentVolumeClaim={"claimName": "data"})))
     case.cluster.advance(10)
+    is_bound = lambda found: found["status"]["phase"] == "Bound"  # or there is nothing to copy
+    case.cluster.wait_for("persistentvolumeclaims", "data", is_bound, namespace=case.namespace)
     (deployment,) = case.cluster.list("deployments", case.namespace)
     case.cluster.delete("deployments", deployment["metadata"]["name"], case.namespace)
     case.cluster.delete("persistentvolumeclaims", "data", case.namespace)

@@ -21,7 +21,7 @@ from tests.support.containers import main_processes, marked_command
 from tests.support.sites import Servers, shell, simulated_internet
 from windlass.testing.netns import private_network
 
-ROUNDS = int(os.environ.get("BENCH_ROUNDS", "9"))
+ROUNDS = int(os.environ.get("BENCH_ROUNDS", "21"))
 PORT = 51820
 
 
@@ -42,7 +42,8 @@ def join_by_hand(hosts, pids, directory):
         key.touch(0o600)
         key.write_text(keys[own])
         peer = f"peer {shell('wg', 'pubkey', text=keys[other]).strip()} endpoint {hosts[other].address}:{PORT}"
-        host.sh(f"ip link add {link} type wireguard || wireguard-go {link} >/dev/null 2>&1")
+        # In a session of its own, like the cluster's daemon: the scheduler shares the CPUs between sessions first.
+        host.sh(f"ip link add {link} type wireguard || setsid --wait wireguard-go {link} >/dev/null 2>&1")
         host.sh(f"wg set {link} listen-port {PORT} private-key {key} {peer} allowed-ips 10.99.{other}.0/24")
         host.ip(f"link set {link} mtu 1420 up", f"route add 10.99.{other}.0/24 dev {link}")
         host.ip(f"link add pod mtu 1420 up type veth peer name eth1 mtu 1420 netns {pids[own]}")

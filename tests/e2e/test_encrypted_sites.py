@@ -135,6 +135,19 @@ def test_a_lost_link_sends_nothing_in_clear_text_and_is_repaired(sites):
     wait_until(lambda: MARKER in sites.cp.sh(f"timeout 1 busybox wget -qO- http://{address}:8000/small", check=False))
 
 
+def test_tunnels_that_cannot_be_saved_are_reported_and_stay_up(sites):
+    file = sites.b.data_dir / "agent/b/network/wireguard/tunnels.json"
+    is_reported = lambda: "tunnels that this node shows are out of date" in str(sites.cluster.get("node", "b"))
+    sites.b.kill("hostagent")
+    file.unlink()
+    file.mkdir()
+    sites.b.windlass("up")
+    wait_until(is_reported)
+    wait_until(lambda: sites.pods.fetches("b", sites.pods.addresses("cp")[0]))
+    file.rmdir()
+    wait_until(lambda: not is_reported())
+
+
 def test_a_node_is_back_after_its_public_and_its_own_address_have_changed(sites):
     new, address = f"{sites.other.address.rpartition('.')[0]}.60", sites.pods.addresses("a")[0]
     sites.other.ip(

@@ -53,6 +53,8 @@ class Mesh:
         self.peers: Sequence[Member] = ()
         self.firewall_problems: Sequence[str] = ()
         self.taken: Sequence[str] = ()
+        self.save_problem = ""
+        """Why the file of the tunnels is out of date."""
         self.key = Key("", "")
         self._own: Member | None = None
         self._setting = Setting()
@@ -200,9 +202,11 @@ class Mesh:
         tunnels, (saved_at, saved) = self.tunnels(now), self._saved
         is_same = [one._replace(handshake=0) for one in tunnels] == [one._replace(handshake=0) for one in saved]
         if saved_at == -math.inf or (tunnels != saved and (not is_same or now - saved_at >= SAVE_SECONDS)):
-            with suppress(OSError):  # a full disk must not affect the tunnels
+            try:
                 write_atomically(self._site.directory / TUNNELS, json.dumps(tunnels))
-                self._saved = now, tunnels
+                self._saved, self.save_problem = (now, tunnels), ""
+            except OSError as error:  # a full disk must not affect the tunnels
+                self.save_problem = error.strerror or "an error"
 
     def report(self, now: float) -> Report:
         """Return what the other nodes need to know."""

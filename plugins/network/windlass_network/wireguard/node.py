@@ -78,6 +78,9 @@ class Encryption:
                 "this machine or of its gateway. Change the address in this LAN."
             )
             found.append(Degradation(DegradedCondition.NETWORK, "AddressConflict", message))
+        if self._mesh and self._mesh.save_problem:
+            message = f"The tunnels that this node shows are out of date: {self._mesh.save_problem}."
+            found.append(Degradation(DegradedCondition.NETWORK, "StaleTunnels", message))
         blocked = self._mesh.firewall_problems if self._mesh else ()
         return found + [Degradation(DegradedCondition.NETWORK, "HostFirewall", message) for message in blocked]
 

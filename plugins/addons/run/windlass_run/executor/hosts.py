@@ -13,7 +13,7 @@ from typing import Any
 
 import click
 
-from windlass import ApiError, Obj, Resource, WindlassError
+from windlass import ApiError, NotFoundError, Obj, Resource, WindlassError
 from windlass.apis.resources import EVENTS, JOBS, PODS
 from windlass.client import Client
 from windlass.commands import connection_of
@@ -95,10 +95,15 @@ class Host:
 
     async def release(self) -> None:
         """Delete the Job. If that fails, its pod ends after the grace period."""
-        with suppress(ApiError, TimeoutError):
+        try:
             if self.has_job:
                 deletion = self.client.delete(JOBS, self.name, self.namespace, propagation_policy="Background")
                 await asyncio.wait_for(deletion, 10)
+        except (ApiError, TimeoutError) as error:
+            if not isinstance(error, NotFoundError):
+                report(
+                    f"cannot delete the Job {self.name}, which ends after `grace_period`: {str(error) or 'timed out'}"
+                )
         self.has_job = False
 
     async def _read(self) -> tuple[Obj, Obj]:

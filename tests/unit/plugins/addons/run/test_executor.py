@@ -405,8 +405,9 @@ def test_waiting_in_a_queue_is_reported_once_and_has_no_timeout(cluster, start, 
     assert caplog.messages == ["a worker is waiting: 3rd in the Queue vision"]
 
 
-def test_shutdown_returns_if_the_cluster_is_unreachable(cluster, start):
+def test_shutdown_returns_if_the_cluster_is_unreachable(cluster, start, caplog):
     with start() as executor:
         executor.submit(int).result()
         cluster.errors = [("delete", UnavailableError("no route"))]
     assert (len(cluster.jobs), cluster.errors) == (1, [])
+    assert "which ends after `grace_period`: no route" in caplog.text

@@ -34,6 +34,7 @@ class Cluster:
         self.before = {}
 
     def run(self, *command, **options):
+        options["cwd"] = self.data_dir.parent  # in a checkout, the first release would load that one's entry points
         done = subprocess.run(
             command, env=self._environment, capture_output=True, text=True, check=False, timeout=SECONDS, **options
         )

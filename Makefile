@@ -104,3 +104,10 @@ docs:
 bench: setup
 	@.ci/setup reference
 	$(BIN)/python bench/run.py
+
+# Keeps the versions that still fit. ARGS=--upgrade or ARGS='--upgrade-package NAME' moves them.
+# It does not run the set-up, which fails while the lock contradicts a requirement.
+.PHONY: lock
+lock:
+	PATH="$(BIN):$$PATH" uv pip compile pyproject.toml --extra dev --universal --python-version 3.11 --refresh-package windlass \
+		--quiet --no-annotate --custom-compile-command 'make lock' --output-file constraints.txt $(ARGS)

@@ -12,7 +12,7 @@ validation:
   unrecognized_links: warn
   anchors: warn
 
-nav:  # the same groups as in the table of README.md
+nav:
   - Start:
       - index.md
       - getting_started.md

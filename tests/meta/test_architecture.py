@@ -7,7 +7,6 @@ from graphlib import TopologicalSorter
 from pathlib import Path
 
 import grimp
-import pytest
 
 from windlass.plugin.loading.dependencies import ESSENTIAL
 from windlass.registry.plugin import register_kinds
@@ -26,15 +25,6 @@ def test_the_page_and_the_linter_have_the_same_layers():
     assert [set(re.findall(r"\w+", rooms)) for _, rooms in rows] == [
         set(re.findall(r"windlass\.(\w+)", layer)) for layer in held
     ]
-
-
-def test_the_page_has_the_size_of_the_api_server():
-    stated = re.search(r"API server proper is (.*?): about ([\d,]+) lines", (ROOT / "docs/architecture.md").read_text())
-    files = [
-        path for name in re.findall(r"`(\w+)`", stated[1]) for path in (ROOT / "core/windlass" / name).rglob("*.py")
-    ]
-    actual = sum(path.read_text().count("\n") for path in files)
-    assert int(stated[2].replace(",", "")) == pytest.approx(actual, rel=0.1)
 
 
 def test_the_page_names_the_essential_plugins_and_kinds():

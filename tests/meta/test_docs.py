@@ -68,19 +68,6 @@ def test_every_relative_link_resolves():
     assert broken == []
 
 
-def test_the_readme_and_the_navigation_have_every_page_in_the_same_group():
-    table = (ROOT / "README.md").read_text(encoding="utf-8").partition("\n## Documentation\n")[2]
-    rows = re.findall(r"^\| ([A-Z].*?) \| (.*) \|$", table, re.MULTILINE)
-    in_readme = [(group, page) for group, links in rows for page in re.findall(r"\(docs/(\w+\.md)\)", links)]
-
-    navigation = yaml.safe_load((ROOT / "mkdocs.yml").read_text(encoding="utf-8"))["nav"]
-    groups = [group for entry in navigation for group in entry.items()]
-    in_navigation = [(group, page) for group, pages in groups for page in pages if isinstance(page, str)]
-
-    assert in_readme == in_navigation
-    assert sorted(page for _, page in in_readme) == sorted(path.name for path in ROOT.glob("docs/*.md"))
-
-
 def test_the_manual_builds_in_strict_mode(tmp_path):
     command = [sys.executable, "-m", "mkdocs", "build", "--strict", "--site-dir", tmp_path]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)

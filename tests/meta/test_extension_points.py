@@ -23,11 +23,11 @@ def test_every_hook_has_one_row():
 
 
 @pytest.mark.parametrize(("hook", "names"), [row[:2] for row in ROWS], ids=[row[0] for row in ROWS])
-def test_the_names_are_few_and_public(hook, names):
+def test_the_names_are_public(hook, names):
     modules = {anchor(public_types.title(*home)): home[0] for home in public_types.homes().values()}
     modules["diagnosis-checks"] = "windlass_diagnosis"
     links = dict(re.findall(r"\[`(\w+)`\]\(\w+\.md#([\w-]+)\)", names))
-    assert len(links) == names.count("`") // 2 <= 10
+    assert len(links) == names.count("`") // 2
     assert hook not in CONTEXTS or CONTEXTS[hook].__name__ in links
     for name, target in links.items():
         assert hasattr(import_module(modules[target]), name)

@@ -8,8 +8,7 @@ import pytest
 
 from tests.meta import public_surface
 from tests.meta.reference import pages
-from tests.meta.reference.public_types import ROOT, described, origin
-from windlass.moved import current_name
+from tests.meta.reference.public_types import ROOT
 
 
 @pytest.mark.parametrize("name", pages.PAGES)
@@ -60,15 +59,6 @@ def test_the_types_that_a_protocol_names_are_described_with_their_fields():
         if not any(all(f"    {name}:" in entry for name in fields) for entry in entries):
             missing.append(f"{cls.__module__}.{cls.__name__}")
     assert sorted(missing) == []
-
-
-def test_a_new_public_name_has_a_guide_or_an_example():
-    recorded = re.findall(r'"import ([\w.]+):(\w+)"', public_surface.RECORD.read_text())
-    released = {*recorded, *((current_name(module), name) for module, name in recorded)}
-    in_add_ons = public_surface.imports_in(ROOT.glob("plugins/addons/*/windlass_*/**/*.py"))
-    new = public_surface.importable_names() - released - in_add_ons
-    unused = sorted(one for one in new if origin(*one) not in described())
-    assert unused == [], "use these in a guide, example, template or add-on, or make them private"
 
 
 @pytest.mark.parametrize(

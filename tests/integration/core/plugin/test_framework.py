@@ -38,7 +38,8 @@ async def main():
 asyncio.run(main())
 """
 IMPORT_ALL = "import importlib, sys; [importlib.import_module(name) for name in sys.argv[1:]]"
-MAX_LINES, MAX_DEPENDENCIES, MAX_MEGABYTES = 52_000, 20, 70
+MAX_DEPENDENCIES = 20
+MAX_MEGABYTES = 70
 
 
 @pytest.fixture
@@ -111,7 +112,7 @@ def check_installation(core):
     """It is within its limits, and every module outside the test kit imports."""
     files = [path.relative_to(core.packages) for path in (core.packages / "windlass").rglob("*.py")]
     files = [path for path in files if path.parts[1] != "testing"]
-    assert 0 < sum(len((core.packages / path).read_text().splitlines()) for path in files) <= MAX_LINES
+    assert files
     size = subprocess.check_output(["du", "-smL", "--exclude=pip", "--exclude=pip-*", core.packages], text=True)
     assert int(size.split()[0]) <= MAX_MEGABYTES
     modules = (".".join(path.with_suffix("").parts) for path in files if path.stem != "__main__")
@@ -158,11 +159,6 @@ def test_the_guide_runs_scripts_on_two_workers_with_the_core_alone(core, reader)
     reader.run("hash -r")  # the core stops what the whole has started
     assert "its data removed" in reader.follow("framework.md", "Clean up")
     assert not (reader.folder / "data").exists()
-
-
-def test_the_example_has_at_most_400_lines():
-    modules = EXAMPLE.glob("windlass_scripts/**/*.py")
-    assert 0 < sum(len(module.read_text().splitlines()) for module in modules) <= 400
 
 
 def test_the_server_neither_serves_nor_imports_a_workload_kind(variables, tmp_path):

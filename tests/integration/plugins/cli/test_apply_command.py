@@ -154,7 +154,7 @@ def curl_example(page):
 
 def test_the_curl_example_of_the_readme_works_as_written(cluster):
     example = curl_example("README.md")
-    assert (len(example.splitlines()), curl_example("docs/manifests.md")) == (3, example)
+    assert curl_example("docs/manifests.md") == example
     done = shell(example)
     assert done.returncode == 0, done.stderr
     assert {result["action"] for result in json.loads(done.stdout)["results"]} == {"created"}

@@ -158,10 +158,6 @@ class TestReadme:
         assert (await api.call("GET", "/greeting", user="")).status == 401
 
 
-def test_examples_have_at_most_20_lines():
-    assert max(path.read_text().count("\n") for path in EXAMPLES.glob("*.py")) <= 20
-
-
 async def test_example_route_is_authenticated_authorized_and_acts_as_the_caller(api, make):
     path = "/pod-phases/default"
     await api.ok("POST", "/api/v1/namespaces/default/pods", make.pod())

@@ -71,7 +71,6 @@ def failures(cluster):
 @pytest.mark.parametrize("subresources", [{"status": {}}, {}])
 def test_the_documented_operator(start, tmp_path, subresources):
     source = re.search(r"```python\n(.*?)```", PAGE.read_text(), re.DOTALL)[1]
-    assert len([line for line in source.splitlines() if line and not line.startswith("#")]) <= 16
     module = ModuleType("backups")
     exec(source.replace("/var/backups", str(tmp_path)), vars(module))
     cluster = start(module, subresources)

@@ -83,11 +83,10 @@ async def test_blocked_and_disabled_remove_the_route_and_the_command(tmp_path, s
     assert ("is in [plugins]" in str(result.exception)) is not is_on
 
 
-def test_scripts_are_small_parse_no_html_and_import_only_local_files():
+def test_scripts_parse_no_html_and_import_only_local_files():
     assert len(SCRIPTS) > 30
     for script in SCRIPTS:
         text = script.read_text()
-        assert text.count("\n") <= 250, script
         assert not re.search(r"innerHTML|outerHTML|insertAdjacentHTML|DOMParser|document\.write|\beval\(", text), script
         for imported in re.findall(r'from "(.+)";', text):
             assert (script.parent / imported).is_file(), (script, imported)

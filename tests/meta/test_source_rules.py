@@ -1,0 +1,38 @@
+"""Modules are named after their job, and no handler hides every error."""
+
+import ast
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+SOURCE = [path for part in ("core", "hostagent", "plugins") for path in sorted((ROOT / part).rglob("*.py"))]
+FORBIDDEN_NAMES = {"utils", "helpers", "common", "base", "misc"}
+
+
+def statements(node):
+    """Yield the statements and exception handlers under a node. Skipping expressions makes this faster than ast.walk."""
+    for field in ("body", "handlers", "orelse", "finalbody", "cases"):
+        for child in getattr(node, field, ()):
+            yield child
+            yield from statements(child)
+
+
+@pytest.fixture(scope="module")
+def nodes():
+    return [(path, node) for path in SOURCE for node in statements(ast.parse(path.read_text()))]
+
+
+def test_files_are_well_named():
+    assert [path for path in SOURCE if FORBIDDEN_NAMES & {path.stem, path.parent.name}] == []
+
+
+def test_no_error_is_swallowed_without_a_word(nodes):
+    silent = [
+        f"{path.relative_to(ROOT)}:{node.lineno}"
+        for path, node in nodes
+        if isinstance(node, ast.ExceptHandler)
+        and (node.type is None or getattr(node.type, "id", "") in ("Exception", "BaseException"))
+        and all(isinstance(statement, ast.Pass | ast.Continue) for statement in node.body)
+    ]
+    assert silent == []

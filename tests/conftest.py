@@ -2,10 +2,9 @@
 
 import gc
 import os
-import shutil
 import subprocess
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import nullcontext
 from pathlib import Path
 from unittest.mock import patch
@@ -15,13 +14,12 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from windlass.gc_tuning import YOUNG, seldom_collecting
-from windlass.testing.dockerd import busybox_path
 from windlass.testing.netns import private_network
 
 pytest.register_assert_rewrite("tests.support")
 
-from tests.support.browser import find_chromium  # noqa: E402 - imported after its package is registered
-from tests.support.machine_state import neutral_settings  # noqa: E402
+from tests.support.machine_state import neutral_settings  # noqa: E402 - after its package is registered
+from tests.support.needs import KERNEL, NEEDS, lacks_pidfd, lacks_private_network  # noqa: E402
 from tests.support.sizes import examples  # noqa: E402
 
 # How long an example takes says how busy the machine is, not whether the code is right.
@@ -36,124 +34,6 @@ settings.load_profile("windlass")
 if settings.default.derandomize:
     # Hypothesis also draws the literals of all imported modules, which depend on what the worker has run before.
     providers._get_local_constants = lambda: providers._local_constants
-
-
-def _lacks_root() -> str:
-    return "" if os.geteuid() == 0 else "needs root"
-
-
-def _lacks_docker() -> str:
-    return _lacks_root() or ("" if shutil.which("dockerd") else "needs dockerd (Debian package docker.io)")
-
-
-def _lacks_zookeeper() -> str:
-    if not shutil.which("java"):
-        return "needs a Java runtime"
-    return "" if Path("/usr/share/java/zookeeper.jar").exists() else "needs Debian package zookeeper"
-
-
-def _lacks_kubectl() -> str:
-    return "" if shutil.which("kubectl") else "needs kubectl"
-
-
-def _lacks_busybox() -> str:
-    return "" if busybox_path() else "needs Debian package busybox-static"
-
-
-def _lacks_dbus() -> str:
-    return "" if shutil.which("dbus-daemon") else "needs dbus-daemon (Debian package dbus)"
-
-
-def _lacks_nginx() -> str:
-    return "" if shutil.which("nginx") or Path("/usr/sbin/nginx").exists() else "needs Debian package nginx"
-
-
-def _lacks_nginx_lua() -> str:
-    found = Path("/usr/lib/nginx/modules/ngx_http_lua_module.so").exists()
-    return "" if found else "needs Debian package libnginx-mod-http-lua"
-
-
-def _lacks_pebble() -> str:
-    return "" if shutil.which("pebble") else "needs Debian package pebble"
-
-
-def _lacks_wireguard() -> str:
-    found = shutil.which("wireguard-go") or Path("/sys/module/wireguard").exists()
-    return _lacks_root() or ("" if found else "needs the kernel module wireguard, or Debian package wireguard-go")
-
-
-def _lacks_cni() -> str:
-    found = Path("/usr/lib/cni/bridge").exists()
-    return _lacks_root() or ("" if found else "needs Debian package containernetworking-plugins")
-
-
-def _lacks_chromium() -> str:
-    return "" if find_chromium() else "needs Debian package chromium, or Google Chrome; Ubuntu's snap does not work"
-
-
-def _lacks_containerd() -> str:
-    return _lacks_root() or ("" if shutil.which("containerd") else "needs Debian package containerd")
-
-
-def _lacks_crun() -> str:
-    return "" if shutil.which("crun") else "needs Debian package crun"
-
-
-def _lacks_registry() -> str:
-    return "" if shutil.which("docker-registry") else "needs Debian package docker-registry"
-
-
-def _lacks_apt() -> str:
-    return _lacks_root() or ("" if shutil.which("apt-get") else "needs Debian or Ubuntu")
-
-
-def _lacks_debootstrap() -> str:
-    return _lacks_root() or ("" if shutil.which("debootstrap") else "needs Debian package debootstrap")
-
-
-NEEDS: dict[str, Callable[[], str]] = {
-    "root": _lacks_root,
-    "docker": _lacks_docker,
-    "zookeeper": _lacks_zookeeper,
-    "kubectl": _lacks_kubectl,
-    "busybox": _lacks_busybox,
-    "dbus": _lacks_dbus,
-    "apt": _lacks_apt,
-    "debootstrap": _lacks_debootstrap,
-    "nginx": _lacks_nginx,
-    "nginx_lua": _lacks_nginx_lua,
-    "pebble": _lacks_pebble,
-    "cni": _lacks_cni,
-    "wireguard": _lacks_wireguard,
-    "chromium": _lacks_chromium,
-    "containerd": _lacks_containerd,
-    "crun": _lacks_crun,
-    "registry": _lacks_registry,
-    "skopeo": lambda: "" if shutil.which("skopeo") else "needs Debian package skopeo",
-    "restic": lambda: "" if shutil.which("restic") else "needs Debian package restic",
-    "promtool": lambda: "" if shutil.which("promtool") else "needs Debian package promtool or prometheus",
-    "git": lambda: "" if shutil.which("git") else "needs Debian package git",
-    "compiler": lambda: "" if shutil.which("cc") else "needs Debian package gcc",
-}
-
-
-def _lacks_loop() -> str:
-    return _lacks_root() or ("" if Path("/dev/loop-control").exists() else "the kernel has no loop devices here")
-
-
-def _lacks_nfs() -> str:
-    if not (shutil.which("exportfs") and shutil.which("rpc.nfsd") and shutil.which("mount.nfs")):
-        return "needs Debian packages nfs-kernel-server and nfs-common"
-    known = Path("/proc/filesystems").read_text().split()
-    return _lacks_root() or ("" if {"nfs", "nfsd"} <= set(known) else "the kernel has no NFS client and server")
-
-
-def _lacks_pidfd() -> str:
-    return "" if hasattr(os, "pidfd_open") else "this Python was built without os.pidfd_open, as conda's is"
-
-
-KERNEL: dict[str, Callable[[], str]] = {"loop": _lacks_loop, "nfs": _lacks_nfs, "pidfd": _lacks_pidfd}
-"""What no package brings to a machine: skipped with the reason in CI as well."""
 
 
 UPLINK = (
@@ -178,11 +58,11 @@ def user_settings(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempP
 
 @pytest.fixture(scope="session", autouse=True)
 def isolated_network(user_settings: None) -> Iterator[None]:
-    """As root, run the tests in a network namespace of their own, with a link that leads nowhere.
+    """If permitted, run the tests in a network namespace of their own, with a link that leads nowhere.
 
     Ports, links and firewall rules then belong to one group of tests, and the machine's own stay untouched.
     """
-    if _lacks_root():
+    if lacks_private_network():
         yield
         return
     with private_network():
@@ -209,7 +89,7 @@ def switched_on_features(isolated_network: None, tmp_path_factory: pytest.TempPa
 @pytest.fixture(scope="session")
 def outside() -> tuple[str, ...]:
     """What a command that needs the machine's own network starts with: the parent process has stayed there."""
-    return () if _lacks_root() else ("nsenter", f"--net=/proc/{os.getppid()}/ns/net")
+    return () if lacks_private_network() else ("nsenter", f"--net=/proc/{os.getppid()}/ns/net")
 
 
 SLOW_FOLDERS = ("e2e", "integration", "conformance")
@@ -287,7 +167,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 def supervised_processes() -> Iterator[None]:
     """With a Python that cannot run a cluster, skip each test at the point where Windlass would reject it."""
     with pytest.MonkeyPatch.context() as patch:
-        if reason := _lacks_pidfd():
+        if reason := lacks_pidfd():
             for module in ("windlass.cli.local.processes.table", "windlass_cluster.commands.up"):
                 patch.setattr(f"{module}.check_python", lambda: pytest.skip(f"pidfd: {reason}"))
         yield

@@ -17,6 +17,7 @@ nav:
       - index.md
       - getting_started.md
       - installation.md
+      - distributions.md
       - concepts.md
   - Run applications:
       - web_application.md

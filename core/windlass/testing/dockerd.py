@@ -23,6 +23,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.testing.netns import is_private_network
 
 BUSYBOX_PATHS = ("/bin/busybox", "/usr/bin/busybox")
@@ -40,7 +41,7 @@ def busybox_layer() -> bytes:
     """Return a tar of a root file system with busybox and its applets. Raises FileNotFoundError."""
     binary = busybox_path()
     if binary is None:
-        raise FileNotFoundError("no busybox on this machine: install busybox-static")
+        raise FileNotFoundError(f"no busybox on this machine: {install_hint('busybox-static')}")
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as tar:
         for name in ("bin", "etc", "tmp", "proc", "sys", "dev"):

@@ -6,6 +6,7 @@ import subprocess
 
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 
 NFT_SECONDS = 120
@@ -61,7 +62,8 @@ def fallbacks(*, proxy: str, policies: str) -> list[Degradation]:
     if not why:
         return []
     message = (
-        f"{' and '.join(effects)} ({why}). Install the package nftables, on a kernel with nf_tables, and run "
+        f"{' and '.join(effects)} ({why}). Install the package nftables, on a kernel with nf_tables: "
+        f"{install_hint('nftables')}, and then run "
         "`windlass restart`."
     )
     return [Degradation(DegradedCondition.NETWORK, "NftablesUnavailable", message)]

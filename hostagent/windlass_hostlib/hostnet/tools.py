@@ -5,10 +5,13 @@ import shutil
 import subprocess
 
 from windlass.errors import NetworkDriverError
+from windlass.plugin.hostfs.packages import install_hint
 
 TIMEOUT_SECONDS = 30
 SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
 MAX_ERROR_LENGTH = 300
+_PACKAGES = {"ip": "iproute2", "modprobe": "kmod"}
+"""Without nft, the Node has a condition that names its package."""
 
 
 def find_tool(name: str) -> str | None:
@@ -20,7 +23,8 @@ def run_tool(name: str, *arguments: str, stdin: str = "") -> str:
     """Run a tool in the calling thread's network namespace and return its output. Blocks. Raises NetworkDriverError."""
     path = find_tool(name)
     if path is None:
-        raise NetworkDriverError(f"{name} is not installed")
+        hint = f"; {install_hint(_PACKAGES[name])}" if name in _PACKAGES else ""
+        raise NetworkDriverError(f"{name} is not installed{hint}")
     try:
         done = subprocess.run(  # noqa: S603 - a fixed tool, no shell
             [path, *arguments],

@@ -17,6 +17,7 @@ from dbus_fast.aio import MessageBus
 from dbus_fast.errors import AuthError, DBusError, InvalidAddressError
 
 from windlass import RuntimeDriverError
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.runtime import ContainerResources
 from windlass_runtime import pod_cgroups
 from windlass_runtime.linux import cgroups
@@ -132,7 +133,9 @@ class Slices:
         try:
             return await MessageBus(self._bus_address, bus_type=BusType.SYSTEM).connect()
         except (OSError, AuthError, InvalidAddressError) as error:
-            raise NoSystemBusError(f"cannot connect to the D-Bus system bus ({error}); install dbus") from error
+            raise NoSystemBusError(
+                f"cannot connect to the D-Bus system bus ({error}); {install_hint('dbus')}"
+            ) from error
 
     async def start(self, unit: str, resources: ContainerResources) -> None:
         """Start a pod's slice with its limits. Call this before the pod's first container starts."""

@@ -6,10 +6,16 @@ import signal
 import subprocess
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from pathlib import PurePath
 
 from windlass import VolumeDriverError
+from windlass.plugin.hostfs.packages import install_hint
 
 KILLED_SECONDS = 10.0
+PACKAGES = {
+    **dict.fromkeys(("mount", "losetup"), "mount"),
+    **dict.fromkeys(("mkfs.ext4", "e2fsck", "debugfs", "resize2fs"), "e2fsprogs"),
+}
 Run = Callable[..., Awaitable[str]]
 
 
@@ -27,7 +33,9 @@ async def run(*command: str, accepts: Sequence[int] = (0,)) -> str:
             process_group=0,
         )
     except FileNotFoundError as error:
-        raise VolumeDriverError(f"{command[0]} is not installed on this node: {error}", reason="Internal") from error
+        package = PACKAGES.get(PurePath(command[0]).name)
+        advice = install_hint(package) if package else str(error)
+        raise VolumeDriverError(f"{command[0]} is not installed on this node: {advice}", reason="Internal") from error
     try:
         printed, _ = await process.communicate()
     except asyncio.CancelledError:

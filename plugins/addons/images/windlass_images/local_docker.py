@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from windlass.errors import WindlassError
+from windlass.plugin.hostfs.packages import install_hint
 from windlass_images.image import Image, write_archive
 from windlass_oci.content import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive
 
@@ -29,7 +30,7 @@ def find_docker() -> str:
     """Return the path of the `docker` command. Raises DockerError."""
     path = shutil.which("docker")
     if path is None:
-        raise DockerError("the command `docker` is not on the PATH; install Docker")
+        raise DockerError(f"the command `docker` is not on the PATH; to install Docker, {install_hint('docker.io')}")
     return path
 
 

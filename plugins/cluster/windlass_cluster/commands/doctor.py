@@ -25,6 +25,7 @@ from windlass_cluster.api import Api, read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import clocks, degradations, host, network
 from windlass_cluster.doctor.connectivity import check_connectivity
+from windlass_cluster.doctor.distribution import check_distribution
 from windlass_cluster.doctor.drivers import check_drivers
 from windlass_cluster.doctor.ensemble import check_ensemble
 from windlass_cluster.doctor.peers import check_peers
@@ -118,6 +119,7 @@ def _rollouts(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Iter
 def _machine(
     cluster: Cluster | None, data_dir: DataDir, running: Collection[str], nodes: list[Obj]
 ) -> Iterator[Finding]:
+    yield check_distribution()
     yield host.check_kernel()
     yield host.check_cgroups()
     yield network.check_nftables()

@@ -13,6 +13,7 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NAMESPACES, PODS, SERVICEACCOUNTS, SERVICES
 from windlass.client import Client
 from windlass.errors import WindlassError
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.images.busybox import IMAGE
 
@@ -78,7 +79,12 @@ def plan_probes(servers: Sequence[Obj], service: Obj) -> list[Probe]:
     address, name = service["spec"]["clusterIP"], "kubernetes.default.svc.cluster.local"
     return [
         *to_pods,
-        Probe("pod to Service", address, _get(address, 80), f"install nftables and load br_netfilter; {FIREWALL_FIX}"),
+        Probe(
+            "pod to Service",
+            address,
+            _get(address, 80),
+            f"{install_hint('nftables')} and load br_netfilter; {FIREWALL_FIX}",
+        ),
         Probe("pod to DNS", name, f"nslookup -type=a {name}", f"allow port 53 from pods to this host; {FIREWALL_FIX}"),
         Probe(
             "pod to API",

@@ -7,12 +7,19 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from windlass.plugin.hostfs.packages import package_manager
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.hosts.host_network import find_program
 
 MIN_KERNEL = (5, 3)
 """The first release with pidfd_open, by which Windlass tracks its processes."""
 MODULES = ("bridge", "veth", "overlay", "br_netfilter", "nf_tables", "vxlan")
+MODULE_PACKAGES = {
+    "apt": " (on Ubuntu, `apt install linux-modules-extra-{release}`)",
+    "dnf": " (`dnf install kernel-modules-extra-{release}`)",
+    "zypper": " (`zypper install kernel-default`)",
+}
+"""Other distributions have all modules in the kernel's own package."""
 CONTROLLERS = ("cpu", "memory", "pids")
 CGROUP_ROOT = Path("/sys/fs/cgroup")
 EVICTION_FREE_PERCENT, IMAGE_GC_FREE_PERCENT = 10, 15
@@ -46,7 +53,8 @@ def check_kernel() -> Finding:
         return Finding(Level.OK, "kernel", f"Linux {release} (no module index to check)")
     known = "".join(path.read_text() for path in (index / "modules.dep", index / "modules.builtin") if path.exists())
     if missing := [name for name in MODULES if f"/{name}.ko" not in known]:
-        fix = f"install the kernel's full set of modules (on Ubuntu, linux-modules-extra-{release})"
+        example = MODULE_PACKAGES.get(package_manager(), "").format(release=release)
+        fix = f"install the kernel's full set of modules{example}"
         return Finding(Level.WARNING, "kernel", f"Linux {release} lacks the modules {', '.join(missing)}", fix)
     return Finding(Level.OK, "kernel", f"Linux {release}")
 

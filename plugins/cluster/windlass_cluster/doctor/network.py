@@ -6,6 +6,7 @@ from collections.abc import Collection
 from windlass.cli.local.cluster import LOOPBACK, SERVICE_CIDR
 from windlass.cli.local.preflight import is_port_free
 from windlass.errors import ConfigError
+from windlass.plugin.hostfs.packages import install_command, install_hint
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor.host import run_program
@@ -19,7 +20,8 @@ def check_nftables() -> Finding:
     consequence = "pods have no egress and NetworkPolicies are not enforced"
     version = run_program("nft", "--version")
     if version is None:
-        return Finding(Level.FAILED, "nftables", f"nft is not installed: {consequence}", "apt install nftables")
+        fix = install_command("nftables") or install_hint("nftables")
+        return Finding(Level.FAILED, "nftables", f"nft is not installed: {consequence}", fix)
     if os.geteuid() == 0 and run_program("nft", "list", "tables") is None:
         fix = "run `modprobe nf_tables`; in a container, grant CAP_NET_ADMIN"
         return Finding(Level.FAILED, "nftables", f"`nft list tables` fails: {consequence}", fix)

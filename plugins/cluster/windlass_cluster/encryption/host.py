@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError, NetworkDriverError
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.cluster import Cluster
 from windlass_hostlib.encryption import Stage, Tunnel, read_tunnels, setting_of
@@ -20,7 +21,7 @@ def check_wireguard() -> None:
         if not find_tool("wireguard-go"):
             run_tool("unshare", "--net", find_tool("ip") or "ip", "link", "add", "trial", "type", "wireguard")
     except NetworkDriverError as error:
-        raise ConfigError(f"the kernel has no WireGuard ({error}); install the package wireguard-go") from error
+        raise ConfigError(f"the kernel has no WireGuard ({error}); {install_hint('wireguard-go')}") from error
 
 
 def advice(cluster: Cluster, nodes: Sequence[Obj]) -> Iterator[str]:

@@ -17,6 +17,7 @@ from typing import Any
 
 from windlass.cli.local.processes.records import search_path
 from windlass.errors import ConfigError
+from windlass.plugin.hostfs.packages import install_hint
 from windlass_cluster.hosts.addresses import UsedNetwork
 
 NODE_LINK = "windlass-node"
@@ -142,7 +143,7 @@ def _query(*arguments: str) -> list[dict[str, Any]]:
 def _ip(*arguments: str) -> str:
     program = find_program("ip")
     if program is None:
-        raise ConfigError("the command `ip` is not installed; install the package iproute2")
+        raise ConfigError(f"the command `ip` is not installed; {install_hint('iproute2')}")
     done = subprocess.run(  # noqa: S603 - no shell, and the arguments are ours
         [program, *arguments], capture_output=True, text=True, errors="replace", check=False, timeout=COMMAND_SECONDS
     )

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError, NetworkDriverError, WindlassError
+from windlass.plugin.hostfs.packages import install_hint
 from windlass_cluster.hosts.host_network import link_exists
 from windlass_hostlib.hostnet.br_netfilter import load_br_netfilter
 from windlass_hostlib.hostnet.firewall import close_firewall, open_firewall
@@ -116,7 +117,7 @@ def check_possible(count: int) -> None:
         raise ConfigError("--nodes creates network namespaces, which requires root")
     missing = [name for name in NEEDED if shutil.which(name) is None]
     if missing:
-        raise ConfigError(f"--nodes needs the command {missing[0]}: install iproute2 and util-linux")
+        raise ConfigError(f"--nodes needs the command {missing[0]}: {install_hint('iproute2', 'util-linux')}")
     if count > MAX_HOSTS:
         raise ConfigError(f"--nodes {count}: the maximum is {MAX_HOSTS}")
 

@@ -15,6 +15,7 @@ from windlass.apimachinery.meta import is_ready
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.api import fetch
 from windlass.errors import ConfigError
+from windlass.plugin.hostfs.packages import install_hint
 from windlass_cluster.api import error_message
 from windlass_cluster.hosts.host_network import find_program
 from windlass_cluster.images.upload import images_path, send_archive
@@ -74,10 +75,11 @@ def busybox_archive() -> bytes:
 
 
 def _layer() -> bytes:
-    path = find_program("busybox")
+    # On Alpine and openSUSE, `busybox` is linked dynamically.
+    path = find_program("busybox.static") or find_program("busybox-static") or find_program("busybox")
     program = Path(path).read_bytes() if path else b""
     if path is None or b"/ld-" in program[:ELF_HEADERS_BYTES]:  # a dynamic executable names its loader there
-        raise ConfigError(f"the image {IMAGE} is built from a static busybox; install the package busybox-static")
+        raise ConfigError(f"the image {IMAGE} is built from a static busybox; {install_hint('busybox-static')}")
     applets = subprocess.check_output([path, "--list"], text=True, timeout=LIST_SECONDS).split()  # noqa: S603 - the system's own program
     directories = dict.fromkeys(("bin", "dev", "etc", "proc", "root", "sys"), 0o755) | {"tmp": 0o1777}
     links = [f"bin/{applet}" for applet in applets if applet != "busybox"]

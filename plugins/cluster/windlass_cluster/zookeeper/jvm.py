@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from windlass.errors import ConfigError
+from windlass.plugin.hostfs.packages import install_hint, package_manager
 from windlass_cluster.hosts.host_network import find_program
 from windlass_cluster.zookeeper.member_dir import (
     COMMON_NAME,
@@ -35,7 +36,8 @@ PREFERRED_VERSION = (3, 9, 4)
 UPGRADE = "prefer ZooKeeper 3.9.4 or later; 3.8.4 and 3.9.2 are next best. Avoid 3.9.3"
 SNAPSHOT_SYNC = "-Dzookeeper.forceSnapshotSync=true"
 """A member then catches up from a snapshot, which is on disk before it records the new epoch, and never from a diff."""
-INSTALL = "install them with `apt install libzookeeper-java default-jre-headless`"
+PACKAGES = ("libzookeeper-java", "default-jre-headless")
+ALTERNATIVES = "use Debian 12, Ubuntu 24.04 or later, or pass the URL of your own ensemble"
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 OPTIONS_VARIABLE = "WINDLASS_ZOOKEEPER_JVM_OPTIONS"
 JVM_OPTIONS = (
@@ -91,11 +93,13 @@ def check_installed() -> None:
     """Raise ConfigError unless this machine has Java and a recent ZooKeeper."""
     version = installed_version()
     if not version or not find_program("java"):
-        raise ConfigError(f"--store zookeeper needs ZooKeeper and Java on each control plane; {INSTALL}")
+        # Only Debian's package has the jars under the names in LIBRARIES.
+        fix = install_hint(*PACKAGES) if package_manager() == "apt" else ALTERNATIVES
+        raise ConfigError(f"--store zookeeper needs ZooKeeper and Java on each control plane; {fix}")
     if version < MINIMUM_VERSION:
         raise ConfigError(
             f"--store zookeeper needs ZooKeeper {_dotted(MINIMUM_VERSION)} or later, but {JARS} has {_dotted(version[:2])}; "
-            "use Debian 12, Ubuntu 24.04 or later, or pass the URL of your own ensemble"
+            f"{ALTERNATIVES}"
         )
 
 

@@ -20,6 +20,7 @@ from typing import Any
 
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.network import NodeNetworkConfig, NodePeer
 from windlass_hostlib.hostnet import iptables
@@ -176,7 +177,10 @@ class HostIntegration:
                 effects.append("the host routes between its links")
             if not effects:
                 return []
-            message = f"Without nftables rules, {' and '.join(effects)} ({error}). Install the package nftables."
+            message = (
+                f"Without nftables rules, {' and '.join(effects)} ({error}). "
+                f"Install the package nftables: {install_hint('nftables')}."
+            )
             return [Degradation(DegradedCondition.NETWORK, "NoNftablesRules", message)]
         self._applied = wanted
         return []

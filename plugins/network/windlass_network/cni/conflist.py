@@ -11,6 +11,7 @@ from typing import Any
 
 from windlass import NetworkDriverError
 from windlass.objects import int_value
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.network import NetworkPod
 
 BUILT_IN = {
@@ -130,8 +131,8 @@ def find_program(name: str, directories: Sequence[str]) -> str:
         if path.is_file() and os.access(path, os.X_OK):
             return str(path)
     raise NetworkDriverError(
-        f"the CNI plugin {name} is not in {', '.join(directories)}; install it (the standard plugins are in the "
-        "package containernetworking-plugins), or set bin_dirs in [plugins.config.windlass-network-cni]"
+        f"the CNI plugin {name} is not in {', '.join(directories)}; install it (for the standard plugins, "
+        f"{install_hint('containernetworking-plugins')}), or set bin_dirs in [plugins.config.windlass-network-cni]"
     )
 
 

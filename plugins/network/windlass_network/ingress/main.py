@@ -16,6 +16,7 @@ from windlass.client import Client, Failover, HttpRequest, HttpResponse, HttpStr
 from windlass.clock import SystemClock
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
+from windlass.plugin.hostfs.packages import install_hint
 from windlass_hostlib.hostnet.firewall import close_firewall, open_ports
 from windlass_hostlib.hostnet.traffic import HostPorts
 from windlass_network.ingress.config.layout import WORKING_DIRECTORY
@@ -33,7 +34,7 @@ FIREWALL_SECONDS = 15.0
 WITHDRAW_SECONDS = 5.0
 NO_LUA = (
     "nginx has no Lua module, so each change of endpoints reloads it. "
-    "Install the package libnginx-mod-http-lua and run `windlass restart`"
+    f"To avoid that, {install_hint('libnginx-mod-http-lua')} and then run `windlass restart`"
 )
 log = get_logger(__name__)
 

@@ -16,8 +16,10 @@ from windlass.aio import first
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass.plugin.hostfs.log_rotation import rotate
+from windlass.plugin.hostfs.packages import install_hint
 from windlass_network.ingress.config.layout import ACCESS_LOG, REVISION, WORKING_DIRECTORY
 from windlass_network.ingress.files import Files
+from windlass_network.ingress.packages import nginx_hint
 from windlass_network.ingress.process import LOADED, NginxProcess, find_members
 from windlass_network.ingress.workers import limit_old_workers, wait_for_open_connections
 
@@ -49,7 +51,7 @@ def inspect_build(program: str) -> Build:
     except subprocess.TimeoutExpired as error:
         raise ConfigError(f"`{program} -V` did not finish within {TEST_SECONDS:.0f} s") from error
     if missing := MISSING_MODULE.findall(output.stderr):
-        raise ConfigError(f"{program} lacks the modules {', '.join(missing)}; replace nginx-light with nginx-core")
+        raise ConfigError(f"{program} lacks the modules {', '.join(missing)}; {install_hint('nginx-core')}")
     version = re.search(r"version: \S+/(\d+)\.(\d+)\.(\d+)", output.stderr)
     if version and tuple(map(int, version.groups())) < ERROR_LOG_OPTION_SINCE:
         # The Lua packages of that age lack `ngx.balancer`, which `nginx -t` does not notice.
@@ -75,7 +77,7 @@ class Nginx:
     def __init__(self, prefix: Path, clock: Clock, *, program: str = "nginx", outlives: bool = False) -> None:
         found = shutil.which(program) or shutil.which(program, path="/usr/sbin:/usr/local/sbin")
         if found is None:
-            raise ConfigError(f"{program} is not installed; Debian's packages are `nginx` and `libnginx-mod-http-lua`")
+            raise ConfigError(f"{program} is not installed; {nginx_hint()}")
         self._program = str(Path(found).absolute())
         self._prefix = prefix.absolute()
         self._clock = clock
@@ -123,7 +125,7 @@ class Nginx:
     async def run(self) -> None:
         """Adopt a running nginx or start one once there is a configuration, and start it again if it exits."""
         if not self.lua_modules:
-            log.warning("nginx_reloads_for_endpoints", hint="install the package libnginx-mod-http-lua")
+            log.warning("nginx_reloads_for_endpoints", hint=install_hint("libnginx-mod-http-lua"))
         try:
             await first(self.process.run(), self._rotate_access_log())
         finally:

@@ -12,6 +12,7 @@ from windlass.logs import configure_logging
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
 from windlass_hostlib.hostnet.tools import find_tool
 from windlass_network.command_table import COMMANDS
+from windlass_network.ingress.packages import nginx_hint
 
 windlass_hookspec_versions = (1,)
 PORT = click.IntRange(1, 65535)
@@ -50,10 +51,7 @@ def _check_nginx() -> Iterator[Finding]:
     if path := find_tool("nginx"):
         yield Finding(Level.OK, "nginx", path)
         return
-    fix = (
-        "on Debian and Ubuntu, install nginx and libnginx-mod-http-lua, and free port 80 with "
-        "`systemctl disable --now nginx`. Or pass --no-ingress"
-    )
+    fix = f"{nginx_hint()}, and keep port 80 free with `systemctl disable --now nginx`. Or pass --no-ingress"
     yield Finding(Level.FAILED, "nginx", "--ingress needs nginx, which is not installed", fix)
 
 

@@ -12,6 +12,7 @@ from pyroute2.netlink.exceptions import NetlinkError
 from pyroute2.netlink.generic.wireguard import WireGuard
 
 from windlass import NetworkDriverError
+from windlass.plugin.hostfs.packages import install_hint
 from windlass_hostlib.hostnet.tools import TIMEOUT_SECONDS, find_tool
 from windlass_network.netlink import index_of
 from windlass_network.wireguard.plan import Endpoint
@@ -19,7 +20,7 @@ from windlass_network.wireguard.plan import Endpoint
 SOCKETS = Path("/var/run/wireguard")
 KEEPALIVE_SECONDS = 25
 """It keeps a NAT's mapping while the agent, which probes more often, is not running."""
-MISSING = "the kernel has no WireGuard; install the package wireguard-go"
+MISSING = f"the kernel has no WireGuard; {install_hint('wireguard-go')}"
 
 
 class Session(NamedTuple):

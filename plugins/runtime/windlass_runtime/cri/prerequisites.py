@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any
 
 from windlass import PrerequisitesContext, RuntimeDriverError
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
 from windlass_hostlib.hostnet.tools import find_tool
 from windlass_oci.registries.checks import check_settings
@@ -41,7 +42,7 @@ def _check_containerd(context: PrerequisitesContext, registries: RegistrySetting
     handlers = containerd.HANDLERS | context.config.get("handlers", {})
     programs = ["containerd", "ctr", *map(containerd.program_of, (containerd.RUNC_SHIM, handlers["runc"]))]
     if missing := [name for name in programs if not find_tool(name)]:
-        fix = "install containerd and runc (`apt install containerd`), or use --runtime process"
+        fix = f"{install_hint('containerd', 'runc')}, or use --runtime process"
         yield failure(f"--runtime containerd needs {', '.join(missing)}", fix)
         return
     if os.geteuid() != 0:

@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 import click
 
 from windlass import PrerequisitesContext
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.prerequisites import Daemon, Finding, Level, Prerequisites
 from windlass_oci.registries.checks import check_docker
 from windlass_oci.registries.settings import RegistrySettings
@@ -134,7 +135,7 @@ def _check_dockerd(state_dir: Path) -> Iterator[Finding]:
         yield Finding(Level.FAILED, CHECK, detail, "use another --data-dir")
     if shutil.which("dockerd") is None:
         detail = "--runtime docker with --nodes starts a dockerd for each host, but dockerd is not installed"
-        yield Finding(Level.FAILED, CHECK, detail, "install Docker, or use --runtime process")
+        yield Finding(Level.FAILED, CHECK, detail, f"{install_hint('docker.io')}, or use --runtime process")
 
 
 def _private_daemon(state_dir: Path, run_dir: Path) -> Daemon:

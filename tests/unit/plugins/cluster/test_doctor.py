@@ -12,6 +12,7 @@ import pytest
 
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError
+from windlass.plugin.hostfs.packages import install_command, install_hint
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import doctor
@@ -58,7 +59,7 @@ def test_free_space_is_compared_with_the_eviction_thresholds(monkeypatch, tmp_pa
 def test_a_machine_without_nft_fails(monkeypatch):
     monkeypatch.setattr(host, "find_program", lambda _: None)
     finding = network.check_nftables()
-    assert (finding.level, finding.fix) == (Level.FAILED, "apt install nftables")
+    assert (finding.level, finding.fix) == (Level.FAILED, install_command("nftables"))
 
 
 def test_ranges_are_compared_with_every_link_but_the_clusters_own(monkeypatch):
@@ -95,7 +96,7 @@ def test_a_probe_without_a_line_of_success_has_failed():
 
 def test_a_dynamic_busybox_is_rejected(monkeypatch):
     monkeypatch.setattr(busybox, "find_program", lambda _: "/bin/sh")
-    with pytest.raises(ConfigError, match="install the package busybox-static"):
+    with pytest.raises(ConfigError, match=install_hint("busybox-static")):
         busybox.busybox_archive()
 
 

@@ -51,13 +51,18 @@ def run(member_dir, *arguments):
     return result.output + str(result.exception or "")
 
 
-def test_missing_or_old_packages_are_named(member_dir, tmp_path):
+def test_missing_or_old_packages_are_named(member_dir, tmp_path, monkeypatch):
+    release = {"ID": "debian"}
+    monkeypatch.setattr("platform.freedesktop_os_release", lambda: release)
     jvm.check_installed()
     install_jar(tmp_path, "3.4.13")
     with pytest.raises(ConfigError, match=r"needs ZooKeeper 3\.8 or later, but .* has 3\.4;"):
         jvm.check_installed()
     (tmp_path / "zookeeper.jar").unlink()
     assert "apt install libzookeeper-java default-jre-headless" in run(member_dir, "up")
+    release["ID"] = "fedora"
+    with pytest.raises(ConfigError, match=r"each control plane; use Debian .* your own ensemble"):
+        jvm.check_installed()
     assert not list(member_dir.data_dir.run.iterdir())
 
 

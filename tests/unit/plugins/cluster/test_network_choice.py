@@ -101,5 +101,5 @@ def test_the_machines_own_file_overrides_single_inherited_keys(tmp_path, monkeyp
 
 def test_missing_cni_plugins_name_their_package(tmp_path):
     plugins = load_checked_plugins(None, {"windlass-network-cni": {"bin_dirs": [str(tmp_path)]}})
-    with pytest.raises(ConfigError, match=r"network driver cni: .* package containernetworking-plugins"):
+    with pytest.raises(ConfigError, match=r"network driver cni: .*for the standard plugins, .*-plugins"):
         check_network_host(cni_cluster(), Drivers(plugins, DataDir(tmp_path)))

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from tests.support.agent import make_pod
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.network import NetworkPod, PortMapping
 from windlass_hostagent.pods.steps.network import network_pod
 from windlass_network.cni.driver import CniDriver
@@ -27,7 +28,7 @@ def conflist(*plugins, **keys):
         (conflist({"type": "bridge", "bridge": 'a" b'}), '"bridge" must be an interface name'),
         (conflist({"type": "bridge", "ipMasq": True}), 'remove "ipMasq"'),
         (conflist({"type": "bridge", "ipam": {"type": "dhcp"}}), "the CNI plugin dhcp is not in"),
-        ("", "package containernetworking-plugins"),
+        ("", install_hint("containernetworking-plugins")),
         ('{"cniVersion": "0.3.1", "name": "single", "type": "bridge"}', None),
     ],
 )

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from windlass.plugin.hostfs.files import read_or_empty
+from windlass.plugin.hostfs.packages import install_hint
 from windlass_backups.restic.errors import ResticError, classify, failure, is_retrying_in_vain
 from windlass_backups.restic.locations import (
     CA,
@@ -105,9 +106,7 @@ def _validate(url: str, secret: Mapping[str, str]) -> Location:
         packages["ssh"] = "openssh-client"
     for program, package in packages.items():
         if shutil.which(program) is None:
-            raise ResticError(
-                "NotInstalled", f"{program} is not installed. Run `apt install {package}` on every machine"
-            )
+            raise ResticError("NotInstalled", f"{program} is not installed. On every machine, {install_hint(package)}")
     return location
 
 

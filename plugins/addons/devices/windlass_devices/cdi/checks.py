@@ -7,6 +7,7 @@ from pathlib import Path
 
 from windlass import RuntimeDriverError
 from windlass.plugin.hostfs.files import read_or_empty
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_devices.cdi import nvidia
 from windlass_devices.cdi.catalog import Catalog, CatalogReader
@@ -65,7 +66,8 @@ def _missing_software(directories: Sequence[str], root: Path, *, is_expected: bo
     if not has_driver:
         missing, fix = "its kernel driver is not loaded", "install NVIDIA's driver, and check it with `nvidia-smi`"
     elif shutil.which("nvidia-ctk") is None:
-        missing, fix = "nvidia-ctk is not installed", f"install nvidia-container-toolkit-base, and {generate}"
+        missing = "nvidia-ctk is not installed"
+        fix = f"with NVIDIA's package repository, {install_hint('nvidia-container-toolkit-base')}, and {generate}"
     else:
         missing, fix = f"no CDI specification in {' or '.join(directories)} has it", generate
     yield Finding(Level.WARNING, CHECK, f"this machine has an NVIDIA GPU, but {missing}", fix)

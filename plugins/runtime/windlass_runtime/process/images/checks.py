@@ -11,6 +11,7 @@ from yarl import URL
 from windlass import PrerequisitesContext
 from windlass.aio import within
 from windlass.clock import SystemClock
+from windlass.plugin.hostfs.packages import install_hint
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_oci.registries import credentials
 from windlass_oci.registries.checks import CHECK, check_settings
@@ -36,7 +37,7 @@ def _check_system_cas() -> Iterator[Finding]:
     paths = ssl.get_default_verify_paths()
     if not paths.cafile and not (paths.capath and os.listdir(paths.capath)):  # noqa: PTH208 - a string
         detail = "this machine trusts no public CA, so pulls from public registries will fail"
-        yield Finding(Level.WARNING, CHECK, detail, "install the package ca-certificates")
+        yield Finding(Level.WARNING, CHECK, detail, install_hint("ca-certificates"))
 
 
 def _check_logins() -> Iterator[Finding]:

@@ -6,6 +6,7 @@ import pytest
 
 from windlass import ConfigError
 from windlass.clock import SystemClock
+from windlass.plugin.hostfs.packages import install_hint
 from windlass_network.ingress.nginx import LUA_MODULES, Nginx, inspect_build
 
 
@@ -36,5 +37,5 @@ async def test_an_old_nginx_is_not_given_the_log_option(tmp_path):
 
 def test_a_build_without_a_needed_module_is_rejected_with_the_package_to_install(tmp_path):
     program = installed(tmp_path, "1.18.0", "--without-http_browser_module --without-http_geo_module")
-    with pytest.raises(ConfigError, match=r"lacks the modules geo; .*nginx-core"):
+    with pytest.raises(ConfigError, match=f"lacks the modules geo; {install_hint('nginx-core')}"):
         inspect_build(program)

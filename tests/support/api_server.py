@@ -41,14 +41,14 @@ class ApiServer:
 
 
 @asynccontextmanager
-async def serving(data_dir, store="sqlite", config=None):
+async def serving(data_dir, store="sqlite", config=None, clock=None):
     """Yield a ready server, or raise the error with which a real one would exit. Creates a CA if there is none."""
     CertificateAuthority(data_dir / "pki")
     plugins, fatal = PluginManager(load_config(config).plugins, probes_imports=False), []
     plugins.load()
     plugins.check()
     options = ServerOptions(data_dir, store, ("127.0.0.1:6443",), config=config)
-    app = composition.compose(options, plugins, SystemClock(), on_unusable=fatal.append)
+    app = composition.compose(options, plugins, clock or SystemClock(), on_unusable=fatal.append)
     server = ApiServer(app)
 
     async def started():

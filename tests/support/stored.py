@@ -7,12 +7,16 @@ from pathlib import Path
 import orjson
 
 from tests.support.waiting import eventually
+from windlass.store import identity
+from windlass.store.sqlite import SqliteStore
 
 RELEASE = Path(__file__).parents[1] / "fixtures/0.1.0"
 LATER_RELEASE = RELEASE.with_name("2965eb88")
 """The last commit that was released as 0.1.0. Only its SQLite file is kept, because the stores' formats are the same."""
 RELEASE_0_3_0 = RELEASE.with_name("0.3.0")
 """Without the ZooKeeper snapshot, whose format is still that of 0.1.0."""
+RELEASE_0_4_0 = RELEASE.with_name("0.4.0")
+"""Also without that snapshot. It is the first with encrypted Secrets (SQLite file version 2), and with `used.tar.gz`."""
 CREDENTIALS = "windlass:fixture"
 REWRITTEN = (
     "rbac.authorization.k8s.io/clusterrole",
@@ -27,6 +31,14 @@ OWN_ENDPOINTS = ("core/endpoints/default/", "discovery.k8s.io/endpointslices/def
 def unpack(source, target):
     target.parent.mkdir(parents=True, exist_ok=True)
     target.write_bytes(gzip.decompress(source.read_bytes()))
+
+
+async def forget_identity(path):
+    """Let a server with new keys open a store, because the recorded cluster's keys are not kept."""
+    store = SqliteStore(path)
+    await store.start()
+    await identity.reset(store)
+    await store.close()
 
 
 def recorded(store, release=RELEASE):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[3]
 INSTALLED = ROOT / "build/reference"
-PREVIOUS_RELEASE = "35ab9448"
+PREVIOUS_RELEASE = "dffb7d60"
 
 
 def previous_windlass(outside, release=PREVIOUS_RELEASE):

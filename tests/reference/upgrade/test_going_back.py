@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.reference.upgrade.programs import previous_windlass
+from tests.reference.upgrade.programs import PREVIOUS_RELEASE, previous_windlass
 from tests.reference.upgrade.test_rolling_upgrade import CURRENT, SECONDS, Cluster
 from tests.support.manual import script_of, sections
 from tests.support.waiting import wait_until
@@ -14,6 +14,7 @@ from windlass_cluster.images.busybox import IMAGE, busybox_archive
 pytestmark = [pytest.mark.root, pytest.mark.busybox, pytest.mark.nginx]
 WORKLOADS = Path(__file__).with_name("going_back.yaml")
 OPTIONS = ("--runtime", "process", "--node-name", "node1", "--node-ip", "198.18.78.1", "--ingress")
+RELEASE_0_3_0 = "35ab9448"
 RELEASES_0_1_0 = ("2965eb88", "c9a3323")
 
 
@@ -41,8 +42,10 @@ def start(cluster, program):
     assert page(cluster) == ["started"]
 
 
-def test_the_previous_release_runs_on_the_same_data(cluster, outside, tmp_path):
-    previous, program = previous_windlass(outside), CURRENT
+@pytest.mark.parametrize("release", [PREVIOUS_RELEASE, RELEASE_0_3_0])
+def test_the_previous_release_runs_on_the_same_data(cluster, outside, release, tmp_path):
+    previous = previous_windlass(outside, release)
+    program = CURRENT
     try:
         start(cluster, program)
         (tmp_path / "image.tar").write_bytes(busybox_archive())
@@ -53,7 +56,7 @@ def test_the_previous_release_runs_on_the_same_data(cluster, outside, tmp_path):
             command, *arguments = shlex.split(line, comments=True)
             if command.endswith("/pip"):
                 program = (previous,)
-            else:
+            elif arguments[0] != "encrypt-secrets" or release == RELEASE_0_3_0:
                 cluster.run(*program, *arguments)
         assert cluster.program_of("apiserver").parent == previous.parent
         assert page(cluster) == ["started", "started"]

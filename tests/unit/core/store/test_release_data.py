@@ -7,34 +7,27 @@ import pytest
 from tests.support import stored
 from tests.support.api_server import serving
 from windlass.cli.local.datadir import DataDir
-from windlass.store import identity
 from windlass.store.backup.files import open_backup
 from windlass.store.backup.transfer import restore
 from windlass.store.sqlite import SqliteStore
 from windlass_cluster.cluster import Cluster
 
-COMPLETE = [stored.RELEASE, stored.RELEASE_0_3_0]
-
-
-async def forget_identity(path):
-    """Let a server with new keys open a store, because the recorded cluster's keys are not kept."""
-    store = SqliteStore(path)
-    await store.start()
-    await identity.reset(store)
-    await store.close()
+COMPLETE = [stored.RELEASE, stored.RELEASE_0_3_0, stored.RELEASE_0_4_0]
 
 
 @pytest.mark.parametrize("release", [*COMPLETE, stored.LATER_RELEASE], ids=lambda path: path.name)
 async def test_sqlite_file(tmp_path, release):
     path = tmp_path / "state.db"
     stored.unpack(release / "state.db.gz", path)
+    if (release / "state.key").exists():
+        shutil.copy(release / "state.key", tmp_path)
     before, store = path.read_bytes(), SqliteStore(path)
     await store.start()
     items = (await store.list("")).items
     await store.close()
     assert stored.fingerprints(items) == stored.recorded("sqlite", release)
     assert path.read_bytes() == before
-    await forget_identity(path)
+    await stored.forget_identity(path)
     async with serving(tmp_path) as server:
         await stored.check_served(server, items)
 

@@ -16,7 +16,7 @@ FAST_TESTS := $(PYTEST) --numprocesses=$(JOBS) tests/unit tests/meta
 .PHONY: up down setup check check-style check-types run-tests test test-long test-fast test-integration test-e2e test-apps test-reference test-reference-node test-vm bench docs
 up:
 	@.ci/setup up
-	@$(BIN)/windlass up $(if $(STORE),--store '$(STORE)')
+	@$(BIN)/windlass up --allow-unisolated $(if $(STORE),--store '$(STORE)')
 	@status=0; $(BIN)/windlass hello || status=$$?; $(BIN)/windlass doctor && exit $$status
 
 down:

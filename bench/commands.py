@@ -24,6 +24,7 @@ from servers import ROUNDS, clean_up_on_sigterm
 from tests.reference.node.images import BUSYBOX
 from tests.reference.node.nodes import import_images
 from tests.support.cluster import Cluster
+from windlass.plugin.hostfs.privileges import Ability, can, lacking
 from windlass.testing.netns import private_network
 
 PODS = 20
@@ -126,8 +127,8 @@ def main():
     parser.add_argument("--against", type=Path, help="also measure another checkout of Windlass, which needs a .venv")
     parser.add_argument("words", nargs="*", help="measure only the commands that begin with one of these")
     options = parser.parse_args()
-    if os.geteuid() != 0:
-        raise SystemExit("this benchmark needs root")
+    if not can(Ability.NODE):
+        raise SystemExit(f"this benchmark needs {lacking(Ability.NODE)}")
     programs = {
         "kubectl": control_planes.find_program("kubectl"),
         "Windlass": Path(sys.executable).with_name("windlass"),

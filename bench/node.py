@@ -46,6 +46,7 @@ from tests.reference.node.nodes import KUBERNETES, RUNTIMES, node
 from tests.reference.servers import _program
 from windlass.client.kubeconfig import load_kubeconfig
 from windlass.client.transport import HttpRequest
+from windlass.plugin.hostfs.privileges import Ability, can, lacking
 
 PODS, JOBS = "/api/v1/namespaces/default/pods", "/apis/batch/v1/namespaces/default/jobs"
 EVENTS = "/api/v1/namespaces/default/events"
@@ -278,8 +279,8 @@ def main():
         parser.error("--side and --rounds need --peers, and --node cannot be combined with it")
     if options.rounds is not None and options.rounds < 1:
         parser.error("--rounds must be at least 1")
-    if os.geteuid() != 0:
-        raise SystemExit("this benchmark needs root")
+    if not can(Ability.NODE):
+        raise SystemExit(f"this benchmark needs {lacking(Ability.NODE)}")
     clean_up_on_sigterm()
     if options.peers:
         compare_with_peers(options.side or SIDES, options.rounds or 1, options.verbose)

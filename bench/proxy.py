@@ -15,6 +15,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ServiceState
 from windlass_network.nftables.driver import NftablesProxy
 
@@ -176,8 +177,8 @@ def iptables(count: int) -> None:
 
 def main() -> int:
     """Enter a namespace of our own, then measure."""
-    if os.geteuid() != 0 or shutil.which("nft") is None:
-        print("needs root and nft")
+    if not can(Ability.NODE) or shutil.which("nft") is None:
+        print("needs a node's privileges and nft")
         return 0
     if "--inside" not in sys.argv:
         return subprocess.run(["unshare", "--net", sys.executable, __file__, "--inside"], check=False).returncode

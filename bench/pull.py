@@ -31,6 +31,7 @@ from tests.support.cluster import Cluster
 from tests.support.registries import PASSWORD, USER, docker_registry, sha256
 from tests.support.saved_images import ARCHITECTURE
 from tests.support.waiting import wait_until
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.testing.dockerd import busybox_layer
 from windlass.testing.netns import private_network
 from windlass.testing.ports import free_port
@@ -151,8 +152,8 @@ def compare(top, registry, image):
 
 
 def main():
-    if os.geteuid() or not all(map(shutil.which, ("containerd", "ctr", "docker-registry", "busybox"))):
-        print("skipped: needs root, containerd, docker-registry and a static busybox")
+    if not can(Ability.NODE) or not all(map(shutil.which, ("containerd", "ctr", "docker-registry", "busybox"))):
+        print("skipped: needs a node's privileges, containerd, docker-registry and a static busybox")
         return
     with private_network(), tempfile.TemporaryDirectory() as top, docker_registry(Path(top, "registry")) as registry:
         for name in sys.argv[1:] or LAYER_MB:

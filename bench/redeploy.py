@@ -27,6 +27,7 @@ sys.path.append(str(ROOT))  # the cluster is in `tests`
 
 from tests.support.cluster import Cluster  # noqa: E402
 from tests.support.python_images import write_files  # noqa: E402
+from windlass.plugin.hostfs.privileges import Ability, can  # noqa: E402
 from windlass.testing.dockerd import PrivateDockerd  # noqa: E402
 from windlass.testing.netns import private_network  # noqa: E402
 from windlass.testing.ports import free_port  # noqa: E402
@@ -156,8 +157,8 @@ def compare(top, runtime, daemon):
 
 
 def main():
-    if os.geteuid() or not (COMPOSE and shutil.which("dockerd") and ROOT_FILES.exists()):
-        print("skipped: needs root, dockerd, docker-compose and `make build/apps/root.tar`")
+    if not can(Ability.NODE) or not (COMPOSE and shutil.which("dockerd") and ROOT_FILES.exists()):
+        print("skipped: needs a node's privileges, dockerd, docker-compose and `make build/apps/root.tar`")
         return
     for runtime in sys.argv[1:] or ("docker", "process"):
         with (

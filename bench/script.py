@@ -18,6 +18,7 @@ from pathlib import Path
 from redeploy import BASE_IMAGE, DOCKERFILE, ROOT_FILES, environment_in, running_cluster
 
 from tests.support.python_images import write_files
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.testing.dockerd import PrivateDockerd
 from windlass.testing.netns import private_network
 
@@ -75,8 +76,8 @@ def compare(top, daemon):
 
 
 def main():
-    if os.geteuid() or not (shutil.which("dockerd") and ROOT_FILES.exists()):
-        print("skipped: needs root, dockerd and `make build/apps/root.tar`")
+    if not can(Ability.NODE) or not (shutil.which("dockerd") and ROOT_FILES.exists()):
+        print("skipped: needs a node's privileges, dockerd and `make build/apps/root.tar`")
         return
     with (
         private_network(),

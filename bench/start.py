@@ -26,6 +26,7 @@ from servers import cpu_seconds, free_port, memory_kib
 
 from windlass.cli.local.api import admin_context
 from windlass.cli.local.datadir import DataDir
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.testing.dockerd import PrivateDockerd
 
 REPLICAS = int(os.environ.get("BENCH_PODS", "50"))
@@ -181,8 +182,8 @@ def report(name: str, results: Results) -> float:
 
 def main() -> None:
     """Measure all in turns on one daemon."""
-    if os.geteuid() != 0 or shutil.which("dockerd") is None:
-        sys.exit("root and dockerd are needed")
+    if not can(Ability.NODE) or shutil.which("dockerd") is None:
+        sys.exit("a node's privileges and dockerd are needed")
     ours, bare = Results(), Results()
     with PrivateDockerd.temporary() as daemon:
         daemon.import_busybox()

@@ -19,6 +19,7 @@ import network
 
 from tests.support.containers import main_processes, marked_command
 from tests.support.sites import Servers, shell, simulated_internet
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.testing.netns import private_network
 
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "21"))
@@ -87,8 +88,8 @@ def compare(net, root):
 
 
 def main():
-    if os.geteuid() or not shutil.which("wg"):
-        print("skipped: needs root and wg")
+    if not can(Ability.NODE) or not shutil.which("wg"):
+        print("skipped: needs a node's privileges and wg")
         return
     with (
         private_network(),

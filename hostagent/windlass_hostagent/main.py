@@ -20,6 +20,7 @@ from windlass.gc_tuning import release_memory_periodically, use_one_heap
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.devices import DeviceBroker
 from windlass.plugin.interfaces.dns import DnsDriver
 from windlass.plugin.interfaces.network import NetworkDriver
@@ -162,7 +163,7 @@ def build_runtime(config: AgentConfig, node_name: str, manager: PluginManager) -
 
 def build_network(config: AgentConfig, node_name: str, manager: PluginManager) -> NetworkDriver | None:
     """Build the network driver; None if it is disabled or cannot work. Raises ConfigError and PluginError."""
-    if not _has_network(config) or os.geteuid() != 0:
+    if not _has_network(config) or not can(Ability.POD_NETWORK):
         return None
     services = {"node_name": node_name, "state_dir": str(config.data_dir / "network")}
     network: NetworkDriver = manager.driver(hookspecs.register_network_drivers, config.network, services)
@@ -178,7 +179,7 @@ def with_replacements(config: AgentConfig, plugins: PluginManager) -> AgentConfi
     """Resolve `auto` to a third party's proxy or policy driver that has taken the place of `nftables`."""
 
     def resolve(name: str, hook: DriverHook) -> str:
-        if name != "auto" or not _has_network(config) or os.geteuid() != 0:
+        if name != "auto" or not _has_network(config) or not can(Ability.POD_NETWORK):
             return name
         drivers = plugins.drivers(hook)
         others = (other for other, owned in drivers.items() if plugins.records[owned.owner].is_third_party)
@@ -201,7 +202,7 @@ def build_policies(config: AgentConfig, node_name: str, manager: PluginManager) 
     """Build the NetworkPolicy driver; None if it is disabled or cannot work. Raises ConfigError and PluginError."""
     name = config.network_policies
     if name == "auto":
-        name = choose_policies() if os.geteuid() == 0 and _has_network(config) else "none"
+        name = choose_policies() if can(Ability.POD_NETWORK) and _has_network(config) else "none"
     return _build_chosen(hookspecs.register_policy_drivers, name, config, node_name, manager)
 
 
@@ -275,7 +276,8 @@ def maintenance_settings(config: AgentConfig) -> MaintenanceSettings:
 
 def log_root(plugins: PluginManager) -> str:
     """Return the directory for `pods` and `containers`, empty if disabled. By default only root writes to /var/log."""
-    default = os.environ.get("WINDLASS_LOG_ROOT", "/var/log" if os.geteuid() == 0 else "")
+    uses_system_logs = os.geteuid() == 0 and os.access("/var/log", os.W_OK)
+    default = os.environ.get("WINDLASS_LOG_ROOT", "/var/log" if uses_system_logs else "")
     return str(plugins.section(PLUGIN).get("log_root", default))
 
 

@@ -31,7 +31,7 @@ def lacks_root() -> str:
 
 
 def lacks_private_network() -> str:
-    return lacks(Ability.POD_NETWORK) or _lacks_ip()
+    return lacks(Ability.POD_NETWORK | Ability.SYSCTLS) or _lacks_ip()
 
 
 def _lacks_ip() -> str:

@@ -10,6 +10,8 @@ from pathlib import Path
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.poly1305 import Poly1305
 
+from windlass.plugin.hostfs.privileges import Ability, can
+
 PASSWORD = "correct horse"
 
 
@@ -48,7 +50,7 @@ def fill(directory: Path) -> Path:
     (directory / "hard").hardlink_to(directory / "sub/file")
     (directory / "soft").symlink_to("/nowhere")
     for path, mode in ((directory / "sub/file", 0o4640), (directory, 0o2750)):
-        if os.geteuid() == 0:
+        if can(Ability.CHOWN):
             os.chown(path, 1234, 5678)
         os.setxattr(path, "user.note", b"\0kept")
         path.chmod(mode)

@@ -58,7 +58,7 @@ class NetworkNamespaces:
         holder = subprocess.Popen(["unshare", "--net", "sh", "-c", program], stdout=subprocess.PIPE)  # noqa: S603, S607
         self._holders.append(holder)
         if holder.stdout is None or holder.stdout.readline() != b"in\n":
-            raise OSError("cannot create a network namespace; this requires root")
+            raise OSError("cannot create a network namespace; this requires CAP_SYS_ADMIN")
         return f"/proc/{holder.pid}/ns/net"
 
     def close(self) -> None:

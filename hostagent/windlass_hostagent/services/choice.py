@@ -1,12 +1,12 @@
 """Chooses the Service proxy and the NetworkPolicy driver for `auto`, and reports what a fallback costs."""
 
-import os
 import shutil
 import subprocess
 
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.packages import install_hint
+from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 
 NFT_SECONDS = 120
@@ -47,10 +47,11 @@ def choose_policies() -> str:
 
 def fallbacks(*, proxy: str, policies: str) -> list[Degradation]:
     """Return the degraded states that `auto` leads to on this host. An explicit choice is not a degraded state."""
-    if os.geteuid() != 0:
+    missing = lacking(Ability.POD_NETWORK)
+    if missing:
         message = (
-            "The agent does not run as root, so pods have no network of their own, cluster IPs do not work and "
-            "NetworkPolicies are not enforced. Run Windlass as root."
+            f"Without {missing}, pods have no network of their own, cluster IPs and DNS do not work and "
+            f"NetworkPolicies are not enforced. For a pod network, {remedy()}."
         )
         return [Degradation(DegradedCondition.NETWORK, "NotRoot", message)]
     effects = []

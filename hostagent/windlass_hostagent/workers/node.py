@@ -115,7 +115,7 @@ class AgentNode:
         if running and not self._context.features.of().freezing:
             raise RuntimeDriverError(
                 f"the runtime {runtime_name} cannot pause containers on node {self.name}: "
-                "that needs root, and a runtime with the feature `freezing`"
+                "that needs writable cgroups, and a runtime with the feature `freezing`"
             )
         return [freezer_file(container) for container in running]
 

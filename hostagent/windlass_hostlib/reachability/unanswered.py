@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from contextlib import closing
 from itertools import islice
 
+from windlass.plugin.hostfs.privileges import Ability, can
+
 MAX_ENTRIES = 512
 """Per dump. A peer that gets much of the traffic also has many of the entries."""
 BUFFER_BYTES = 32_768
@@ -32,7 +34,7 @@ DIAG_REQUEST, DIAG_DESTINATION = struct.Struct("=BBxxI48x"), 24
 def unanswered_addresses() -> set[str]:
     """Return the destinations of connections that have had no response. Raises OSError."""
     found = {*_connecting(socket.AF_INET), *_connecting(socket.AF_INET6)}
-    return found.union(_translated()) if os.geteuid() == 0 else found
+    return found.union(_translated()) if can(Ability.NETWORK) else found
 
 
 def _connecting(family: int) -> Iterator[str]:

@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from windlass import RuntimeDriverError
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.runtime import ContainerResources, SandboxConfig
 from windlass_runtime import pod_cgroups
 from windlass_runtime.linux import cgroups
@@ -22,10 +23,12 @@ class PodLimits:
         self._systemd = systemd
         self._slices = slices
         self._files = pod_cgroups.PodCgroups()
+        # systemd authorizes a caller by its user ID.
+        self.is_permitted = can(Ability.CGROUPS) or (systemd and os.geteuid() == 0)
 
     def parent_of(self, config: SandboxConfig) -> str:
-        """Return a sandbox's cgroup: a path, or a slice's name. Only root can manage one; containers have their own limits too."""
-        if os.geteuid() != 0 and not config.resources.pids_limit:
+        """Return a sandbox's cgroup: a path, or a slice's name. It is '' without permission; containers have their own limits too."""
+        if not self.is_permitted and not config.resources.pids_limit:
             return ""
         return pod_cgroups.docker_parent(config.cgroup_parent, systemd=self._systemd)
 
@@ -65,7 +68,7 @@ class PodLimits:
 
     async def set_weights(self, cpu_millis: Mapping[str, int]) -> None:
         """Set the CPU weights of the cgroups above the pods' cgroups. Raises RuntimeDriverError."""
-        if os.geteuid() != 0:
+        if not self.is_permitted:
             return
         weights = {pod_cgroups.docker_parent(path, systemd=self._systemd): one for path, one in cpu_millis.items()}
         if self._systemd:
@@ -90,7 +93,7 @@ class PodLimits:
 
     async def teardown(self) -> None:
         """Stop the slices above the pods' slices. Raises RuntimeDriverError."""
-        if self._systemd and os.geteuid() == 0:
+        if self._systemd and self.is_permitted:
             try:
                 await self._slices.stop_parents()
             except NoSystemBusError as error:

@@ -1,11 +1,11 @@
 """The configMap, secret, downwardAPI and projected drivers: API data as atomically updated files."""
 
 import asyncio
-import os
 from abc import ABC, abstractmethod
 
 from windlass import ApiError, ObjView, VolumeDriverError
 from windlass.plugin.hostfs import trees
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.volume import Published, PublishRequest, VolumeAccess
 from windlass_storage import atomic_writer
 from windlass_storage.atomic_writer import FileContent
@@ -157,7 +157,7 @@ async def token_file(
         )
     except ApiError as error:
         raise VolumeDriverError(f"failed to fetch token: {error}") from error
-    owner = common_user(request.pod) if os.geteuid() == 0 else None
+    owner = common_user(request.pod) if can(Ability.CHOWN) else None
     if owner is not None or request.fs_group is not None:
         mode = PRIVATE_TOKEN_MODE
     return {source["path"]: FileContent(token.encode(), mode, owner)}, wait

@@ -9,6 +9,7 @@ from pathlib import Path
 from windlass import Obj, VolumeDriverError
 from windlass.objects import int_value
 from windlass.plugin.hostfs import mounts, trees
+from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.volume import CreateVolumeRequest, Published, PublishRequest, VolumeUsage
 
@@ -60,7 +61,7 @@ async def publish(request: PublishRequest, directory: str, *, readonly: bool = F
 
 def _publish(directory: str, target: Path, group: int | None, on_mismatch: bool) -> None:  # noqa: FBT001 - see in_own_thread
     if not mounts.can_mount():
-        raise VolumeDriverError("cannot mount persistent volumes: run the host agent as root")
+        raise VolumeDriverError(f"cannot mount persistent volumes without {lacking(Ability.MOUNT)}: {remedy()}")
     if mounts.mounted_kind(str(target)):
         return
     if group is not None:

@@ -8,6 +8,7 @@ from typing import Any
 from windlass import Obj, VolumeDriverError
 from windlass.objects import int_value
 from windlass.plugin.hostfs import mounts
+from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass.plugin.interfaces.volume import Published, PublishRequest, VolumeAccess, VolumeUsage
 from windlass_storage.binding import driver_errors, file_system_usage
 from windlass_storage.ephemeral import EphemeralDriver, make_directory
@@ -27,7 +28,9 @@ class EmptyDirDriver(EphemeralDriver):
         limit = int_value(str(source["sizeLimit"])) if source.get("sizeLimit") else 0
         in_memory = medium == "Memory"
         if in_memory and not mounts.can_mount():
-            raise VolumeDriverError("emptyDir: cannot mount medium Memory: run the host agent as root")
+            raise VolumeDriverError(
+                f"emptyDir: cannot mount medium Memory without {lacking(Ability.MOUNT)}: {remedy()}"
+            )
         size = memory_size(request.pod, limit, access.memory_bytes) if in_memory else 0
         with driver_errors():
             await asyncio.to_thread(

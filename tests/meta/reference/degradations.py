@@ -14,7 +14,8 @@ MEANINGS = {
     "NftablesUnavailable": "`nft` is missing or unusable. Services use a slower proxy, and NetworkPolicies are not enforced.",
     "NoEncryption": "WireGuard does not work on this node.",
     "NoNftablesRules": "The bridge's nftables table could not be created. Pods cannot reach addresses outside the cluster.",
-    "NotRoot": "The node does not run as root, so its pods have no network of their own, no Services and no cluster DNS.",
+    "NotRoot": "The node lacks [privileges](clusters.md#privileges), so its pods have no network of their own, "
+    "no Services and no cluster DNS.",
     "PoliciesNotEnforced": "The node cannot apply NetworkPolicies.",
     "RangeOverlap": "The range of the pods or the Services overlaps a network of the host. The host's network has priority.",
     "ServicesNotApplied": "The node repeatedly fails to apply changes of Services.",

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from windlass.libc import checked, libc
+from windlass.plugin.hostfs.privileges import Ability, can
 
 MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND = 1, 2, 4, 8, 32, 4096
 UMOUNT_NOFOLLOW = 8
@@ -24,7 +25,7 @@ class MountPoint:
 
 def can_mount() -> bool:
     """Return whether this process is permitted to mount."""
-    return os.geteuid() == 0
+    return can(Ability.MOUNT)
 
 
 def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = "") -> None:

@@ -32,6 +32,7 @@ _CLONE_NEWNET = 0x40000000
 _INVALID_CLONE_FLAG = 1
 _CGROUP_ROOT = Path("/sys/fs/cgroup")
 _FORWARDING = Path("/proc/sys/net/ipv4/ip_forward")
+_ADVERTISEMENTS = Path("/proc/sys/net/ipv6/conf/default/accept_ra")
 _UID_MAP = Path("/proc/self/uid_map")
 
 
@@ -44,11 +45,12 @@ class Ability(Flag):
     - `TRACE`: open the namespaces and files of any process.
     - `CGROUPS`: create cgroups.
     - `SYSCTLS`: change the network's sysctls.
+    - `FORWARDING`: set the sysctls of a router, unless they already have those values.
     - `CHOWN`: give files to other users, and still change them.
     - `SWITCH_USER`: run as another user.
     - `CHROOT`: change the root directory.
 
-    `CONTAINERS` is what isolating a container takes, `POD_NETWORK` what connecting a pod takes, and `NODE` both.
+    `CONTAINERS` is what isolating a container takes, `POD_NETWORK` what connecting a pod takes, and `NODE` all that a node uses.
     """
 
     MOUNT = auto()
@@ -57,13 +59,14 @@ class Ability(Flag):
     TRACE = auto()
     CGROUPS = auto()
     SYSCTLS = auto()
+    FORWARDING = auto()
     CHOWN = auto()
     SWITCH_USER = auto()
     CHROOT = auto()
 
     CONTAINERS = MOUNT | NAMESPACES | NETWORK | TRACE | CGROUPS | CHOWN | SWITCH_USER
-    POD_NETWORK = NAMESPACES | NETWORK | SYSCTLS
-    NODE = CONTAINERS | POD_NETWORK
+    POD_NETWORK = NAMESPACES | NETWORK | FORWARDING
+    NODE = CONTAINERS | POD_NETWORK | SYSCTLS
 
 
 def can(abilities: Ability) -> bool:
@@ -150,14 +153,27 @@ def _probe_sysctls() -> str:
     return "" if _is_writable(_FORWARDING) else "a writable /proc/sys"
 
 
+def _probe_forwarding() -> str:
+    # A container's /proc/sys is read-only, but `docker run --sysctl` can set the values.
+    if _read(_FORWARDING) == "1" and _read(_ADVERTISEMENTS) in ("", "0"):
+        return ""
+    return _probe_sysctls()
+
+
+def _read(path: Path) -> str:
+    try:
+        return path.read_text().strip()
+    except OSError:
+        return ""
+
+
 def _is_writable(path: Path) -> bool:
     return os.access(path, os.W_OK, effective_ids=True)
 
 
 def _probe_other_users() -> str:
-    try:
-        ranges = _UID_MAP.read_text().splitlines()
-    except OSError:  # no /proc, or a kernel without user namespaces
+    ranges = _read(_UID_MAP).splitlines()
+    if not ranges:  # no /proc, or a kernel without user namespaces
         return ""
     mapped = sum(int(line.split()[2]) for line in ranges)
     return "" if mapped > 1 else "a user namespace with more than one user ID"
@@ -174,6 +190,7 @@ _REQUIREMENTS: dict[Ability, tuple[tuple[str, ...], Callable[[], str]]] = {
     Ability.TRACE: (("CAP_SYS_PTRACE",), _no_probe),
     Ability.CGROUPS: ((), _probe_cgroups),
     Ability.SYSCTLS: ((), _probe_sysctls),
+    Ability.FORWARDING: ((), _probe_forwarding),
     Ability.CHOWN: (("CAP_CHOWN", "CAP_FOWNER", "CAP_DAC_OVERRIDE"), _probe_other_users),
     Ability.SWITCH_USER: (("CAP_SETUID", "CAP_SETGID"), _probe_other_users),
     Ability.CHROOT: (("CAP_SYS_CHROOT",), _no_probe),

@@ -1,12 +1,12 @@
 """Runs the runtime conformance suite. chroot and overlayfs require root."""
 
 import asyncio
-import os
 import shutil
 
 import pytest
 from windlass_chroot_runtime.driver import ChrootDriver
 
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.runtime import ContainerState
 from windlass.testing.conformance.runtime import RuntimeConformance
 
@@ -14,7 +14,10 @@ BUSYBOX = shutil.which("busybox")
 COMMANDS = ("sh", "sleep", "echo", "cat", "true", "kill", "busybox", "id")
 
 
-@pytest.mark.skipif(os.geteuid() != 0 or not BUSYBOX, reason="needs root and a static busybox")
+@pytest.mark.skipif(
+    not can(Ability.CHROOT | Ability.CONTAINERS) or not BUSYBOX,
+    reason="needs a node's privileges and a static busybox",
+)
 class TestChroot(RuntimeConformance):
     isolates = False
     has_terminals = False

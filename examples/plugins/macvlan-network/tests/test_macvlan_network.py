@@ -1,16 +1,16 @@
 """Runs the network conformance suite in a private network namespace. Requires root."""
 
-import os
 import subprocess
 
 import pytest
 from windlass_macvlan_network.plugin import FORWARDING, MacvlanDriver
 
 from windlass import NetworkDriverError, NodeContext, NodeNetworkConfig
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.testing.conformance.network import NetworkConformance
 from windlass.testing.netns import private_network
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
+pytestmark = pytest.mark.skipif(not can(Ability.NODE), reason="needs the privileges of a node")
 
 
 def output_of(*command):

@@ -1,17 +1,17 @@
 """Runs the volume and provisioner conformance suites. Mounting requires root."""
 
-import os
 import sqlite3
 
 import pytest
 from windlass_sqlite_volumes.driver import SqliteVolumes
 
 from windlass import VolumeAccess
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.volume import CreateVolumeRequest
 from windlass.testing.conformance.provisioner import ProvisionerConformance, persistent_volume_of
 from windlass.testing.conformance.volume import VolumeConformance
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting needs root")
+pytestmark = pytest.mark.skipif(not can(Ability.MOUNT | Ability.CHOWN), reason="needs permission to mount")
 
 
 @pytest.fixture

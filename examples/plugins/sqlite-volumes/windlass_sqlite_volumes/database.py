@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
+from windlass.plugin.hostfs.privileges import Ability, can
+
 SCHEMA = """
 create table if not exists volumes (name text primary key, capacity integer not null);
 create table if not exists files (
@@ -50,10 +52,11 @@ class VolumeDatabase:
     def restore(self, name: str, directory: Path) -> None:
         """Write a volume's files into an empty directory."""
         rows = "select path, mode, uid, gid, content from files where volume = ? order by path"
+        keeps_owners = can(Ability.CHOWN)
         with self._opened() as connection:
             for path, mode, uid, gid, content in connection.execute(rows, (name,)):
                 _write(directory / path, mode, content)
-                if os.geteuid() == 0:
+                if keeps_owners:
                     os.lchown(directory / path, uid, gid)
 
     def save(self, name: str, directory: Path) -> None:

@@ -20,6 +20,7 @@ from pathlib import Path, PurePosixPath
 
 from windlass import VolumeDriverError
 from windlass.plugin.hostfs import beneath
+from windlass.plugin.hostfs.privileges import Ability, can
 
 RECORD, UNFINISHED = ".windlass-unpacked", ".windlass-unfinished"
 MAX_BYTES = 256 << 20
@@ -146,7 +147,7 @@ def _write(volume: str, member: tarfile.TarInfo, content: bytes, *, has_new_mode
 
 def _finish(descriptor: int, owner: tuple[int, int], mode: int) -> None:
     try:
-        if os.geteuid() == 0:
+        if can(Ability.CHOWN):
             os.fchown(descriptor, *owner)
         os.fchmod(descriptor, mode & MODE_BITS)
         os.fsync(descriptor)

@@ -1,13 +1,13 @@
 """Reject a value of `--api-address` that cannot work, or that would take an address from another machine."""
 
 import ipaddress
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
 from windlass.cli.local.cluster import LOOPBACK
 from windlass.config import load_config
 from windlass.errors import ConfigError
+from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass_api.certificates.api_hosts import addresses_of
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
@@ -26,8 +26,11 @@ def check_possible(cluster: Cluster, address: str) -> None:
         return
     if cluster.nodes or cluster.address == LOOPBACK:
         raise ConfigError("--api-address needs --node-ip with this machine's IPv4 address in the LAN, and no --nodes")
-    if not cluster.has_pod_network or os.geteuid() != 0:
-        raise ConfigError("--api-address needs a host agent that runs as root, with a real runtime and a pod network")
+    if not cluster.has_pod_network:
+        raise ConfigError("--api-address needs a host agent with a real runtime and a pod network")
+    missing = lacking(Ability.POD_NETWORK)
+    if missing:
+        raise ConfigError(f"--api-address needs {missing}; {remedy()}")
     if problem := next(_conflicts_with_options(cluster, address), ""):
         raise ConfigError(f"--api-address {address} {problem}; {ADVICE}")
 

@@ -3,7 +3,6 @@
 import asyncio
 import ipaddress
 import json
-import os
 import signal
 import sys
 from collections.abc import Collection, Iterator, Sequence
@@ -20,6 +19,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.client import Client, load_kubeconfig
 from windlass.errors import WindlassError
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.api import Api, read_nodes
 from windlass_cluster.cluster import Cluster
@@ -121,10 +121,15 @@ def _machine(
 ) -> Iterator[Finding]:
     yield check_distribution()
     yield host.check_kernel()
+    yield from host.check_privileges()
     yield host.check_cgroups()
-    yield network.check_nftables()
-    yield network.check_firewall()
-    yield network.check_ranges(cluster, _own_addresses(cluster, nodes))
+    if cluster is None or can(Ability.POD_NETWORK):
+        yield network.check_nftables()
+        yield network.check_firewall()
+        yield network.check_ranges(cluster, _own_addresses(cluster, nodes))
+    else:
+        for check in ("nftables", "firewall", "ranges"):
+            yield Finding(Level.SKIPPED, check, "pods have no network in this cluster")
     yield network.check_ports(cluster, running)
     yield network.check_dns()
     yield host.check_disk(data_dir.root)
@@ -154,7 +159,7 @@ def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Itera
         yield Finding(Level.WARNING, "degraded", message)
     if cluster.joined:
         yield Finding(Level.SKIPPED, "pods", "run `windlass doctor` on the control plane's machine to test pods")
-    elif not cluster.has_pod_network or os.geteuid() != 0:
+    elif not cluster.has_pod_network or not can(Ability.POD_NETWORK) or degradations.is_unisolated(cluster, nodes):
         yield Finding(Level.SKIPPED, "pods", "pods have no network in this cluster")
     elif names := usable_nodes(nodes):
         yield from _pods(cluster, data_dir, names[:MAX_PROBED_NODES])

@@ -99,6 +99,11 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
     "or a plugin's SCHEME://...",
 )
 @runtime_option
+@click.option(
+    "--allow-unisolated",
+    is_flag=True,
+    help="If --runtime auto lacks the privileges for containers, run pods as plain processes instead of simulating them.",
+)
 @click.option("--network", default="bridge", show_default=True, help="Name of an installed network driver, or none.")
 @click.option("--port", default=6443, show_default=True, type=click.IntRange(1, 65535), help="Port of the API server.")
 @node_name_option
@@ -293,7 +298,11 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
 def _choose_runtime(options: dict[str, Any], drivers: Drivers, *, remembered: bool) -> str:
     """Return the agents' runtime, or '' if the configuration loads no host agent. Raises ConfigError."""
     if has_host_agent(drivers.plugins):
-        return drivers.choose_runtime(options["runtime"])
+        runtime = drivers.choose_runtime(options["runtime"], has_pod_network=options["network"] != "none")
+        falls_back = options["runtime"] == AUTO and runtime == "hollow"
+        if falls_back and options["allow_unisolated"] and "runtimes/process" in drivers.runtimes:
+            return "process"
+        return runtime
     if options["nodes"] or options["ingress"] or (options["runtime"] != AUTO and not remembered):
         raise ConfigError(
             f"--runtime, --nodes and --ingress need the plugin {AGENT}, which the configuration does not load"

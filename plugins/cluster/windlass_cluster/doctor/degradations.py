@@ -1,6 +1,5 @@
 """What a running cluster cannot do on this machine, with the consequence and the fix."""
 
-import os
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
@@ -9,6 +8,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.preflight import is_local_address, is_loopback
 from windlass.files import write_atomically
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass_cluster.api import read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.encryption.host import advice
@@ -56,13 +56,20 @@ def of_options(cluster: Cluster, data_dir: DataDir) -> Iterator[str]:
         yield note.read_text()
     if not cluster.has_pod_network or cluster.nodes:
         return
-    if os.geteuid() != 0:
-        yield "without root, pods have no network, and Services and DNS do not work. Run `windlass up` as root"
-    elif is_loopback(cluster.node_ip):
+    if is_loopback(cluster.node_ip) and can(Ability.POD_NETWORK):  # the Node reports a missing network
         yield (
             f"the Node address is {cluster.node_ip}, so pods cannot reach the API server. "
             "Run `windlass down` and `windlass up --node-ip auto`"
         )
+
+
+def is_unisolated(cluster: Cluster, nodes: Sequence[Obj]) -> bool:
+    """Return whether this machine's Node reports that its pods are plain processes."""
+    for node in nodes:
+        if node["metadata"]["name"] == cluster.node_name:
+            conditions = node.get("status", {}).get("conditions", ())
+            return any("NotIsolated" in condition.get("reason", "").split(",") for condition in conditions)
+    return False
 
 
 def of_nodes(nodes: Sequence[Obj]) -> Iterator[str]:

@@ -8,6 +8,7 @@ import subprocess
 from pathlib import Path
 
 from windlass.plugin.hostfs.packages import package_manager
+from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.hosts.host_network import find_program
 
@@ -57,6 +58,14 @@ def check_kernel() -> Finding:
         fix = f"install the kernel's full set of modules{example}"
         return Finding(Level.WARNING, "kernel", f"Linux {release} lacks the modules {', '.join(missing)}", fix)
     return Finding(Level.OK, "kernel", f"Linux {release}")
+
+
+def check_privileges() -> list[Finding]:
+    """Report the privileges of a node that this process lacks, if any."""
+    missing = lacking(Ability.NODE)
+    if not missing:
+        return []
+    return [Finding(Level.WARNING, "privileges", f"a node with all features needs {missing}", remedy())]
 
 
 def check_cgroups(root: Path = CGROUP_ROOT) -> Finding:

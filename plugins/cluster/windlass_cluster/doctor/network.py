@@ -1,12 +1,12 @@
 """Checks of the machine's network: nftables, firewall, address ranges, ports and DNS. They change nothing."""
 
-import os
 from collections.abc import Collection
 
 from windlass.cli.local.cluster import LOOPBACK, SERVICE_CIDR
 from windlass.cli.local.preflight import is_port_free
 from windlass.errors import ConfigError
 from windlass.plugin.hostfs.packages import install_command, install_hint
+from windlass.plugin.hostfs.privileges import Ability, can, lacking
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor.host import run_program
@@ -22,16 +22,17 @@ def check_nftables() -> Finding:
     if version is None:
         fix = install_command("nftables") or install_hint("nftables")
         return Finding(Level.FAILED, "nftables", f"nft is not installed: {consequence}", fix)
-    if os.geteuid() == 0 and run_program("nft", "list", "tables") is None:
-        fix = "run `modprobe nf_tables`; in a container, grant CAP_NET_ADMIN"
+    if can(Ability.NETWORK) and run_program("nft", "list", "tables") is None:
+        fix = "run `modprobe nf_tables` on the host"
         return Finding(Level.FAILED, "nftables", f"`nft list tables` fails: {consequence}", fix)
     return Finding(Level.OK, "nftables", version.partition("(")[0].strip())
 
 
 def check_firewall() -> Finding:
     """Name what filters traffic here. The host agent reports a firewall that it cannot open as a Node condition."""
-    if os.geteuid() != 0:
-        return Finding(Level.SKIPPED, "firewall", "reading the rules needs root")
+    missing = lacking(Ability.NETWORK)
+    if missing:
+        return Finding(Level.SKIPPED, "firewall", f"reading the rules needs {missing}")
     rules = f"{run_program('iptables', '-S') or ''}".splitlines()
     found = [f"iptables {chain} policy DROP" for chain in ("INPUT", "FORWARD") if f"-P {chain} DROP" in rules]
     found += ["ufw"] if any("-j ufw-" in rule for rule in rules) else []

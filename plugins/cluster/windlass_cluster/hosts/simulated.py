@@ -17,6 +17,7 @@ from pathlib import Path
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError, NetworkDriverError, WindlassError
 from windlass.plugin.hostfs.packages import install_hint
+from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass_cluster.hosts.host_network import link_exists
 from windlass_hostlib.hostnet.br_netfilter import load_br_netfilter
 from windlass_hostlib.hostnet.firewall import close_firewall, open_firewall
@@ -90,7 +91,9 @@ def cluster_tag(data_dir: DataDir) -> str:
 
 def runtime_dir(data_dir: DataDir) -> Path:
     """Return the directory of the daemons' sockets. Root's is short, because a socket's path is limited to 107 bytes."""
-    return Path("/run") / f"windlass-{cluster_tag(data_dir)}" if os.geteuid() == 0 else data_dir.run / "daemons"
+    if os.geteuid() == 0 and os.access("/run", os.W_OK):
+        return Path("/run") / f"windlass-{cluster_tag(data_dir)}"
+    return data_dir.run / "daemons"
 
 
 def choose_network(tag: str, used: Iterable[str]) -> ipaddress.IPv4Network:
@@ -113,8 +116,9 @@ def used_ranges() -> list[str]:
 
 def check_possible(count: int) -> None:
     """Raise ConfigError if this machine cannot run hosts. Creates nothing."""
-    if os.geteuid() != 0:
-        raise ConfigError("--nodes creates network namespaces, which requires root")
+    privileges = lacking(Ability.MOUNT | Ability.NAMESPACES | Ability.NETWORK)
+    if privileges:
+        raise ConfigError(f"--nodes creates network namespaces, which requires {privileges}; {remedy()}")
     missing = [name for name in NEEDED if shutil.which(name) is None]
     if missing:
         raise ConfigError(f"--nodes needs the command {missing[0]}: {install_hint('iproute2', 'util-linux')}")

@@ -20,6 +20,7 @@ from windlass.cli.local.preflight import is_local_address, is_port_free
 from windlass.cli.local.processes.records import ProcessRecord, clean_environment
 from windlass.cli.local.ready import NotReadyError, log_tail, wait_until
 from windlass.errors import ConfigError, WindlassError
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass_auth.ingress import INGRESS_NODE_ROLE, INGRESS_USER
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
@@ -168,7 +169,7 @@ def _command(cluster: Cluster, data_dir: DataDir, member: Member) -> list[str]:
         "http_port": http,
         "https_port": https,
         "ipv6": any(":" in address for address in (member.ip, *cluster.service_cidrs)),
-        "open_firewall": os.geteuid() == 0 and cluster.runtime != "hollow",
+        "open_firewall": can(Ability.NETWORK) and cluster.runtime != "hollow",
     }
     return [*WINDLASS, PROCESS, "--keep-proxy", *arguments(options)]
 

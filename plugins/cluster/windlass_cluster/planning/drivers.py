@@ -62,14 +62,18 @@ class Drivers:
             plugins.load()
         return cls(plugins, data_dir, thorough=thorough)
 
-    def of(self, name: str, cluster: Cluster | None, node: str = "") -> Prerequisites:
-        """Return a driver's prerequisites for a node, by default the first. Empty ones if it has registered none."""
+    def of(self, name: str, cluster: Cluster | None, node: str = "", **overrides: Any) -> Prerequisites:
+        """Return a driver's prerequisites for a node, by default the first. Empty ones if it has registered none.
+
+        `overrides` replace values of the driver's context.
+        """
         if name not in self._registered:
             return Prerequisites()
         owned = self._registered[name]
 
         def build() -> Prerequisites:
-            built = self.plugins.build(hookspecs.register_prerequisites, owned, self._services(name, cluster, node))
+            services = self._services(name, cluster, node) | overrides
+            built = self.plugins.build(hookspecs.register_prerequisites, owned, services)
             if not isinstance(built, Prerequisites):
                 raise TypeError(f"expected Prerequisites, found {type(built).__name__}")
             return built
@@ -100,14 +104,15 @@ class Drivers:
         if problem := report_findings(self.check(name, cluster)):
             raise ConfigError(problem)
 
-    def choose_runtime(self, requested: str) -> str:
+    def choose_runtime(self, requested: str, *, has_pod_network: bool = True) -> str:
         """Resolve `auto` to the runtime with the highest priority on this machine. Raises ConfigError."""
         if requested != AUTO:
             return requested
         best, highest = "", 0
         for name in self.runtimes:
+            prerequisites = self.of(name, None, has_pod_network=has_pod_network)
             try:
-                priority = self._call(name, partial(_priority_of, self.of(name, None)))
+                priority = self._call(name, partial(_priority_of, prerequisites))
             except PluginError as error:
                 warn(str(error))
                 continue
@@ -130,7 +135,7 @@ class Drivers:
 
     def _better_runtime(self, cluster: Cluster) -> str:
         try:
-            best = self.choose_runtime(AUTO)
+            best = self.choose_runtime(AUTO, has_pod_network=cluster.network != "none")
             findings = self.check(f"runtimes/{best}", replace(cluster, runtime=best))
         except ConfigError:
             return ""  # no runtime is usable, so the cluster's own warning applies

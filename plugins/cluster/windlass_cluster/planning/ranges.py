@@ -1,6 +1,5 @@
 """Complete and check the addresses that `windlass up` was given, before anything is created."""
 
-import os
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -8,6 +7,7 @@ from windlass.cli.local.cluster import SERVICE_CIDR
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import report
 from windlass.errors import ConfigError
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass_api.services.ranges import ServiceRanges
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts import addresses, host_network, simulated
@@ -23,7 +23,7 @@ def plan_addresses(wanted: Cluster, known: Cluster | None, data_dir: DataDir, *,
     `known` is the cluster as it was last started: it keeps its ranges, because its Services and Node have addresses
     from them. `started` is true until a `down` has cleaned up after it. Raises ConfigError.
     """
-    changes_host = wanted.has_pod_network and os.geteuid() == 0
+    changes_host = wanted.has_pod_network and can(Ability.POD_NETWORK)
     used = host_network.used_networks() if changes_host else []
     try:
         cluster = _with_ranges(wanted, known, used)

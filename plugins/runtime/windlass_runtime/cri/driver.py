@@ -181,7 +181,7 @@ class CriDriver:
         is_containerd, installed = self._identity.name == "containerd", containerd.oci_runtimes(status.info)
         return {
             name: replace(features, cdi=is_containerd, cdi_tmpfs=is_containerd, oci_runtimes=installed)
-            for name, features in translate.features_of(status).items()
+            for name, features in translate.features_of(status, has_cgroups=self._limits.is_permitted).items()
         }
 
     async def run_pod_sandbox(self, config: SandboxConfig) -> str:

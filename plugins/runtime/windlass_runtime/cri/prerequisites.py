@@ -8,6 +8,7 @@ from typing import Any
 
 from windlass import PrerequisitesContext, RuntimeDriverError
 from windlass.plugin.hostfs.packages import install_hint
+from windlass.plugin.hostfs.privileges import Ability, can, lacking, remedy
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
 from windlass_hostlib.hostnet.tools import find_tool
 from windlass_oci.registries.checks import check_settings
@@ -22,7 +23,7 @@ OLDEST_CONTAINERD = (1, 6)
 VERSION_SECONDS = 5
 MOUNT_OPTION_SYNTAX = frozenset(',:"\\')
 """containerd puts its data directory into overlayfs' options without escaping these."""
-AS_ROOT = "run the command with sudo, or use --runtime hollow to simulate containers"
+OR_SIMULATE = "or use --runtime hollow to simulate containers"
 
 
 def endpoint_of(settings: Mapping[str, Any]) -> str:
@@ -45,8 +46,8 @@ def _check_containerd(context: PrerequisitesContext, registries: RegistrySetting
         fix = f"{install_hint('containerd', 'runc')}, or use --runtime process"
         yield failure(f"--runtime containerd needs {', '.join(missing)}", fix)
         return
-    if os.geteuid() != 0:
-        yield failure("containerd needs root", AS_ROOT)
+    if not can(Ability.CONTAINERS):
+        yield failure(f"containerd needs {lacking(Ability.CONTAINERS)}", f"{remedy()}, {OR_SIMULATE}")
     if found := sorted(MOUNT_OPTION_SYNTAX.intersection(str(context.state_dir))):
         yield failure(f"containerd cannot keep images in a path with {found[0]!r}", "use another --data-dir")
     for name, handler in context.config.get("handlers", {}).items():
@@ -78,8 +79,8 @@ def _check_socket(context: PrerequisitesContext) -> Iterator[Finding]:
         yield failure(NO_ENDPOINT, f"set {VARIABLE}=unix://PATH, or use --runtime containerd")
     elif context.simulated:
         yield failure("the hosts of --nodes cannot share one CRI socket", "use --runtime containerd")
-    elif os.geteuid() != 0:
-        yield failure("a CRI runtime needs root", AS_ROOT)
+    elif not can(Ability.MOUNT):
+        yield failure(f"a CRI runtime needs {lacking(Ability.MOUNT)}", f"{remedy()}, {OR_SIMULATE}")
     else:
         yield from asyncio.run(_inspect(endpoint, context))
         if context.image_registries:

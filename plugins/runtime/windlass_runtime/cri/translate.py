@@ -213,7 +213,7 @@ def container_fields(config: ContainerConfig, sandbox: SandboxConfig, node_name:
     }
 
 
-def features_of(response: Any) -> dict[str, RuntimeFeatures]:
+def features_of(response: Any, *, has_cgroups: bool = True) -> dict[str, RuntimeFeatures]:
     """Return the features in a `StatusResponse`, by handler. containerd 1.x lists no handlers."""
     listed = {handler.name: handler.features for handler in response.runtime_handlers}
     return {
@@ -221,9 +221,9 @@ def features_of(response: Any) -> dict[str, RuntimeFeatures]:
             user_namespaces=features.user_namespaces,
             recursive_readonly_mounts=features.recursive_read_only_mounts,
             strict_groups=response.features.supplemental_groups_policy,
-            pod_limits=True,
+            pod_limits=has_cgroups,
             resizing=True,
-            freezing=True,
+            freezing=has_cgroups,
         )
         for name, features in {"": messages.RuntimeHandlerFeatures.pb()(), **listed}.items()
     }

@@ -103,7 +103,8 @@ class DockerDriver:
 
     async def _read_info(self) -> Mapping[str, Any]:
         self._info = dict(await self._engine.request("GET", "/info"))
-        self._features = translate.features_of(self._info, is_root=os.geteuid() == 0)
+        has_cgroups = DockerLimits(self._info, Slices()).is_permitted
+        self._features = translate.features_of(self._info, has_cgroups=has_cgroups)
         return self._info
 
     async def check_host(self) -> str:

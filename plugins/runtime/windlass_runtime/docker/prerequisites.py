@@ -5,7 +5,7 @@ import shutil
 import socket
 from collections.abc import Iterator
 from contextlib import closing, suppress
-from functools import partial
+from functools import cache, partial
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
@@ -15,6 +15,7 @@ import click
 
 from windlass import PrerequisitesContext
 from windlass.plugin.hostfs.packages import install_hint
+from windlass.plugin.hostfs.privileges import Ability, can, lacking, remedy
 from windlass.plugin.interfaces.prerequisites import Daemon, Finding, Level, Prerequisites
 from windlass_oci.registries.checks import check_docker
 from windlass_oci.registries.settings import RegistrySettings
@@ -49,12 +50,42 @@ def build(context: PrerequisitesContext) -> Prerequisites:
 def _priority(endpoint: str, context: PrerequisitesContext) -> int:
     if _connection_error(endpoint):
         return 0
+    obstacle = _why_no_pod_network(endpoint) if context.has_pod_network else ""
+    if obstacle:
+        _warn_once(f"--runtime auto avoids Docker: {obstacle}")
+        return 0
     if files := files_with_hooks(context.cdi_directories):
         with suppress(OSError):  # the check reports it
             if problem := next(check_cdi(_read_info(endpoint), files), None):
                 click.echo(f"warning: --runtime auto avoids Docker: {problem.detail}", err=True)
                 return PRIORITY_WITHOUT_GPUS
     return AUTO_PRIORITY
+
+
+@cache
+def _warn_once(message: str) -> None:
+    click.echo(f"warning: {message}", err=True)
+
+
+def _why_no_pod_network(endpoint: str) -> str:
+    """Return why this process could not enter the network namespaces of the daemon's containers, or ''."""
+    missing = lacking(Ability.POD_NETWORK | Ability.TRACE)
+    if missing:
+        return f"without {missing}, its pods would have no network"
+    if _is_in_other_pid_namespace(endpoint):
+        return "the daemon runs outside this container, so its pods would have no network"
+    return ""
+
+
+def _is_in_other_pid_namespace(endpoint: str) -> bool:
+    if not endpoint.startswith("unix://"):
+        return False
+    with suppress(OSError), socket.socket(socket.AF_UNIX) as probe:
+        probe.settimeout(CONNECT_SECONDS)
+        probe.connect(endpoint.removeprefix("unix://"))
+        # The credentials start with the process ID, which is 0 for a process that is not visible from here.
+        return probe.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED) == 0
+    return False
 
 
 def _connection_error(endpoint: str) -> OSError | None:
@@ -91,9 +122,11 @@ def _check_daemon(endpoint: str, context: PrerequisitesContext) -> Iterator[Find
     elif error:
         fix = "start it (`systemctl start docker`), or use --runtime process"
         yield Finding(Level.FAILED, CHECK, f"no Docker daemon responds at {endpoint}", fix)
-    elif context.has_pod_network and os.geteuid() != 0:
+    elif context.has_pod_network and not can(Ability.POD_NETWORK):
         # The agent could not attach pods, and would send their probes to this machine's own ports.
-        yield Finding(Level.FAILED, CHECK, "without root, pods on Docker would have no network", AS_ROOT)
+        detail = f"without {lacking(Ability.POD_NETWORK)}, pods on Docker would have no network"
+        fix = AS_ROOT if os.geteuid() else f"{remedy()}, or use --runtime hollow to simulate containers"
+        yield Finding(Level.FAILED, CHECK, detail, fix)
     elif (files := files_with_hooks(context.cdi_directories)) or context.thorough or context.image_registries:
         # The shell's proxy is no reason to expect one in the daemon.
         yield from _inspect(endpoint, RegistrySettings.from_config(context, {}), files)

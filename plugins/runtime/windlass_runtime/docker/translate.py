@@ -234,7 +234,7 @@ def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
     return host
 
 
-def features_of(info: Mapping[str, Any], *, is_root: bool) -> RuntimeFeatures:
+def features_of(info: Mapping[str, Any], *, has_cgroups: bool) -> RuntimeFeatures:
     """Return a daemon's features from its `GET /info`. Its user namespaces are no use: all containers would share one."""
 
     def version(key: str) -> tuple[int, ...]:
@@ -245,10 +245,10 @@ def features_of(info: Mapping[str, Any], *, is_root: bool) -> RuntimeFeatures:
     return RuntimeFeatures(
         recursive_readonly_mounts=is_recursive,
         strict_groups=True,
-        pod_limits=is_root,
+        pod_limits=has_cgroups,
         resizing=True,
         cdi=True,
-        freezing=is_root,
+        freezing=has_cgroups,
         ulimits=True,
         cdi_tmpfs=True,
         oci_runtimes={"": info.get("DefaultRuntime", ""), **{name: name for name in info.get("Runtimes") or ()}},

@@ -5,7 +5,8 @@ from typing import Any
 
 from marshmallow import Schema, fields
 
-from windlass import DriverRegistration, NodeContext, hookimpl
+from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
+from windlass.plugin.hostfs.privileges import Ability, lacking, remedy
 from windlass.plugin.interfaces.prerequisites import Prerequisites
 
 windlass_hookspec_versions = (1,)
@@ -63,16 +64,22 @@ def register_runtimes() -> Sequence[DriverRegistration]:
     return [DriverRegistration("hollow", _build, "simulates containers, with configurable failures and delays")]
 
 
+def _prerequisites(_context: PrerequisitesContext) -> Prerequisites:
+    warning = "no other runtime is usable, so the hollow runtime was chosen: containers are only simulated"
+    missing = lacking(Ability.CONTAINERS)
+    if missing:
+        warning += (
+            f". Real ones need {missing}: run `windlass down`, then {remedy()}. "
+            "Without that, `windlass up --runtime process` runs this machine's programs in pods with `image: host`, "
+            "without isolation, volumes or a network of their own"
+        )
+    return Prerequisites(auto_priority=lambda: 10, auto_warning=warning)
+
+
 @hookimpl
 def register_prerequisites() -> Sequence[DriverRegistration]:
     """Make this the runtime that `auto` chooses when no other can run."""
-    warning = (
-        "no other runtime is usable for this user, so the hollow runtime was chosen: containers are only simulated. "
-        "To run real ones, run `windlass down`, then `windlass up` as root. Without root, `windlass up --runtime process` "
-        "runs this machine's programs in pods with `image: host`, without isolation, volumes or a network of their own"
-    )
-    prerequisites = Prerequisites(auto_priority=lambda: 10, auto_warning=warning)
-    return [DriverRegistration("runtimes/hollow", lambda _context: prerequisites)]
+    return [DriverRegistration("runtimes/hollow", _prerequisites)]
 
 
 @hookimpl

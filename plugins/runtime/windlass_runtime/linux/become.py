@@ -71,7 +71,8 @@ def become(config: Config, argv: Sequence[str], before_exec: Callable[[], None] 
     with contextlib.suppress(OSError):
         _enter_directory(config["working_dir"])
         entered = True
-    if os.geteuid() == 0 and (isolated or config.get("user")):
+    can_switch = config.get("can_switch_user", os.geteuid() == 0)  # a record of 0.4.0 or earlier lacks the key
+    if isolated or (can_switch and config.get("user")):
         _change_user(who, config["capabilities"] if isolated else None)
     die_with_parent()  # only now, because a change of user clears the parent-death signal
     if not entered:

@@ -20,6 +20,7 @@ from typing import Any
 from windlass import Clock, NodeContext, Obj, RuntimeDriverError
 from windlass.aio import within
 from windlass.clock import SystemClock
+from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.pulls import PullProgress
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
@@ -44,6 +45,7 @@ from windlass_oci.registries.transport import STALL_SECONDS, Network
 from windlass_runtime import pause, pod_cgroups
 from windlass_runtime.ids import digest
 from windlass_runtime.linux import capabilities, cgroups, pausing, user_namespaces, waiter
+from windlass_runtime.process import isolation
 from windlass_runtime.process.commands import Commands
 from windlass_runtime.process.events import EventHub, ProcessWatch
 from windlass_runtime.process.files import read_json
@@ -60,7 +62,7 @@ KILL_WAIT_SECONDS = 10.0
 
 
 class ProcessDriver:
-    """Containers as processes. `settings.isolated` False means plain processes (no root)."""
+    """Containers as processes. `settings.isolated` False means plain processes."""
 
     def __init__(
         self, state_dir: Path, *, clock: Clock, settings: Settings, network: Network, max_image_bytes: int
@@ -70,6 +72,7 @@ class ProcessDriver:
         self._puller = Puller(self._images, network)
         self._clock = clock
         self._settings = settings
+        self._degradations = isolation.degradations(isolated=settings.isolated)
         self._hub = EventHub()
         self._watch = ProcessWatch()
         self._directories = DirectoryWatch()
@@ -84,7 +87,7 @@ class ProcessDriver:
         """Create the directories and the pause program, and watch what an earlier agent left running."""
         if self._settings.isolated and not capabilities.is_held("SYS_PTRACE"):  # see `pausing.py`
             raise RuntimeDriverError(
-                "the process runtime needs CAP_SYS_PTRACE to enter its sandboxes: run the agent as root with that "
+                "the process runtime needs CAP_SYS_PTRACE to enter its sandboxes: run the agent with that "
                 "capability (systemd: add it to CapabilityBoundingSet; in a container: --cap-add SYS_PTRACE)"
             )
         await asyncio.to_thread(self._prepare)
@@ -140,8 +143,12 @@ class ProcessDriver:
         place = str(self._records.root)
         return RuntimeStatus(ready=True, name="process", version="1", message=message, image_filesystem=place)
 
+    async def degradations(self) -> Sequence[Degradation]:
+        """Report that containers are not isolated, or cannot be."""
+        return self._degradations
+
     async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
-        """Return the features, all of which need root."""
+        """Return the features, all of which need isolation."""
         if not self._settings.isolated:
             return {"": RuntimeFeatures()}
         features = RuntimeFeatures(
@@ -430,7 +437,8 @@ class ProcessDriver:
         """Unpack the images of an archive."""
         if not self._settings.isolated:
             raise RuntimeDriverError(
-                "importing images requires root: without it, the process runtime runs only the image `host`",
+                f"importing images requires {isolation.missing_for_isolation()}: "
+                "without that, the process runtime runs only the image `host`",
                 reason="ImageImportFailed",
             )
         return await asyncio.to_thread(self._images.load, Path(archive))
@@ -442,7 +450,8 @@ class ProcessDriver:
             return found.id
         if not self._settings.isolated:
             raise RuntimeDriverError(
-                "without root, the process runtime cannot pull from registries, and runs only the image `host`",
+                f"without {isolation.missing_for_isolation()}, the process runtime cannot pull from registries, "
+                "and runs only the image `host`",
                 reason="ErrImagePull",
             )
         return await self._puller.pull(image, auth, found)
@@ -494,7 +503,7 @@ def build(values: Mapping[str, Any]) -> ProcessDriver:
     return ProcessDriver(
         context.state_dir,
         clock=clock,
-        settings=Settings(isolated=bool(config.get("isolated", os.geteuid() == 0)), **chosen),
+        settings=Settings(isolated=bool(config.get("isolated", isolation.is_default(context.state_dir))), **chosen),
         network=Network(registries, clock, config.get("pull_progress_seconds", STALL_SECONDS)),
         max_image_bytes=int(config.get("max_image_bytes", MAX_IMAGE_BYTES)),
     )

@@ -1,6 +1,5 @@
 """Registration of the process runtime."""
 
-import os
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
@@ -8,6 +7,7 @@ from typing import Any
 from marshmallow import Schema, fields, validate
 
 from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.prerequisites import Finding, Prerequisites
 
 windlass_hookspec_versions = (1,)
@@ -18,8 +18,8 @@ class ProcessSchema(Schema):
 
     isolated = fields.Boolean(
         metadata={
-            "description": "Whether containers get their own namespaces, cgroups and root file system. Requires root.",
-            "default": "`true` for root",
+            "description": "Whether containers get their own namespaces, cgroups and root file system.",
+            "default": "`true` if the node has the privileges, or has isolated containers before",
         }
     )
     log_max_bytes = fields.Integer(
@@ -71,12 +71,12 @@ def _check(context: PrerequisitesContext) -> Iterable[Finding]:
 
 
 def _prerequisites(context: PrerequisitesContext) -> Prerequisites:
-    return Prerequisites(partial(_check, context), auto_priority=lambda: 20 if os.geteuid() == 0 else 0)
+    return Prerequisites(partial(_check, context), auto_priority=lambda: 20 if can(Ability.CONTAINERS) else 0)
 
 
 @hookimpl
 def register_prerequisites() -> Sequence[DriverRegistration]:
-    """Register the checks for pulls, and make this the runtime that `auto` chooses for root without Docker."""
+    """Register the checks for pulls, and make this the runtime that `auto` chooses without Docker, if it can isolate."""
     return [DriverRegistration("runtimes/process", _prerequisites)]
 
 

@@ -19,6 +19,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from windlass import RuntimeDriverError
+from windlass.plugin.hostfs.privileges import Ability, can, lacking
 from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
 from windlass.plugin.interfaces.runtime_features import IDS_PER_POD
 from windlass_kinds.objects.pods import TOKEN_MOUNT_PATH
@@ -26,6 +27,7 @@ from windlass_runtime.linux import capabilities, cgroups, identity, seccomp
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.oom import lowest_oom_score_adj
 from windlass_runtime.process.images.store import LocalImage
+from windlass_runtime.process.isolation import missing_for_isolation
 
 Record = dict[str, Any]
 FAILED = "CreateContainerError"
@@ -53,10 +55,13 @@ def sandbox_record(config: SandboxConfig, *, isolated: bool) -> Record:
     for name in config.sysctls:
         check_sysctl(name, config)
     if config.sysctls and not isolated:
-        raise RuntimeDriverError("the process runtime requires root to set sysctls", reason="CreatePodSandboxError")
+        raise RuntimeDriverError(
+            f"the process runtime requires {missing_for_isolation()} to set sysctls", reason="CreatePodSandboxError"
+        )
     if config.first_host_id and not isolated:
         raise RuntimeDriverError(
-            "the process runtime requires root for user namespaces", reason="CreatePodSandboxError"
+            f"the process runtime requires {missing_for_isolation()} for user namespaces",
+            reason="CreatePodSandboxError",
         )
     return {
         "labels": dict(config.labels),
@@ -126,16 +131,25 @@ def _security(config: ContainerConfig) -> Record:
 
 
 def _check_unisolated(config: ContainerConfig, image: LocalImage) -> None:
-    """Reject the features that need root, instead of silently omitting them."""
+    """Reject the features that need isolation, instead of silently omitting them."""
     if image.lower != "/":
-        raise RuntimeDriverError("without root, the process runtime runs only the image `host`", reason=FAILED)
+        raise RuntimeDriverError(
+            f"without {missing_for_isolation()}, the process runtime runs only the image `host`", reason=FAILED
+        )
     if any(mount.container_path not in AGENT_FILES for mount in config.mounts):
-        raise RuntimeDriverError("the process runtime requires root to mount volumes", reason=FAILED)
+        raise RuntimeDriverError(
+            f"the process runtime requires {missing_for_isolation()} to mount volumes", reason=FAILED
+        )
     if config.cdi:
-        raise RuntimeDriverError("the process runtime requires root for the hooks of CDI devices", reason=FAILED)
+        raise RuntimeDriverError(
+            f"the process runtime requires {missing_for_isolation()} for the hooks of CDI devices", reason=FAILED
+        )
     uid = config.user.partition(":")[0]
-    if uid and os.geteuid() != 0 and uid != str(os.geteuid()):
-        raise RuntimeDriverError(f"the process runtime requires root to run a container as user {uid}", reason=FAILED)
+    if uid and uid != str(os.geteuid()) and not can(Ability.SWITCH_USER):
+        raise RuntimeDriverError(
+            f"the process runtime requires {lacking(Ability.SWITCH_USER)} to run a container as user {uid}",
+            reason=FAILED,
+        )
 
 
 def container_record(
@@ -158,6 +172,7 @@ def container_record(
         **security,
         "namespaces": settings.isolated,
         "cgroups": settings.isolated,
+        "can_switch_user": can(Ability.SWITCH_USER),
         "lower": image.lower,
         "layers": list(image.layers),
         "image_id": image.id,

@@ -11,6 +11,7 @@ import pytest
 
 from tests.support.agent import extension
 from tests.support.pods import pod_manifest
+from tests.support.privileges import simulate_root
 from tests.support.repository import ROOT
 from tests.support.saved_images import Saved, docker_archive, entry, layer
 from tests.support.waiting import eventually, wait_until
@@ -131,7 +132,7 @@ def test_a_policy_driver_that_replaces_the_built_in_one_is_used(windlass_cluster
     """The test cluster's nodes enforce no policies, so the test runs the agent's enforcer beside it."""
     plugins = plugins_with(example("policy_file"), "windlass-network-policy")
     with monkeypatch.context() as patch:
-        patch.setattr(os, "geteuid", lambda: 0)
+        simulate_root(patch)
         config = main.with_replacements(main.AgentConfig(None, tmp_path, runtime="process"), plugins)
     assert (config.network_policies, config.proxy) == ("policy-file", "auto")
     driver = main.build_policies(config, "node1", plugins)

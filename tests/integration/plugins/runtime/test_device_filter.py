@@ -19,7 +19,7 @@ UNIFIED = next(
 
 
 @pytest.mark.root
-@pytest.mark.skipif(os.geteuid() != 0 or UNIFIED is None, reason="needs root and cgroup version 2")
+@pytest.mark.skipif(UNIFIED is None, reason="needs cgroup version 2")
 def test_the_kernel_takes_it_and_obeys():
     group = UNIFIED / f"windlass-test-{os.getpid()}"
     group.mkdir()

@@ -329,7 +329,7 @@ async def test_a_start_removes_the_layers_of_a_killed_pull(start, state):
 
 
 async def test_without_root_nothing_is_requested(start, registry):
-    with pytest.raises(RuntimeDriverError, match="without root"):
+    with pytest.raises(RuntimeDriverError, match="cannot pull from registries"):
         await (await start(isolated=False)).pull_image(f"{registry.app}:1")
     assert not registry.requests
 

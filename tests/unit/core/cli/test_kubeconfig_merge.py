@@ -11,9 +11,11 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
+from tests.support.needs import needs
 from windlass.cli import sudo
 from windlass.cli.main import cli
 from windlass.client.kubeconfig import Kubeconfig, parse_kubeconfig
+from windlass.plugin.hostfs.privileges import Ability
 
 MINE = """\
 # my clusters
@@ -180,7 +182,7 @@ def test_a_broken_or_locked_file_is_left_alone(config, name, cause):
     assert {path.name: path.read_text() for path in config.parent.iterdir()} == {name: "clusters: ["}
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="switches to another user")
+@needs(Ability.SWITCH_USER | Ability.CHOWN)
 def test_sudo_writes_the_invoking_users_file(config, monkeypatch):
     with tempfile.TemporaryDirectory(dir="/tmp") as home:  # other users cannot enter tmp_path
         os.chown(home, 4321, 4322)

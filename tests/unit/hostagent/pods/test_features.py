@@ -108,7 +108,7 @@ def test_old_daemons_report_no_feature_that_they_would_ignore():
         ("28.2.2", "5.10.0", False),
         ("25.0.0", "5.12", True),
     ):
-        features = docker.features_of({"ServerVersion": version, "KernelVersion": kernel}, is_root=True)
+        features = docker.features_of({"ServerVersion": version, "KernelVersion": kernel}, has_cgroups=True)
         assert (features.recursive_readonly_mounts, features.user_namespaces) == (expected, False)
 
 

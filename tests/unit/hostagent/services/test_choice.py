@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.support.privileges import simulate_root
 from windlass import NetworkDriverError
 from windlass_hostagent.services.choice import choose_policies, choose_proxy, fallbacks, why_not_nftables
 
@@ -26,7 +27,7 @@ def test_the_choice_depends_on_nft(tmp_path, monkeypatch, script, proxy, why):
         nft.chmod(0o755)
     assert (choose_proxy(), why_not_nftables()) == (proxy, why)
     assert choose_policies() == ("none" if why else "nftables")
-    monkeypatch.setattr("os.geteuid", lambda: 0)
+    simulate_root(monkeypatch)
     reported = fallbacks(proxy="auto", policies="auto")
     assert [why in one.message and "Install the package nftables" in one.message for one in reported] == [True] * bool(
         why

@@ -7,7 +7,9 @@ import tarfile
 
 import pytest
 
+from tests.support.needs import needs
 from windlass import RuntimeDriverError, VolumeDriverError
+from windlass.plugin.hostfs.privileges import Ability
 from windlass.plugin.interfaces.volume import Published
 from windlass_hostagent.pod_fields import used_volumes
 from windlass_hostagent.pods.volumes import archives
@@ -71,7 +73,7 @@ def test_an_interrupted_unpacking_is_finished(volume):
     assert texts(volume) == {"a": "1", "b": "1"}
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can change a file's owner")
+@needs(Ability.CHOWN)
 def test_a_record_that_another_user_wrote_is_ignored(volume):
     unpack(volume, {"a": "1"})
     os.chown(volume / archives.RECORD, 1000, 1000)

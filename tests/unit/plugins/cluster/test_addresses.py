@@ -5,6 +5,7 @@ from dataclasses import asdict, replace
 
 import pytest
 
+from tests.support.privileges import simulate_root, simulate_user
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.preflight import default_node_name
 from windlass.errors import ConfigError
@@ -20,7 +21,7 @@ DEFAULT = Cluster("sqlite", "docker", 6443, "n1", "127.0.0.1", "", service_cidrs
 
 @pytest.fixture
 def plan(monkeypatch, tmp_path):
-    monkeypatch.setattr("os.geteuid", lambda: 0)
+    simulate_root(monkeypatch)
 
     def run(*networks, known=None, started=False, **options):
         used = [UsedNetwork.of(text, f"address {text}") for text in networks]
@@ -119,15 +120,14 @@ def degradations(cluster, data_dir):
 
 
 @pytest.mark.parametrize(
-    ("options", "uid", "consequence"),
+    ("options", "simulate", "consequence"),
     [
-        ({"runtime": "hollow", "auto_runtime": True}, 1000, "only simulated"),
-        ({}, 1000, "pods have no network"),
-        ({"auto_node_ip": False}, 0, "pods cannot reach the API server"),
+        ({"runtime": "hollow", "auto_runtime": True}, simulate_user, "only simulated"),
+        ({"auto_node_ip": False}, simulate_root, "pods cannot reach the API server"),
     ],
 )
-def test_a_degraded_start_names_the_consequence_and_the_fix(monkeypatch, tmp_path, options, uid, consequence):
-    monkeypatch.setattr("os.geteuid", lambda: uid)
+def test_a_degraded_start_names_the_consequence_and_the_fix(monkeypatch, tmp_path, options, simulate, consequence):
+    simulate(monkeypatch)
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none")
     (message,) = degradations(replace(DEFAULT, **options), DataDir(tmp_path))
     assert consequence in message

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.support.privileges import simulate_root
 from windlass.certificates import certified_hosts
 from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.datadir import DataDir
@@ -34,7 +35,7 @@ FIRST, SECOND = (ApiAccess(address, (CLUSTER.server,)) for address in ("192.0.2.
 def test_an_address_that_cannot_work_is_rejected(tmp_path, monkeypatch, options, address, message):
     link = {"ifname": "eth0"}, ipaddress.ip_network("192.0.2.0/24")
     monkeypatch.setattr(checks.host_network, "link_with", lambda _address: link)
-    monkeypatch.setattr(checks.os, "geteuid", lambda: 0)
+    simulate_root(monkeypatch)
     config = tmp_path / "config.toml"
     config.write_text('[plugins.config.windlass-network-loadbalancer]\npools = ["192.0.2.64/28"]')
     cluster = replace(CLUSTER, config=str(config))

@@ -7,13 +7,14 @@ from dataclasses import replace
 import pytest
 from click.testing import CliRunner
 
+from tests.support.privileges import simulate_root, simulate_user
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.main import cli
 from windlass.config import PLUGINS_VARIABLE
 from windlass.errors import ConfigError
 from windlass.plugin.interfaces.prerequisites import Daemon
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.commands import service
+from windlass_cluster.commands import join, service
 from windlass_cluster.lifecycle import daemons, sequence
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
@@ -127,7 +128,7 @@ def docker_socket(tmp_path, monkeypatch):
 
 def test_docker_without_root_is_rejected_unless_pods_need_no_network(docker_socket, data_dir, monkeypatch):
     docker_socket.listen()
-    monkeypatch.setattr("os.geteuid", lambda: 1000)
+    simulate_user(monkeypatch)
     drivers, cluster = Drivers.recall(data_dir), replace(CLUSTER, runtime="docker")
     drivers.require("runtimes/docker", cluster)
     with pytest.raises(ConfigError, match="pods on Docker would have no network; run the command with sudo"):
@@ -138,16 +139,44 @@ def test_a_forbidden_docker_socket_is_not_reported_as_a_stopped_daemon(docker_so
     def deny(*_):
         raise PermissionError
 
-    monkeypatch.setattr("os.geteuid", lambda: 1000)
+    simulate_user(monkeypatch)
     monkeypatch.setattr(socket.socket, "connect", deny)
     with pytest.raises(ConfigError, match=r"permission denied on Docker's socket unix://docker\.sock; run the"):
         Drivers.recall(data_dir).require("runtimes/docker", CLUSTER)
 
 
 def test_a_simulating_cluster_reports_that_docker_has_become_usable(docker_socket, data_dir, monkeypatch):
-    monkeypatch.setattr("os.geteuid", lambda: 1000)
+    simulate_user(monkeypatch)
     drivers, cluster = Drivers.recall(data_dir), replace(CLUSTER, runtime="hollow", auto_runtime=True, network="bridge")
     docker_socket.listen()
-    assert "`windlass up` as root" in drivers.auto_warning(cluster)
-    monkeypatch.setattr("os.geteuid", lambda: 0)
+    assert "run Windlass as root" in drivers.auto_warning(cluster)
+    simulate_root(monkeypatch)
     assert drivers.auto_warning(cluster).endswith("simulated. Run `windlass down` and `windlass up --runtime docker`")
+
+
+@pytest.mark.parametrize(
+    ("options", "runtime"),
+    [
+        ((), "hollow"),
+        (("--allow-unisolated",), "process"),
+        (("--allow-unisolated", "--runtime", "hollow"), "hollow"),
+        (("--network", "none"), "docker"),
+    ],
+)
+def test_root_in_a_container_gets_a_runtime_that_works_and_keeps_it(
+    docker_socket, data_dir, monkeypatch, options, runtime
+):
+    docker_socket.listen()
+    simulate_root(monkeypatch, without="CAP_SYS_ADMIN")
+    output = windlass(data_dir, "up", "--no-restart", *options)
+    assert f"runtime {runtime}, store" in output
+    assert "as root" not in output
+    assert f"runtime {runtime}, store" in windlass(data_dir, "up", "--no-restart", "--allow-unisolated")
+
+
+def test_root_in_a_container_does_not_join_as_a_simulated_node_unasked(docker_socket, data_dir, monkeypatch):
+    simulate_root(monkeypatch, without="CAP_SYS_ADMIN")
+    drivers = Drivers.recall(data_dir)
+    with pytest.raises(ConfigError, match="a node needs CAP_SYS_ADMIN"):
+        join._choose_runtime("auto", drivers)
+    assert join._choose_runtime("hollow", drivers) == "hollow"

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.privileges import simulate_root
 from windlass import ConfigError, PrerequisitesContext, RuntimeDriverError
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
@@ -110,7 +111,7 @@ def test_invalid_settings_are_rejected(section):
 )
 def test_a_socket_that_cannot_work_stops_up(config, problem, monkeypatch):
     monkeypatch.delenv(prerequisites.VARIABLE, raising=False)
-    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    simulate_root(monkeypatch)
     (finding,) = prerequisites.of_socket(PrerequisitesContext.of(NODE | config)).check()
     assert finding.level is Level.FAILED
     assert problem in finding.detail

@@ -389,7 +389,7 @@ def test_what_the_node_cannot_give_is_named():
 
 def test_plain_processes_reject_what_needs_root():
     assert record(isolated=False, mounts=[Mount("/tmp/x", "/dev/termination-log")])["namespaces"] is False
-    with pytest.raises(RuntimeDriverError, match="requires root to mount volumes"):
+    with pytest.raises(RuntimeDriverError, match=r"requires .+ to mount volumes"):
         record(isolated=False, mounts=[Mount("/tmp", "/data")])
 
 

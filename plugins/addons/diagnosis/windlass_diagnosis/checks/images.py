@@ -45,8 +45,10 @@ def explain(container: Container, absent_secrets: list[str]) -> Problem:
         cause = f'Image "{image}" is not on the node, and `imagePullPolicy` is Never.'
         return certain("ImageNotFound", cause, f"Correct the name or the policy, or {IMPORT}.")
     if "cannot pull from registries" in detail:
-        cause = f'Image "{image}" is not on the node, and the process runtime pulls images only as root.'
-        return certain("ImageNotFound", cause, "Start the node as root, or use the image `host`.")
+        cause = f'Image "{image}" is not on the node, which cannot pull images because it does not isolate containers.'
+        return certain(
+            "ImageNotFound", cause, "Use the image `host`, or run `windlass doctor` on the node to see what it lacks."
+        )
     if _PLATFORM.search(detail):
         cause = f'Image "{image}" has no version for the platform of the node.'
         return certain("ImageNotFound", cause, "Build it for that platform, or use another tag.")

@@ -8,6 +8,8 @@ import stat
 import pytest
 
 from tests.support.compose import of_kind, translated
+from tests.support.needs import needs
+from windlass.plugin.hostfs.privileges import Ability
 from windlass_compose.translation import TranslationError
 from windlass_compose.translation.storage import copies
 from windlass_hostagent.pods.volumes.archives import unpack
@@ -69,7 +71,7 @@ def test_a_single_file_is_writable(conf):
     assert unpacked(conf, "./conf/sub/a.conf:/a.conf").read_text() == "a"
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can change a file's owner")
+@needs(Ability.CHOWN)
 def test_a_private_file_keeps_its_owner(conf):
     os.chown(conf / "sub/a.conf", 999, 998)
     (conf / "sub/a.conf").chmod(0o640)

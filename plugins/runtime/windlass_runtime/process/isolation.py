@@ -25,7 +25,7 @@ def degradations(*, isolated: bool) -> list[Degradation]:
     """Return the driver's degraded states."""
     missing = lacking(Ability.CONTAINERS)
     if not isolated:
-        fix = remedy() if missing else "set it to true"
+        fix = f"run `windlass down`, then {remedy()}" if missing else "set it to true"
         message = (
             f"Without {missing_for_isolation()}, pods are plain processes that share this machine's files and ports. "
             "Only the image `host` runs, volumes are rejected, and resource limits and most of `securityContext` are "

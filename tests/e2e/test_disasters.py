@@ -75,6 +75,7 @@ def test_a_corrupt_database_is_replaced_by_a_backup(machine, shell):
     assert names(machine) == {"saved"}
 
 
+@pytest.mark.sqlite3
 def test_an_unreadable_object_is_deleted(machine, shell):
     write(machine, "settings")
     machine.down("--keep-pods")

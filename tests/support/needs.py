@@ -128,6 +128,8 @@ NEEDS: dict[str, Callable[[], str]] = {
     "skopeo": lambda: "" if shutil.which("skopeo") else "needs Debian package skopeo",
     "restic": lambda: "" if shutil.which("restic") else "needs Debian package restic",
     "promtool": lambda: "" if shutil.which("promtool") else "needs Debian package promtool or prometheus",
+    "openssl": lambda: "" if shutil.which("openssl") else "needs Debian package openssl",
+    "sqlite3": lambda: "" if shutil.which("sqlite3") else "needs Debian package sqlite3",
     "git": lambda: "" if shutil.which("git") else "needs Debian package git",
     "compiler": lambda: "" if shutil.which("cc") else "needs Debian package gcc",
 }

@@ -77,6 +77,7 @@ def connects(client, case):
 
 
 @pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.openssl
 def test_a_client_trusts_what_go_trusts(cases, client, monkeypatch):
     monkeypatch.setenv("no_proxy", "localhost")
     results = {name: connects(CLIENTS[client], case) for name, case in cases.items()}
@@ -84,12 +85,14 @@ def test_a_client_trusts_what_go_trusts(cases, client, monkeypatch):
 
 
 @pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.openssl
 def test_a_bundle_replaces_the_systems_cas_except_for_a_registry(cases, client, monkeypatch):
     monkeypatch.setenv("SSL_CERT_FILE", str(cases["a root without key usage"].bundle))
     caller._tls_context.cache_clear()
     assert connects(CLIENTS[client], cases["another root"]) is (client == "registry")
 
 
+@pytest.mark.openssl
 def test_without_a_bundle_the_systems_cas_are_trusted(cases, monkeypatch):
     case = cases["an intermediate alone"]
     with serving(case) as port:
@@ -105,6 +108,7 @@ def test_a_bundle_without_certificates_is_an_error(bundle):
         client_context(bundle)
 
 
+@pytest.mark.openssl
 def test_an_unverified_context_accepts_every_server(cases):
     assert all(connects(lambda _, port: handshake(unverified_context(), port), cases[name]) for name in CASES)
 

@@ -1,5 +1,6 @@
 """Each way in which a container restricts root is detected."""
 
+import socket
 import subprocess
 import sys
 
@@ -53,3 +54,14 @@ def test_a_user_namespace_that_owns_nothing():
 
 def test_capabilities_are_found_without_proc():
     assert lacking(*after_mounting("mount -t tmpfs none /proc"), abilities="CONTAINERS") == ""
+
+
+def test_a_docker_daemon_outside_a_privileged_container_is_avoided(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)  # the path of a socket has at most 107 bytes
+    program = (
+        "from windlass_runtime.docker import prerequisites; print(prerequisites._why_no_pod_network('unix://sock'))"
+    )
+    command = [sys.executable, "-c", program]
+    with socket.create_server("sock", family=socket.AF_UNIX):
+        assert subprocess.check_output(command) == b"\n"
+        assert b"outside this container" in subprocess.check_output(["unshare", "--pid", "--fork", *command])

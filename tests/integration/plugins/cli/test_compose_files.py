@@ -120,6 +120,7 @@ def test_a_project_is_recognized_in_another_place(cluster):  # noqa: F811
     assert names(cluster, "deployments", "moved") == set()
 
 
+@pytest.mark.git
 def test_a_repository_identifies_a_project(cluster):  # noqa: F811
     check_out("ci/work", "https://token@example.org:8443/team/shop.git", database("db"))
     run("apply", "-f", "ci/work")

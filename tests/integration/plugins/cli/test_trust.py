@@ -16,6 +16,7 @@ def kubectl_connects(case):
 
 
 @pytest.mark.kubectl
+@pytest.mark.openssl
 def test_kubectl_trusts_the_same_servers(tmp_path):
     cases = create_cases(tmp_path)
     results = {name: kubectl_connects(case) for name, case in cases.items()}

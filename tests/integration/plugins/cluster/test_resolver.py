@@ -154,6 +154,7 @@ def test_replaceable_libraries_change_only_if_necessary(resolver, index, tmp_pat
 
 
 @pytest.mark.long
+@pytest.mark.git
 def test_folder_sdist_and_repository_are_built(resolver, index, tmp_path):
     library = write_project(tmp_path, "library")
     with tarfile.open(index / "library-1.0.tar.gz", "w:gz") as sdist:

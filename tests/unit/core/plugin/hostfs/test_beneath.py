@@ -9,7 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.support.needs import needs
 from windlass.plugin.hostfs.beneath import OutsideError, make_directories, opened
+from windlass.plugin.hostfs.privileges import Ability
 
 PART = st.sampled_from(["a", "b", "c", ".", "..", ""])
 PATHS = st.lists(PART, min_size=1, max_size=5).map("/".join)
@@ -89,6 +91,7 @@ def test_whatever_is_opened_or_made_is_inside(links, path):
         assert [p.name for p in Path(parent).iterdir()] == ["top"]
 
 
+@needs(Ability.CHOWN)
 def test_directories_are_made_as_the_volume_is(top):
     top.chmod(0o2770)
     os.chown(top, 0, 4242)

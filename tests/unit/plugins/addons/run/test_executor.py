@@ -80,6 +80,11 @@ def run_script(directory, text):
 
 
 def has_ended(pid):
+    if sys.platform == "linux":  # small images have no ps
+        try:
+            return "State:\tZ" in Path(f"/proc/{pid}/status").read_text()
+        except (FileNotFoundError, ProcessLookupError):
+            return True
     state = subprocess.run(["ps", "-o", "stat=", "-p", str(pid)], capture_output=True, text=True, check=False).stdout
     return state.strip()[:1] in ("", "Z")
 

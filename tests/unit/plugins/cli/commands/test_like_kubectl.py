@@ -13,7 +13,7 @@ from tests.support.cluster import COMMAND_TIMEOUT, SHORT_LIVED_GO
 from tests.support.pods import pod_manifest
 from windlass.objects import is_condition_true
 
-pytestmark = pytest.mark.kubectl
+pytestmark = [pytest.mark.kubectl, pytest.mark.openssl]
 
 APP = """
 apiVersion: apps/v1

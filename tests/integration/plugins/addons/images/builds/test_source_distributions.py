@@ -91,6 +91,7 @@ async def test_the_newest_version_is_taken_unless_it_needs_a_compiler(build, whe
     assert (await build({"requirements.txt": "plain"})).installed == {expected}
 
 
+@pytest.mark.git
 async def test_a_git_dependency_stays_at_its_locked_commit(build, project, tmp_path):
     def commit(version):
         write_files(tmp_path / "git", source_files("pure", version))

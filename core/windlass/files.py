@@ -11,6 +11,20 @@ from typing import BinaryIO
 PRIVATE = 0o600
 NAME_CHARACTERS = 50
 """How much of a file's name its temporary file keeps. A name has at most 255 bytes."""
+LARGE_TEMPORARY_FILES = "/var/tmp"  # noqa: S108 - only as the `dir` of tempfile's functions
+
+
+def staging_directory() -> str:
+    """Return the directory for temporary files that may be large: $TMPDIR, or else /var/tmp.
+
+    Many distributions keep /tmp in memory, so it is used only if neither of them is a writable directory.
+    """
+    for directory in (os.environ.get("TMPDIR"), LARGE_TEMPORARY_FILES):
+        if directory and os.access(directory, os.W_OK | os.X_OK) and Path(directory).is_dir():
+            return str(Path(directory).absolute())
+    import tempfile  # noqa: PLC0415 - see `atomic_file`
+
+    return tempfile.gettempdir()
 
 
 def write_atomically(path: Path, content: str | bytes, *, mode: int = 0o600, sync: bool = False) -> None:

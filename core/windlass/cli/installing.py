@@ -6,6 +6,7 @@ wheel, without installing anything, and then installed without Windlass.
 """
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -18,6 +19,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from windlass.errors import PluginError
+from windlass.files import staging_directory
 from windlass.plugin.loading.installation import check_packages
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.version import __version__
@@ -29,7 +31,7 @@ def install(requirements: Sequence[str]) -> None:
     Raises PluginError if there is no installer, they cannot be resolved, or one would overwrite a part of Windlass.
     """
     command = installer("install")
-    with TemporaryDirectory() as temporary:
+    with TemporaryDirectory(dir=staging_directory()) as temporary:
         directory = Path(temporary)
         # Without these, a plugin could replace a library with a version that Windlass does not support.
         libraries = [line for line in metadata.requires(OWN_DISTRIBUTION) or () if "extra ==" not in line]
@@ -65,12 +67,12 @@ def _check_contents(command: Sequence[str], target: Path) -> None:
     """Install into an empty directory, because no dry run lists files. The next step reports why that may fail."""
     target.mkdir()
     trial = [*command, "--no-deps", "--no-compile", "--target", str(target)]
-    subprocess.run(trial, capture_output=True, check=False)  # noqa: S603 - the user requested it
+    subprocess.run(trial, env=_environment(), capture_output=True, check=False)  # noqa: S603 - the user requested it
     check_packages(path.name for path in target.iterdir())
 
 
 def _resolve(*command: str) -> None:
-    if subprocess.run(command, check=False).returncode:  # noqa: S603 - the user requested it
+    if subprocess.run(command, env=_environment(), check=False).returncode:  # noqa: S603 - the user requested it
         raise PluginError(
             f"nothing was installed; see the installer's error above. If the plugin does not support Windlass {__version__}, "
             "install another version of the plugin, or upgrade Windlass from its repository"
@@ -116,12 +118,17 @@ def installer(command: str, *pip_options: str) -> list[str]:
     return [sys.executable, "-P", "-m", "pip", command, "--quiet", "--disable-pip-version-check", *pip_options]
 
 
+def _environment() -> dict[str, str]:
+    """Return an installer's variables. pip downloads and unpacks wheels in its temporary directory."""
+    return {**os.environ, "TMPDIR": staging_directory()}
+
+
 def _find_uv() -> str | None:
     return shutil.which("uv") or shutil.which("uv", path=Path.home() / ".local/bin")  # its installer's default
 
 
 def run(*command: str) -> None:
     """Run a command, and exit with its code if it fails."""
-    done = subprocess.run(command, check=False)  # noqa: S603 - the user requested it
+    done = subprocess.run(command, env=_environment(), check=False)  # noqa: S603 - the user requested it
     if done.returncode:
         sys.exit(done.returncode)

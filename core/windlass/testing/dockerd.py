@@ -23,6 +23,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from windlass.files import staging_directory
 from windlass.plugin.hostfs.packages import install_hint
 from windlass.testing.netns import is_private_network
 
@@ -97,7 +98,7 @@ class PrivateDockerd:
     @contextmanager
     def temporary(cls, *, separate_containerd: bool = False, options: Sequence[str] = ()) -> "Iterator[PrivateDockerd]":
         """Run a daemon for the duration of the context, and clean up afterwards."""
-        root = Path(tempfile.mkdtemp(prefix="wd-"))
+        root = Path(tempfile.mkdtemp(prefix="wd-", dir=staging_directory()))
         daemon = cls(root, separate_containerd, options)
         try:
             daemon.start()

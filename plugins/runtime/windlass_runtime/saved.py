@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
+from windlass.plugin.hostfs.files import staging_directory
 from windlass_oci.archive import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive, add_file, normal_name
 
 
@@ -21,7 +22,7 @@ def loadable(archive: str) -> Iterator[IO[bytes]]:
         if found.is_saved_format:
             yield found.file
             return
-        with tempfile.TemporaryFile() as copy:
+        with tempfile.TemporaryFile(dir=staging_directory()) as copy:
             _write_saved(found, images, copy)
             copy.seek(0)
             yield copy

@@ -2,13 +2,22 @@
 
 from pathlib import Path
 
-from windlass.files import atomic_file, make_directories, short_path, sync_directory, sync_file, write_atomically
+from windlass.files import (
+    atomic_file,
+    make_directories,
+    short_path,
+    staging_directory,
+    sync_directory,
+    sync_file,
+    write_atomically,
+)
 
 __all__ = [
     "atomic_file",
     "make_directories",
     "read_or_empty",
     "short_path",
+    "staging_directory",
     "sync_directory",
     "sync_file",
     "write_atomically",

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from windlass.errors import WindlassError
+from windlass.plugin.hostfs.files import staging_directory
 from windlass.plugin.hostfs.packages import install_hint
 from windlass_images.image import Image, write_archive
 from windlass_oci.content import MAX_UNPACKED_BYTES, ArchivedImage, ImageArchive
@@ -62,7 +63,7 @@ async def loaded_image(image: Image, name: str) -> AsyncIterator[str]:
     """Put an image into Docker under a new name until the block ends, and yield its reference. Raises DockerError."""
     reference = f"{name}:latest"
     try:
-        with tempfile.NamedTemporaryFile(prefix="windlass-") as file:
+        with tempfile.NamedTemporaryFile(prefix="windlass-", dir=staging_directory()) as file:
             await asyncio.to_thread(write_archive, image, reference, file)
             file.flush()
             await asyncio.to_thread(_run, "image", "load", f"--input={file.name}", timeout_seconds=SAVE_SECONDS)
@@ -97,7 +98,7 @@ def build_image(arguments: Sequence[str], text: str, variables: Mapping[str, str
     """Run `docker build` with `text` as its input, show its output, and return the image's id. Raises DockerError."""
     # An attestation has the time of the build, which would give an unchanged image a new id.
     environment = {"BUILDX_NO_DEFAULT_ATTESTATIONS": "1", **os.environ, **variables}
-    with tempfile.TemporaryDirectory(prefix="windlass-") as scratch:
+    with tempfile.TemporaryDirectory(prefix="windlass-", dir=staging_directory()) as scratch:
         id_file = Path(scratch, "id")
         command = [find_docker(), "build", f"--iidfile={id_file}", *arguments]
         try:
@@ -118,7 +119,7 @@ def saved_image(name: str, *, machine: str = "") -> Iterator[tuple[ImageArchive,
     Raises DockerError, ArchiveError and OSError.
     """
     image_id = inspect_image(name)["Id"]  # a name without a tag would save all of its tags
-    with tempfile.TemporaryDirectory(prefix="windlass-") as scratch:
+    with tempfile.TemporaryDirectory(prefix="windlass-", dir=staging_directory()) as scratch:
         path = Path(scratch, "image.tar")
         _run("image", "save", "--output", str(path), image_id, timeout_seconds=SAVE_SECONDS)
         with ImageArchive.opened(path, limit=MAX_UNPACKED_BYTES, machine=machine) as archive:

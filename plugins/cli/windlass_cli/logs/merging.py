@@ -11,6 +11,7 @@ from windlass.cli.toolkit.command import report
 from windlass.cli.toolkit.streams import whole_lines
 from windlass.client import Client
 from windlass.commands import Scope
+from windlass.plugin.hostfs.files import staging_directory
 from windlass_cli.logs.history import open_log, warn
 from windlass_cli.logs.printer import Printer
 from windlass_cli.logs.sources import Source, timestamp_of
@@ -37,7 +38,7 @@ def print_merged(scope: Scope, sources: Sequence[Source], params: Mapping[str, s
     from tempfile import SpooledTemporaryFile  # noqa: PLC0415 - `print_one` does not need it
 
     extents: Extents = {source: [] for source in sources}
-    with SpooledTemporaryFile(MEMORY_BYTES) as file:
+    with SpooledTemporaryFile(MEMORY_BYTES, dir=staging_directory()) as file:
         is_complete = _download_all(scope, file, extents, params)
         for timestamp, source, line in heapq.merge(*(_lines(file, *log) for log in extents.items()), key=itemgetter(0)):
             printer.print_stamped(source, line)

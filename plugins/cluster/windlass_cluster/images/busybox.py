@@ -15,6 +15,7 @@ from windlass.apimachinery.meta import is_ready
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.api import fetch
 from windlass.errors import ConfigError
+from windlass.plugin.hostfs.files import staging_directory
 from windlass.plugin.hostfs.packages import install_hint
 from windlass_cluster.api import error_message
 from windlass_cluster.hosts.host_network import find_program
@@ -45,7 +46,7 @@ def ensure_busybox(server: str, context: ssl.SSLContext, nodes: Iterable[str]) -
     missing = [node for node in nodes if not _has_image(server, context, node)]
     if not missing:
         return
-    with tempfile.NamedTemporaryFile(suffix=".tar") as file:
+    with tempfile.NamedTemporaryFile(suffix=".tar", dir=staging_directory()) as file:
         file.write(busybox_archive())
         file.flush()
         for node in missing:

@@ -15,6 +15,7 @@ from urllib.parse import unquote
 
 from windlass.cli import installing
 from windlass.errors import PluginError
+from windlass.plugin.hostfs.files import staging_directory
 from windlass_cluster.resolving.environments import Environment, python_version
 
 LAUNCHER = """
@@ -63,7 +64,7 @@ class Pip:
         self._options = list(options)
         self._log = directory / "pip.log"
         self._location: list[str] = []
-        self._variables = {**REPRODUCIBLE, **os.environ}
+        self._variables = {**REPRODUCIBLE, **os.environ, "TMPDIR": staging_directory()}
         if find_spec("pip") is None:
             self._location = [str(_borrow_pip(directory))]
             if not {"--index-url", "--no-index"}.intersection(options):

@@ -14,6 +14,7 @@ from packaging.utils import canonicalize_name
 
 from windlass.cli.installing import write_placeholder
 from windlass.errors import PluginError
+from windlass.plugin.hostfs.files import staging_directory
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass_cluster.resolving.environments import Environment, describe_platform, supports
 from windlass_cluster.resolving.pip_process import Pip, PipError, without_credentials
@@ -28,7 +29,7 @@ class Resolver:
     """A context manager that keeps the wheels it returns in a temporary directory. Its methods block."""
 
     def __init__(self, pip_options: Sequence[str] = ()) -> None:
-        self._temporary = TemporaryDirectory(prefix="windlass-wheels-")
+        self._temporary = TemporaryDirectory(prefix="windlass-wheels-", dir=staging_directory())
         self.directory = Path(self._temporary.name)
         try:
             self._pip = Pip(self.directory, pip_options)

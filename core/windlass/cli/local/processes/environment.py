@@ -8,7 +8,7 @@ from pathlib import Path
 
 from windlass.cli.local.processes.records import Records
 
-SETTINGS = re.compile(r"WINDLASS_\w+|PATH|PYTHONPATH|SSL_CERT_(FILE|DIR)|(?i:(https?|no)_proxy)", re.ASCII)
+SETTINGS = re.compile(r"WINDLASS_\w+|PATH|PYTHONPATH|TMPDIR|SSL_CERT_(FILE|DIR)|(?i:(https?|no)_proxy)", re.ASCII)
 NOT_SETTINGS = re.compile(
     r"WINDLASS_(URL|CA|TOKEN|CERTIFICATE_KEY|BACKUP_PASSPHRASE|FAILPOINTS|DATA_DIR|PLUGINS_DIR|INHERITED_CONFIG"
     r"|CLUSTER_PLUGINS(_NODE)?)"

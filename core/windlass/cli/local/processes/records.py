@@ -43,6 +43,9 @@ def check_python() -> None:
 def clean_environment(extra: Mapping[str, str]) -> dict[str, str]:
     """Return the environment of a cluster's process: the shell's, with a fixed locale and the system's PATH."""
     kept = {name: value for name, value in os.environ.items() if name not in DROPPED_VARIABLES}
+    # A service keeps the variable, but a login's directory is deleted at boot. Go programs have no fallback.
+    if not os.access(kept.get("TMPDIR", ""), os.W_OK):
+        kept.pop("TMPDIR", None)
     return {**kept, "LC_ALL": "C.UTF-8", "PYTHONUTF8": "1", "PATH": search_path(), **extra}
 
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from windlass import Obj
 from windlass.apis.resources import CONFIGMAPS, SECRETS
 from windlass.errors import BackupError
+from windlass.plugin.hostfs.files import staging_directory
 from windlass_backups.cluster.choosing import Choice
 from windlass_backups.cluster.claims import replace_volumes
 from windlass_backups.cluster.drill import isolate
@@ -42,7 +43,7 @@ class Prepared:
 
 def download(repository: Repository, snapshot: Snapshot) -> bytes:
     """Return the encrypted backup. Raises WindlassError."""
-    with tempfile.TemporaryDirectory(prefix="windlass-restore-") as private:
+    with tempfile.TemporaryDirectory(prefix="windlass-restore-", dir=staging_directory()) as private:
         directory = Path(private, "snapshot")  # it gets the snapshot's mode
         directory.mkdir()
         asyncio.run(repository.restore(snapshot, directory))

@@ -12,6 +12,7 @@ from pathlib import Path
 from windlass import ApiError, Obj, ObjView
 from windlass.client import KeyedLoop, own_key
 from windlass.objects import is_condition_true, remove_condition
+from windlass.plugin.hostfs.files import staging_directory
 from windlass_backups.cluster.images import IMAGES, Image, ImageError, Images, by_label, listing_tag
 from windlass_backups.cluster.snapshots import (
     FILE_NAME,
@@ -122,7 +123,7 @@ class ClusterBackups:
         sequence = next_sequence(map(as_scheduled_backup, cluster_backups(own)), cluster.clock.now())
         tags = {CLUSTER: line.writer_id, REPOSITORY: repository["metadata"]["name"], SEQUENCE: str(sequence)}
         try:
-            with tempfile.TemporaryDirectory(prefix="windlass-backup-") as directory:
+            with tempfile.TemporaryDirectory(prefix="windlass-backup-", dir=staging_directory()) as directory:
                 await _save(data_dir, Path(directory, FILE_NAME), restic.secret[PASSWORD].strip())
                 images = await Images.of(cluster.client, restic, data_dir)
                 wanted = images.all if repository["spec"].get("includeImages", True) else []

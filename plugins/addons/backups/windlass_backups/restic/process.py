@@ -12,7 +12,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from windlass.plugin.hostfs.files import read_or_empty
+from windlass.plugin.hostfs.files import read_or_empty, staging_directory
 from windlass.plugin.hostfs.packages import install_hint
 from windlass_backups.restic.errors import ResticError, classify, failure, is_retrying_in_vain
 from windlass_backups.restic.locations import (
@@ -27,7 +27,7 @@ from windlass_backups.restic.locations import (
 )
 
 LAUNCHER = ("setpriv", "--pdeathsig", "KILL", "nice", "-n", "10", "ionice", "-t", "-c", "2", "-n", "7")
-INHERITED_VARIABLES = ("PATH", "TMPDIR", "SSL_CERT_FILE", "SSL_CERT_DIR", "HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY")
+INHERITED_VARIABLES = ("PATH", "SSL_CERT_FILE", "SSL_CERT_DIR", "HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY")
 SSH_OPTIONS = (
     "BatchMode=yes",
     "IdentitiesOnly=yes",
@@ -78,6 +78,7 @@ async def run(url: str, secret: Mapping[str, str], command: Command) -> None:
             "RESTIC_REPOSITORY": url,
             "RESTIC_PASSWORD_FILE": anonymous_file(files, secret[PASSWORD]),
             "RESTIC_PROGRESS_FPS": str(1 / SAMPLE_SECONDS),
+            "TMPDIR": staging_directory(),  # for the pack files that wait for their upload
             # restic skips unchanged files only if the last snapshot has the same path, and a volume's path changes.
             "PWD": "/proc/self/cwd",
         }

@@ -12,6 +12,7 @@ from typing import IO
 import click
 
 from windlass import WindlassError
+from windlass.plugin.hostfs.files import staging_directory
 from windlass_cli.public import run_in_container
 from windlass_compose.commands.options import flag, ignored, index_option
 from windlass_compose.commands.target import Target, report
@@ -72,7 +73,7 @@ def _upload(target: Target, container: Container, source: str, path: str, *, kee
         if path.endswith("/") and not local.is_dir():
             raise OSError(f"the container has no directory {path}")
         directory, name = posixpath.split(path.rstrip("/"))
-    with TemporaryFile() as file:
+    with TemporaryFile(dir=staging_directory()) as file:
         with tarfile.open(fileobj=file, mode="w", format=tarfile.GNU_FORMAT) as archive:
             # An entry for the directory itself would change the owner and the mode of the destination.
             for found, stored in ((child, child.name) for child in local.iterdir()) if name == "." else [(local, name)]:
@@ -90,7 +91,7 @@ def _download(target: Target, container: Container, path: str, destination: str,
     if destination == "-":
         _run(target, container, *command, stdout=sys.stdout.buffer)
         return
-    with TemporaryFile() as file:
+    with TemporaryFile(dir=staging_directory()) as file:
         _run(target, container, *command, stdout=file)
         file.seek(0)
         with tarfile.open(fileobj=file, mode="r:") as archive:

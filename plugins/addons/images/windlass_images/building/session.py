@@ -14,6 +14,7 @@ import orjson
 from windlass.apis.resources import NODES
 from windlass.client import Client
 from windlass.errors import ForbiddenError, NotFoundError
+from windlass.plugin.hostfs.files import staging_directory
 from windlass_images import local_docker
 from windlass_images.building.bases import Bases
 from windlass_images.building.builder import PythonBuild, build_python
@@ -38,7 +39,11 @@ def _as_build_errors() -> Iterator[None]:
         yield
     except OSError as error:
         place = f"{error.filename}: " if error.filename else ""
-        advice = f"; free some for {default_directory()}, or set XDG_CACHE_HOME" * (error.errno == errno.ENOSPC)
+        advice = ""
+        if error.errno == errno.ENOSPC:
+            advice = (
+                f"; free some for {default_directory()} and {staging_directory()}, or set XDG_CACHE_HOME and TMPDIR"
+            )
         raise BuildError(f"cannot build the image: {place}{error.strerror or error}{advice}") from error
 
 

@@ -11,6 +11,7 @@ from typing import Self
 
 from uv import find_uv_bin
 
+from windlass.plugin.hostfs.files import staging_directory
 from windlass_images.building.errors import BuildError, Report
 from windlass_images.building.indexes import TRUE
 from windlass_images.building.interpreter import Interpreter
@@ -68,6 +69,7 @@ class Uv:
         common = ["--python", sys.executable, "--no-python-downloads", "--no-progress", "--color=never"]
         common += ["--no-index"] * self.is_set("UV_NO_INDEX")
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("UV_")}
+        inherited["TMPDIR"] = staging_directory()  # for the build code of packages
         try:
             done = subprocess.run(  # noqa: S603 - no shell
                 [find_uv_bin(), *command.split(), *common, *arguments],

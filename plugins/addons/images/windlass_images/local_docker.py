@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 import tempfile
+import uuid
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
@@ -94,22 +95,37 @@ async def run_container(
             _run("container", "rm", "--force", name, timeout_seconds=SAVE_SECONDS)
 
 
-def build_image(arguments: Sequence[str], text: str, variables: Mapping[str, str]) -> str:
-    """Run `docker build` with `text` as its input, show its output, and return the image's id. Raises DockerError."""
+@contextmanager
+def built_image(arguments: Sequence[str], text: str, variables: Mapping[str, str]) -> Iterator[str]:
+    """Run `docker build` with `text` as its input, and yield a temporary name of the image. Raises DockerError.
+
+    `--iidfile` does not identify the image: buildx before 0.36 writes the digest of its configuration there, and the
+    containerd image store knows it only by that of its manifest. Another build could move the caller's own tags.
+    """
+    name = f"windlass-build:{uuid.uuid4().hex}"
+    _build([f"--tag={name}", *arguments], text, variables)
+    try:
+        if not _run("image", "ls", "--quiet", name, timeout_seconds=INSPECT_SECONDS).strip():
+            # A builder outside the daemon has only cached the result. Without buildx, this option is an error.
+            _build([f"--tag={name}", "--load", *arguments], text, variables)
+        yield name
+    finally:
+        with suppress(DockerError):
+            _run("image", "rm", "--no-prune", name, timeout_seconds=SAVE_SECONDS)
+
+
+def _build(arguments: Sequence[str], text: str, variables: Mapping[str, str]) -> None:
     # An attestation has the time of the build, which would give an unchanged image a new id.
     environment = {"BUILDX_NO_DEFAULT_ATTESTATIONS": "1", **os.environ, **variables}
-    with tempfile.TemporaryDirectory(prefix="windlass-", dir=staging_directory()) as scratch:
-        id_file = Path(scratch, "id")
-        command = [find_docker(), "build", f"--iidfile={id_file}", *arguments]
-        try:
-            done = subprocess.run(  # noqa: S603 - no shell
-                command, input=text.encode(), stdout=STDERR, env=environment, check=False, timeout=BUILD_SECONDS
-            )
-        except subprocess.TimeoutExpired:
-            raise DockerError(f"`docker build` did not finish within {BUILD_SECONDS} s") from None
-        if done.returncode:
-            raise DockerError(f"`docker build` failed with status {done.returncode}; its output is above")
-        return id_file.read_text().strip()
+    command = [find_docker(), "build", *arguments]
+    try:
+        done = subprocess.run(  # noqa: S603 - no shell
+            command, input=text.encode(), stdout=STDERR, env=environment, check=False, timeout=BUILD_SECONDS
+        )
+    except subprocess.TimeoutExpired:
+        raise DockerError(f"`docker build` did not finish within {BUILD_SECONDS} s") from None
+    if done.returncode:
+        raise DockerError(f"`docker build` failed with status {done.returncode}; its output is above")
 
 
 @contextmanager

@@ -77,9 +77,22 @@ class Builder:
         machine = await self._machine(platform)
         if platform or platforms.native(machine) != platforms.native():
             arguments = [f"--platform={platform or platforms.native(machine)}", *arguments]
+
+        def build() -> Image:
+            with local_docker.built_image(arguments, text, variables) as name:
+                return self._copy_from_docker(name, machine)
+
         with _as_build_errors():
-            image_id = await asyncio.to_thread(local_docker.build_image, arguments, text, variables)
-            entry = await asyncio.to_thread(self._bases.from_docker, image_id, machine)
+            return await asyncio.to_thread(build)
+
+    async def from_docker(self, name: str, platform: str = "") -> Image:
+        """Return an image that the local Docker has, and leave it unchanged there. Raises WindlassError."""
+        machine = await self._machine(platform)
+        with _as_build_errors():
+            return await asyncio.to_thread(self._copy_from_docker, name, machine)
+
+    def _copy_from_docker(self, name: str, machine: str) -> Image:
+        entry = self._bases.from_docker(name, machine)
         return Image.of(entry.blobs[0], entry.blobs[1:])
 
     async def _machine(self, name: str) -> str:

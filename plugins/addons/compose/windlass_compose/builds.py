@@ -3,7 +3,7 @@
 import json
 import os
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -44,18 +44,20 @@ async def build_images(  # noqa: PLR0913 - most by keyword
     report: Callable[[str], None],
     skipped: Mapping[str, str] | None = None,
     inspections: dict[str, Inspection] | None = None,
+    adopted: Collection[str] = (),
 ) -> dict[str, str]:
     """Build the services that have `build`, and return a reference by digest for each service that runs such an image.
 
     Without `push`, the references are the same, but nothing in the cluster changes and `client` may be None. Nothing is
     pushed unless all builds succeed. `skipped` has references that take the place of builds. `inspections` receives
-    what each built image declares, by its reference. Raises ComposeError and ApiError.
+    what each built image declares, by its reference. The services in `adopted` get the image that Docker already has.
+    Raises ComposeError and ApiError.
     """
     model = project.model
     services = model["services"]
     names = sorted(name for name, service in services.items() if service.get("build"))
     with Builder.opened(client, report) as builder:
-        builds = _Builds(project, builder, report, namespace if push else "")
+        builds = _Builds(project, builder, report, namespace if push else "", adopted)
         built = {name: await builds.image_of(name) for name in names if name not in (skipped or ())}
         # A repository for each service keeps its reference unchanged when a service with the same build is removed.
         references = dict(skipped or {}) | {
@@ -118,6 +120,7 @@ class _Builds:
     builder: Builder
     report: Callable[[str], None]
     namespace: str
+    adopted: Collection[str]
     _images: dict[str, Image] = field(default_factory=dict)
 
     async def image_of(self, name: str, dependents: tuple[str, ...] = ()) -> Image:
@@ -136,10 +139,14 @@ class _Builds:
         return self._images[self._key(name)]
 
     def _key(self, name: str) -> str:
+        if name in self.adopted:
+            return name
         service = self.project.model["services"][name]
         return json.dumps([service.get("build"), service.get("platform")], sort_keys=True)
 
     def _prerequisites(self, name: str) -> Iterator[str]:
+        if name in self.adopted:
+            return
         services = self.project.model["services"]
         for context in services[name]["build"].get("additional_contexts", {}).values():
             if context.startswith(SERVICE_CONTEXT):
@@ -154,6 +161,8 @@ class _Builds:
 
     async def _build(self, name: str) -> Image:
         service = self.project.model["services"][name]
+        if name in self.adopted:
+            return await self.builder.from_docker(_local_name(self.project.model, name), service.get("platform") or "")
         build = service["build"]
         platform = _platform_of(service)
         if not _needs_docker(build):

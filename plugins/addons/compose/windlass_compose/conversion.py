@@ -28,6 +28,7 @@ from windlass_compose.translation import (
     translate,
 )
 from windlass_compose.translation.inputs import Survey
+from windlass_compose.translation.takeover.containers import as_if_stopped, way_back
 from windlass_compose.translation.warnings import record_warnings
 from windlass_compose.uploads import NOT_UPLOADED, upload
 
@@ -64,17 +65,42 @@ async def convert(request: FormatRequest) -> Conversion:
 
 @dataclass(frozen=True, slots=True)
 class Converter:
-    """Converts a loaded project, or prepares its images. With `only`, it builds and pulls for just those services."""
+    """Converts a loaded project, or prepares its images. With `only`, it builds and pulls for just those services.
+
+    The services in `adopted` are not built: they get the image that Docker Compose has built.
+    """
 
     project: Project
     request: FormatRequest
     only: Collection[str] = ()
+    adopted: Collection[str] = ()
 
     async def convert(self, reused: Mapping[str, str] | None = None) -> Conversion:
         """Return the manifests. `reused` has the images of earlier builds by service. Raises WindlassError."""
         if self.request.is_deletion:
             return self._conversion(())
         survey = await self._with_ports(await survey_project(self.project, self.request, self._namespace))
+        try:
+            conversion, translation = await self._convert(survey, reused or {})
+        except ComposeError as error:
+            advice = way_back(survey, self.project.model["name"])
+            if advice and self.request.may_write:
+                raise ComposeError(f"{error}\n{advice}") from error
+            raise
+        return await self._upload(conversion, translation) if translation.uploads else conversion
+
+    async def prepare(self, reused: Mapping[str, str]) -> Sequence[str]:
+        """Check the project and provide its images, and return the warnings. Raises WindlassError.
+
+        Docker Compose may still run the project, so its containers and the ports in use are no conflict.
+        """
+        survey = await survey_project(self.project, self.request, self._namespace)
+        if survey.docker is not None:
+            survey = replace(survey, docker=as_if_stopped(survey.docker))
+        conversion, _ = await self._convert(survey, reused)
+        return conversion.warnings
+
+    async def _convert(self, survey: Survey, reused: Mapping[str, str]) -> tuple[Conversion, Translation]:
         # A key that is rejected should not cost a build or a pull, or leave an image in the cluster.
         images = self._unbuilt
         translation = self._translate(survey, images)
@@ -84,14 +110,14 @@ class Converter:
             await self._prepare_namespace(conversion)
         built: dict[str, Inspection] = {}
         if images:
-            images = await self._build(reused or {}, built)
+            images = await self._build(reused, built)
             translation = self._translate(survey, images)
         survey, unknown = await self._with_images(survey, translation, built)
         translation = self._translate(survey, images)
         record_warnings(translation.manifests, self.project.unset_variables, [*unknown, *translation.warnings])
         located = (_located(self.project, warning) for warning in (*unknown, *translation.warnings))
         conversion = replace(conversion, objects=translation.manifests, warnings=[*self.project.warnings, *located])
-        return await self._upload(conversion, translation) if translation.uploads else conversion
+        return conversion, translation
 
     async def build(self) -> None:
         """Build the images, and push them to the cluster. Raises WindlassError."""
@@ -189,6 +215,7 @@ class Converter:
             report=request.report,
             skipped=skipped,
             inspections=built,
+            adopted=self.adopted,
         )
 
     def _apply_set(self, conversion: Conversion) -> ApplySet:

@@ -7,7 +7,6 @@ from contextlib import redirect_stdout
 from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from windlass import Obj
 from windlass.client import Client
@@ -47,22 +46,39 @@ async def convert(
     client: Client, target: Target, project: Project, names: Collection[str], *, build: bool | None
 ) -> Conversion:
     """Convert a project in order to apply some services. With `build=None`, only a service without an image is built."""
+    converter, reused = await _choose_images(client, target, project, names, build=build)
+    return await converter.convert(reused)
+
+
+async def prepare(
+    client: Client, target: Target, project: Project, names: Collection[str], *, build: bool | None
+) -> None:
+    """Check a project, and build and pull the images that `convert` would."""
+    converter, reused = await _choose_images(client, target, project, names, build=build)
+    for warning in await converter.prepare(reused):
+        report(f"warning: {warning}")
+
+
+async def _choose_images(
+    client: Client, target: Target, project: Project, names: Collection[str], *, build: bool | None
+) -> tuple[Converter, dict[str, str]]:
+    """Return a converter, and the earlier builds that it is to use."""
     reused: dict[str, str] = {}
+    adopted = []
     changes: Obj = {}
-    with TemporaryDirectory() as no_files:
-        for name, service in project.model["services"].items():
-            if "build" not in service or (name in names and (build or service.get("pull_policy") == "build")):
-                continue
-            tag = service.get("image") or f"{target.name}-{name}".lower()
-            if image := await _last_build(client, target, name):
-                reused[name] = image
-            elif name in names and is_built_by_compose(tag):
-                # A build that adds nothing brings that very image to every node, and leaves Docker's tag as it is.
-                report(f"service {name}: using {tag}, which Docker Compose has built; --build builds it again")
-                changes[name] = {"build": {"context": no_files, "dockerfile_inline": f"FROM {tag}"}}
-            elif build is False or _has_only_an_image(service):
-                changes[name] = {"build": None, "image": tag}
-        return await Converter(changed(project, changes), target.writing(client), names).convert(reused)
+    for name, service in project.model["services"].items():
+        if "build" not in service or (name in names and (build or service.get("pull_policy") == "build")):
+            continue
+        tag = service.get("image") or f"{target.name}-{name}".lower()
+        image = await _last_build(client, target, name)
+        if image:
+            reused[name] = image
+        elif name in names and is_built_by_compose(tag):
+            report(f"service {name}: using {tag}, which Docker Compose has built; --build builds it again")
+            adopted.append(name)
+        elif build is False or _has_only_an_image(service):
+            changes[name] = {"build": None, "image": tag}
+    return Converter(changed(project, changes), target.writing(client), names, adopted), reused
 
 
 def _has_only_an_image(service: Obj) -> bool:

@@ -105,6 +105,7 @@ def _is_set(project: Project, variable: str) -> bool:
 @wait_timeout_option
 @click.option("--build/--no-build", default=None, help="Build images.  [default: those that were never built]")
 @pull_option
+@flag("--prepare", "Only check the project, and build and pull its images. Docker Compose may still run it.")
 @flag("--force-recreate", "Replace containers even if nothing has changed.")
 @flag("--always-recreate-deps", "Also replace those of the dependencies.")
 @flag("--no-recreate", "Leave existing services as they are.")
@@ -149,6 +150,10 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
     target.removes_orphans = given["remove_orphans"] or _is_set(project, "COMPOSE_REMOVE_ORPHANS")
     if given["renew_anon_volumes"]:
         target.options["renew-anon-volumes"] = named
+    if given["prepare"]:
+        target.scope.run(lambda client: deployment.prepare(client, target, project, chosen, build=given["build"]))
+        report(f"Project {target.name} is prepared; no service was changed")
+        return
     recreated = [name for name in chosen if given["force_recreate" if name in named else "always_recreate_deps"]]
     up = Up(target, project, chosen, given["build"], recreated, given["no_recreate"])
     if not (given["detach"] or given["wait"]):

@@ -67,7 +67,7 @@ def is_built_by_compose(image: str) -> bool:
         (found,) = _inspect("image", [image])
     except ComposeError:
         return False
-    return f"{LABEL}project" in (found["Config"].get("Labels") or ())
+    return f"{LABEL}project" in ((found.get("Config") or {}).get("Labels") or ())
 
 
 def _read_containers(project: str, directory: str) -> Iterator[Container]:

@@ -89,7 +89,12 @@ class Builder:
         """Return an image that the local Docker has, and leave it unchanged there. Raises WindlassError."""
         machine = await self._machine(platform)
         with _as_build_errors():
-            return await asyncio.to_thread(self._copy_from_docker, name, machine)
+            image = await asyncio.to_thread(self._copy_from_docker, name, machine)
+            config = orjson.loads(await asyncio.to_thread(image.blobs[0].path.read_bytes))
+        if platforms.preference(config, machine) is None:
+            wanted = platforms.native(machine)
+            raise BuildError(f"Docker's image {name} is for {platforms.describe(config)}; build it again for {wanted}")
+        return image
 
     def _copy_from_docker(self, name: str, machine: str) -> Image:
         entry = self._bases.from_docker(name, machine)

@@ -1,11 +1,13 @@
 """Finds Compose's containers that still have a project's data or ports. Two databases would corrupt one directory."""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 from pathlib import PurePosixPath
 
 from windlass import Obj
 from windlass_compose.translation.docker_facts import Container, Docker
 from windlass_compose.translation.drafts import Project
+from windlass_compose.translation.inputs import Survey
 from windlass_compose.translation.storage.sources import is_system_path
 
 
@@ -17,8 +19,31 @@ def check_containers(project: Project, docker: Docker, volumes: Collection[str])
         project.warn("services", f"make sure that Docker Compose no longer runs the project: {docker.doubt}")
     entries = (entry for draft in drafts for entry in draft.source.get("ports") or () if entry.get("published"))
     ports = {f"{entry['published']}/{entry.get('protocol') or 'tcp'}" for entry in entries}
-    if conflict := describe_conflict(docker.containers, volumes, pods, ports):
-        project.reject("services", conflict)
+    conflict = describe_conflict(docker.containers, volumes, pods, ports)
+    if not conflict:
+        return
+    if any(found.is_running for found in docker.containers):
+        conflict += "; before that, `windlass compose up --prepare` checks the project and its images"
+    project.reject("services", conflict)
+
+
+def as_if_stopped(docker: Docker) -> Docker:
+    """Return what Docker will have once the user has stopped the project."""
+    containers = [replace(found, is_running=False, starts_at_boot=False) for found in docker.containers]
+    return replace(docker, containers=containers)
+
+
+def way_back(survey: Survey, project_name: str) -> str:
+    """Return how to end the outage of a project that was stopped for a takeover. Return '' for any other project."""
+    if survey.docker is None or survey.deployed.workloads:
+        return ""
+    own = [found for found in survey.docker.containers if found.project == project_name and not found.is_one_off]
+    if not own or any(found.is_running or found.starts_at_boot for found in own):
+        return ""
+    return (
+        f"Nothing was taken over. `docker compose -p {project_name} start` runs the project again, "
+        "and `windlass compose up --prepare` tests a fix while it runs"
+    )
 
 
 def describe_conflict(

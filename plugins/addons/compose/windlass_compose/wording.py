@@ -51,6 +51,7 @@ TERMS: Mapping[str, str | None] = {
     "`readOnlyRootFilesystem`": "`read_only`",
     "`readOnly`": "`:ro`",
     "an `emptyDir` volume": "a `tmpfs` or a volume",
+    "the annotation `windlass.dev/ulimits`": "`ulimits`",
     "`sizeLimit`": "`size`",
     "the volume's `mountPath`": "the target of the mount",
     "Set `defaultMode: 0755` in": "Run `chmod +x` on the source of",

@@ -41,6 +41,7 @@ from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
 from windlass_runtime.docker.inventory import LISTING_SECONDS, Inventory
 from windlass_runtime.docker.logs import ContainerLog
+from windlass_runtime.docker.open_files import default_ulimits
 from windlass_runtime.docker.pod_limits import DockerLimits
 from windlass_runtime.docker.processes import Processes
 from windlass_runtime.docker.scratch import Scratch
@@ -260,6 +261,7 @@ class DockerDriver:
             info = await self._read_info()  # the daemon's settings may have changed since the start
             config = await asyncio.to_thread(cdi.for_daemon, config, config.cdi, info)
         config = replace(config, mounts=[await with_possible_propagation(mount) for mount in config.mounts])
+        config = replace(config, ulimits={**default_ulimits(sandbox), **config.ulimits})
         await fill_volumes(self._scratch, config)
         body = translate.container_body(await self._users.resolve(config), place)
         await mount_as_volumes(self._engine, body["HostConfig"]["Mounts"])

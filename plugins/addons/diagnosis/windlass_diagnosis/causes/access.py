@@ -3,6 +3,7 @@
 import posixpath
 import re
 
+from windlass.objects import annotations_of
 from windlass_diagnosis.causes import files
 from windlass_diagnosis.causes.cause import Cause
 from windlass_diagnosis.causes.paths import path_in
@@ -19,6 +20,7 @@ CAPABILITIES = {
 }
 """The operations that need a capability."""
 DEFAULT_MODE, FIRST_UNPRIVILEGED_PORT = 0o644, 1024
+ULIMITS = "windlass.dev/ulimits"
 _PORT = re.compile(r"(?:[Pp]ort |\d\.\d{1,3}:|[\s:\]*]:|', )(\d{2,5})\b")
 _FORBIDDEN = re.compile(r'serviceaccount:([a-z0-9.:-]{1,300})\\?" cannot (\w{1,20}) resource \\?"([a-z0-9./-]{1,99})')
 
@@ -47,6 +49,24 @@ def full(error_line: ErrorLine, settings: Settings) -> Cause | None:
         because = f"{mount.title} is full at its `sizeLimit` of {directory['sizeLimit']}"
         return Cause(because, "Raise the limit, or write less.")
     return None
+
+
+def open_files(error_line: ErrorLine, settings: Settings) -> Cause | None:
+    """Find the limit of open files. The kernel reports two limits of the node with the same words."""
+    line = error_line.line.lower()
+    if "open files in system" in line:
+        return Cause("its node has too many open files", "Raise the sysctl `fs.file-max` on the node.", is_guess=True)
+    if re.search(r"inotify|fsnotify|\bwatch", line):
+        fix = "Raise the sysctl `fs.inotify.max_user_instances` on the node."
+        return Cause("its user has no inotify instances left on the node", fix, is_guess=True)
+    name = settings.container.name
+    entries = annotations_of(settings.pod).get(ULIMITS, "")
+    limits = re.findall(rf"(?<!\S){re.escape(name)}=nofile:(\d+):", entries)
+    fix = f"Check that it closes its files and connections, or raise `nofile` in the annotation `{ULIMITS}`."
+    if limits:
+        return Cause(f"the annotation `{ULIMITS}` limits it to {limits[-1]} open files", fix)
+    fix += " With a CRI runtime, raise `LimitNOFILE` of its systemd unit instead."
+    return Cause("it needs more open files than the runtime's limit", fix, is_guess=True)
 
 
 def denied(error_line: ErrorLine, settings: Settings) -> Cause | None:

@@ -24,6 +24,7 @@ RECENT_LINES = 80
 """Of a container that still runs, older lines say little about its state."""
 _WAITS = re.compile(r"until |while |wait")
 CONFIRMERS: Mapping[Error, Callable[[ErrorLine, Settings], Cause | Awaitable[Cause | None] | None]] = {
+    Error.OPEN_FILES: access.open_files,
     Error.SERVICE_LINK: variables.service_link,
     Error.API_FORBIDDEN: access.api_forbidden,
     Error.NO_TOKEN: files.token,
@@ -127,7 +128,7 @@ async def of_waiting(container: Container, cluster: ClusterReader, log: Sequence
     error_lines = list(error_lines_in(complaints(recent) or recent[-1:]))
     if container.is_init and not error_lines and (not log or _WAITS.search(str(container.spec))):
         error_lines.append(ErrorLine(Error.UNREACHABLE, ""))
-    lasting = (*CONNECTIONS, Error.API_FORBIDDEN, Error.READ_ONLY, Error.FULL)
+    lasting = (*CONNECTIONS, Error.API_FORBIDDEN, Error.READ_ONLY, Error.FULL, Error.OPEN_FILES)
     cause = await _confirmed([one for one in error_lines if one.error in lasting], settings)
     cause = cause or await _guessed([one for one in error_lines if one.error not in lasting], settings)
     return Explanation(settings, None if log is None else key_lines(recent), cause)

@@ -10,6 +10,7 @@ from windlass_diagnosis.wording import MAX_LINE_LENGTH
 class Error(Enum):
     """A class of errors that the spec or the cluster can confirm."""
 
+    OPEN_FILES = auto()
     SERVICE_LINK = auto()
     API_FORBIDDEN = auto()
     NO_TOKEN = auto()
@@ -34,6 +35,7 @@ class Error(Enum):
 
 # fmt: off
 PHRASES: Mapping[Error, Sequence[str]] = {
+    Error.OPEN_FILES: ("too many open files", "emfile:", "no file descriptors available", "max file descriptors ["),
     Error.SERVICE_LINK: ("'tcp' is not a valid port", "tcp://"),
     Error.API_FORBIDDEN: ("system:serviceaccount:",),
     Error.NO_TOKEN: ("kubernetes.io/serviceaccount", "service token file does not exist"),

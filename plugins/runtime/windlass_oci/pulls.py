@@ -9,6 +9,7 @@ from pathlib import Path
 
 from windlass.clock import SystemClock
 from windlass.plugin.hostfs.threads import in_own_thread
+from windlass.plugin.interfaces.pulls import is_rate_limit
 from windlass_oci.registries.checks import DOCKER_CERTS
 from windlass_oci.registries.credentials import node_credentials
 from windlass_oci.registries.errors import RegistryError
@@ -31,6 +32,7 @@ async def open_repository(image: str) -> AsyncIterator[Repository]:
     """Connect with the user's `docker login`, Docker's CA for the registry and the proxy variables. Raises WindlassError.
 
     The result has `async resolve(machine)`, which returns a `RemoteImage`, and `async download(Download)`.
+    Its `async current_digest()` returns the image's digest or '', and does not count as a pull.
     """
     reference = Reference.parse(image)
     settings = await asyncio.to_thread(_settings_for, reference.registry)
@@ -41,6 +43,8 @@ async def open_repository(image: str) -> AsyncIterator[Repository]:
             yield repository
     except RegistryError as error:
         message = re.sub("|".join(_NODE_ADVICE), lambda found: _NODE_ADVICE[found[0]], str(error))
+        if is_rate_limit(message):
+            message += f"; the registry limits pulls: run `docker login {reference.registry}`, or try again later"
         raise RegistryError(message) from error
 
 

@@ -67,3 +67,8 @@ class ImageProvider(Protocol):
         reason such as ErrImagePull.
         """
         ...
+
+
+def is_rate_limit(message: str) -> bool:
+    """Return whether a pull's error is a registry's status 429. Docker and CRI runtimes pass it on only as text."""
+    return any(phrase in message.lower() for phrase in ("toomanyrequests: ", "too many requests", "pull rate limit"))

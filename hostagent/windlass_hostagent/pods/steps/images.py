@@ -8,7 +8,7 @@ from contextlib import suppress
 from windlass import ApiError, Clock, Obj, RuntimeDriverError
 from windlass.aio import first
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.pulls import ImageRequest, PullReporting
+from windlass.plugin.interfaces.pulls import ImageRequest, PullReporting, is_rate_limit
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver
 from windlass_hostagent.pods.config.pull_secrets import credentials
 from windlass_hostagent.pods.context import AgentContext
@@ -25,11 +25,14 @@ REFERENCE = re.compile(
     r"(?::\w[\w.-]{0,127})?(?:@[a-zA-Z][\w+.-]*:[0-9a-fA-F]{32,})?",  # tag and digest
     re.ASCII,
 )
+RATE_LIMIT_ADVICE = "the registry limits pulls: use a pull secret, `docker login` on the node, or a mirror"
 log = get_logger(__name__)
 
 
 def _as_pull_error(error: Exception) -> RuntimeDriverError:
     if isinstance(error, RuntimeDriverError):
+        if is_rate_limit(str(error)):
+            return RuntimeDriverError(f"{error}; {RATE_LIMIT_ADVICE}", reason=error.reason)
         return error
     log.error("image_pull_crashed", exc_info=error)
     return RuntimeDriverError(f"{type(error).__name__}: {error}", reason="ErrImagePull")

@@ -1,7 +1,7 @@
 """Reads images from one repository on one server. Requests are retried, and content is verified against its digest.
 
 After 429, a server error or a broken connection, a request is repeated four times, and a download resumes. A
-`Retry-After` over 60 seconds ends the pull.
+`Retry-After` over 60 seconds ends the pull, and so does a limit of pulls that is used up.
 """
 
 import asyncio

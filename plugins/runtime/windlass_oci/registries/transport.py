@@ -118,8 +118,18 @@ class Transport:
             message += f": {explanation}"
         if response.status in TRANSIENT:
             seconds = parse_retry_after(response.headers.get("Retry-After", ""), self._network.clock.now())
+            if not seconds and _is_over_quota(response, explanation):
+                return RegistryError(message)
             return TransientError(message, seconds)
         return RejectedError(f"{message} ({advice})" if advice else message)
+
+
+def _is_over_quota(response: aiohttp.ClientResponse, explanation: str) -> bool:
+    """Return whether a limit of pulls is used up, which lasts for hours. Any other 429 may only throttle a burst."""
+    if response.status != HTTPStatus.TOO_MANY_REQUESTS:
+        return False
+    remaining = response.headers.get("RateLimit-Remaining", "").partition(";")[0]
+    return remaining == "0" or "pull rate limit" in explanation.lower()
 
 
 def _connector(settings: RegistrySettings, context: ssl.SSLContext) -> aiohttp.TCPConnector:

@@ -4,6 +4,7 @@ import re
 from contextlib import suppress
 
 from windlass.apis.resources import SECRETS
+from windlass.plugin.interfaces.pulls import is_rate_limit
 from windlass_diagnosis.containers import Container
 from windlass_diagnosis.problem import CERTAIN_SECONDS, Problem
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
@@ -49,6 +50,13 @@ def explain(container: Container, absent_secrets: list[str]) -> Problem:
         return certain(
             "ImageNotFound", cause, "Use the image `host`, or run `windlass doctor` on the node to see what it lacks."
         )
+    if is_rate_limit(detail):
+        cause = f'The registry of image "{image}" limits pulls, and the node has reached that limit.'
+        fix = (
+            "For a higher limit, put a login in a Secret and name it in `imagePullSecrets`, or run `docker login` on the node. "
+            f"Or configure a mirror, or wait: the node tries again.{_policy_advice(container)}"
+        )
+        return Problem("ImagePullRateLimited", cause, fix, _evidence(container, absent_secrets))
     if _PLATFORM.search(detail):
         cause = f'Image "{image}" has no version for the platform of the node.'
         return certain("ImageNotFound", cause, "Build it for that platform, or use another tag.")

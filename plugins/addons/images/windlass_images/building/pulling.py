@@ -23,8 +23,13 @@ async def pull_from_registry(name: str, machine: str, cache: Cache) -> Entry:
     """Pull an image with the user's settings. Raises WindlassError."""
     try:
         async with open_repository(name) as repository:
-            manifest = (await repository.resolve(machine)).manifest
-            return Entry(await _store([manifest.config, *manifest.layers], repository.download, cache))
+            # Reading a manifest counts against a registry's limit of pulls, but asking for its digest does not.
+            unchanged = cache.load(["manifest", name, await repository.current_digest(), machine])
+            if unchanged is not None:
+                return unchanged
+            image = await repository.resolve(machine)
+            blobs = await _store([image.manifest.config, *image.manifest.layers], repository.download, cache)
+            return cache.save(["manifest", name, image.digest, machine], Entry(blobs))
     except RegistryError as error:
         raise BuildError(str(error)) from error
 

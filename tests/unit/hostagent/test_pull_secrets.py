@@ -207,3 +207,13 @@ async def test_a_drivers_unexpected_exception_fails_only_that_pull():
 
     bad, good = await pulled(Broken(), ("bad", []), ("good", []))
     assert (bad.reason, str(bad), good) == ("ErrImagePull", "ValueError: connection broken", 0.0)
+
+
+async def test_the_error_of_a_rate_limit_names_the_fix():
+    class LimitedRegistry:
+        async def pull_image(self, image, auth=None):
+            raise RuntimeDriverError("toomanyrequests: Rate exceeded", reason="ErrImagePull")
+
+    (error,) = await pulled(LimitedRegistry(), ("r.example/app", []))
+    assert error.reason == "ErrImagePull"
+    assert str(error).startswith("toomanyrequests: Rate exceeded; the registry limits pulls: use a pull secret")

@@ -20,6 +20,16 @@ with open(sys.argv[0] + ".json", "w") as record:
     json.dump([sys.argv[3:], sys.stdin.read(), dict(os.environ)], record)
 sys.exit(3)
 """
+REMOTE_BUILDER = """\
+#!/bin/sh
+cd "$(dirname "$0")"
+case "$*" in
+    build*--load*) touch loaded ;;
+    "image inspect"*) test -e loaded && echo '[{"Id": "sha256:1"}]' ;;
+    "image save"*) cp shop/base.tar "$4" ;;
+    "image rm"*windlass-build:*) touch untagged ;;
+esac
+"""
 
 
 @pytest.fixture
@@ -102,6 +112,14 @@ async def test_keys_that_need_a_dockerfile_are_reported(build, reported):
 async def test_an_error_names_the_service(build, settings, message):
     with pytest.raises(ComposeError, match=rf"services\.web\.build: .*{message}"):
         await build({"web": {"build": PYTHON_BUILD | settings}})
+
+
+async def test_the_result_of_a_builder_outside_the_daemon_is_loaded(build, tmp_path, monkeypatch):
+    (write_files(tmp_path, {"docker": REMOTE_BUILDER}) / "docker").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    built = await build({"web": {"build": {"dockerfile_inline": "FROM a"}}})
+    assert built["web"].startswith("windlass.internal/shop/web@sha256:")
+    assert (tmp_path / "untagged").exists()
 
 
 async def test_the_keys_become_options_of_docker_build(build, project, tmp_path, monkeypatch):

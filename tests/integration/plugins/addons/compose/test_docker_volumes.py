@@ -129,6 +129,28 @@ def test_the_compose_commands_report_what_they_take_and_leave(cluster, docker): 
     wait_until(lambda: not volumes_of(cluster, "blog"))
 
 
+def test_a_takeover_is_prepared_while_docker_runs_and_a_failure_shows_the_way_back(cluster, docker):  # noqa: F811
+    up = ("compose", "-f", "wiki/compose.yaml", "up", "-d")
+    write("wiki/compose.yaml", DATABASE)
+    docker.has_volumes("wiki_data")
+    database = container(
+        "wiki-db-1", "wiki", [{"Type": "volume", "Name": "wiki_data", "Destination": "/data", "RW": True}]
+    )
+    docker.prints(ps="1 wiki /wiki", container=[database])
+    assert "before that, `windlass compose up --prepare`" in error_of(*up)
+    assert "Project wiki is prepared; no service was changed" in run(*up, "--prepare")
+    assert cluster.list("deployments", "wiki") == []
+    assert volumes_of(cluster, "wiki") == []
+
+    write("wiki/compose.yaml", DATABASE.replace("image: db", "build: {dockerfile_inline: FROM db}"))
+    assert "`docker build` failed" in error_of(*up, "--prepare")
+    assert "Nothing was taken over" not in error_of(*up)
+    database["State"]["Running"] = False
+    database["HostConfig"]["RestartPolicy"]["Name"] = "no"
+    docker.prints(container=[database])
+    assert "Nothing was taken over. `docker compose -p wiki start`" in error_of(*up)
+
+
 def container(name, project, mounts):
     labels = {"com.docker.compose.project": project, "com.docker.compose.service": "db"}
     host = {"RestartPolicy": {"Name": "always"}, "PortBindings": {"53/udp": [{"HostPort": "5353"}], "1/tcp": None}}

@@ -46,14 +46,14 @@ class FixedCluster(ClusterReader):
 def crash():
     """Return a function that explains a container which has exited with a log, beside the Service `db`."""
 
-    def explain(log="", *objects, pod_spec=None, ended=None, secret=None, forbidden=(), **container):
+    def explain(log="", *objects, pod_spec=None, ended=None, secret=None, forbidden=(), annotations=None, **container):
         if secret:
             data = {key: base64.b64encode(value.encode()).decode() for key, value in secret.items()}
             objects = (*objects, core("Secret", "login", data=data))
             container["envFrom"] = [{"secretRef": {"name": "login"}}]
         spec = {"containers": [{"name": "main", "image": "app:1", **container}], **(pod_spec or {})}
         status = {"containerStatuses": [{"name": "main", "state": {"terminated": {"exitCode": 1, **(ended or {})}}}]}
-        metadata = {"namespace": "shop", "uid": "web", "labels": {"app": "web"}}
+        metadata = {"namespace": "shop", "uid": "web", "labels": {"app": "web"}, "annotations": annotations or {}}
         pod = core("Pod", "web", metadata, spec=spec, status=status)
         cluster = FixedCluster([*DATABASE, *objects], log, forbidden)
         problem = asyncio.run(exits.explain(containers_of(pod)[-1], cluster))

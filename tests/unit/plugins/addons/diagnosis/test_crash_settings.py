@@ -22,6 +22,11 @@ def sh(script):
 
 # fmt: off
 CRASHES = [
+    ("OSError: [Errno 24] Too many open files", {}, "probably because it needs more open files than the runtime's limit"),
+    ("Error: EMFILE: too many open files, open 'a'", {"annotations": {"windlass.dev/ulimits": "main=nofile:64:99 domain=nofile:8:9"}},
+     "limits it to 64 open files"),
+    ("error: failed to create fsnotify watcher: too many open files", {}, "no inotify instances left"),
+    ("OSError: [Errno 23] Too many open files in system", {}, "its node has too many open files"),
     ("socket.gaierror: Name or service not known", env(DB_HOST="http://db"), "has a scheme or a port"),
     ("", sh('[ -n "$API_KEY" ]') | env(APIKEY="x"), "probably because it needs the variable"),
     ("wget: bad address ''", sh("wget http://$BACKEND/"), 'probably because the variable "BACKEND" is not set'),

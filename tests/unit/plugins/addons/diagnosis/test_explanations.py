@@ -28,6 +28,8 @@ def pulling(message, **options):
         ("manifest for denied/app:1 not found: manifest unknown", "ImageNotFound"),
         ("pull access denied for app, repository does not exist or may require 'docker login'", "ImagePullDenied"),
         ('Head "https://registry.example.org/v2/app/manifests/1": no basic auth credentials', "ImagePullDenied"),
+        ("toomanyrequests: Rate exceeded", "ImagePullRateLimited"),
+        ("registry.example.org responded 429 Too Many Requests; mirror a: not found", "ImagePullRateLimited"),
         ("unauthorized: authentication required", "ImagePullDenied"),
         ("dial tcp: lookup registry.example.org: no such host", "ImagePullFailed"),
         ("no matching manifest for linux/arm64 in the manifest list entries", "ImageNotFound"),

@@ -146,6 +146,7 @@ async def test_retries_wait_as_long_as_the_server_says(registry, fetch, clock, i
     [
         (429, {}, [1, 2, 4, 8], "429 Too Many Requests: over  \\[2J the limit$"),
         (429, {"Retry_After": "21600"}, [], "retry after 21600 s$"),
+        (429, {"RateLimit_Remaining": "0;w=21600"}, [], "429 Too Many Requests"),
         (404, {}, [], "404 Not Found: over"),
         (307, {"Location": "/again"}, [], "redirected more than 10 times"),
         (307, {"Location": "file:///a"}, [], "sent an invalid URL"),

@@ -10,6 +10,7 @@ from unittest import mock
 
 import pytest
 
+from tests.support import registries
 from tests.support.python_images import NATIVE_TAGS, PROJECT, SITE_PACKAGES, python_base, uv, write_files
 from tests.support.registries import fake_registry
 from tests.support.saved_images import oci_archive
@@ -280,3 +281,20 @@ async def test_a_base_image_is_pulled_once_and_again_on_request(build):
             await build(base=base, platform="linux/arm64")
         with pytest.raises(BuildError, match=r"cannot use the base image .*python:2: .* 404"):
             await build(base=f"{registry.host}/python:2")
+
+
+async def test_a_limit_of_pulls_stops_only_a_changed_base_image_and_is_not_retried(build):
+    def limit(request):
+        return registries.error(429, "You have reached your pull rate limit.") if request.method == "GET" else None
+
+    async with fake_registry() as registry:
+        registry.push(python_base(architecture="amd64"))
+        base = f"{registry.host}/python:1"
+        first = await build({"requirements.txt": ""}, base=base)
+        registry.intercept = limit
+        assert (await build(base=base, pull=True)).digest == first.digest
+        registry.push(python_base("3.13", architecture="amd64"))
+        registry.requests.clear()
+        with pytest.raises(BuildError, match=f"pull rate limit.* run `docker login {registry.host}`"):
+            await build(base=base, pull=True)
+        assert [request.method for request in registry.requests] == ["HEAD", "GET"]

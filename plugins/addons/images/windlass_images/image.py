@@ -19,7 +19,6 @@ from windlass_oci.content import ArchiveError, ImageArchive, LayerBlob, as_archi
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
 CONFIG_TYPE = "application/vnd.oci.image.config.v1+json"
 LAYER_TYPE = "application/vnd.oci.image.layer.v1.tar"
-NAME_ANNOTATIONS = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
 PIECE_BYTES = 1 << 20
 GZIP_LEVEL = 4
 """Much faster than the usual level 6, and only a little larger."""
@@ -165,7 +164,7 @@ def write_archive(image: Image, name: str, file: IO[bytes]) -> None:
         "mediaType": MANIFEST_TYPE,
         "digest": image.digest,
         "size": len(image.manifest),
-        "annotations": dict.fromkeys(NAME_ANNOTATIONS, name),
+        "annotations": {"io.containerd.image.name": _full_name(name), "org.opencontainers.image.ref.name": name},
     }
     config, *layers = (_member_name(blob.digest) for blob in image.blobs)
     documents: Mapping[str, bytes] = {
@@ -180,6 +179,15 @@ def write_archive(image: Image, name: str, file: IO[bytes]) -> None:
         for blob in dict.fromkeys(image.blobs):
             with blob.open() as content:
                 tar.addfile(_header(_member_name(blob.digest), blob.size), content)
+
+
+def _full_name(name: str) -> str:
+    """Return a name with Docker's defaults. containerd stores it as it is, and Docker and CRI find only a full one."""
+    first, slash, _ = name.partition("/")
+    if not slash:
+        return f"docker.io/library/{name}"
+    has_registry = "." in first or ":" in first or first == "localhost"
+    return name if has_registry else f"docker.io/{name}"
 
 
 def _member_name(digest: str) -> str:

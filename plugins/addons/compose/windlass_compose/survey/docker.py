@@ -21,7 +21,12 @@ from windlass_compose.translation.docker_facts import Container, Docker, DockerV
 DOCKER_SECONDS = 30
 DATA_ROOT = "/var/lib/docker"
 LABEL = "com.docker.compose."
-_ORIGIN_FORMAT = '{{.ID}} {{.Label "com.docker.compose.project"}} {{.Label "com.docker.compose.project.working_dir"}}'
+_ORIGIN_FORMAT = (
+    '{{if not (or (.Label "io.kubernetes.pod.uid") (.Label "windlass.dev/scratch"))}}'
+    '{{.ID}} {{.Label "com.docker.compose.project"}} {{.Label "com.docker.compose.project.working_dir"}}'
+    "{{end}}"
+)
+"""A node's own containers get an empty line. They inherit the project's label from an image that Compose has built."""
 
 
 async def survey_docker(client: Client, project: Project, node_name: str) -> Docker:

@@ -20,5 +20,6 @@ def checked(result: int, action: str) -> int:
 
 
 def die_with_parent() -> None:
-    """Have the kernel kill this process when the thread that started it exits."""
-    libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+    """Have the kernel kill this process when the thread that started it exits. Only Linux can."""
+    if hasattr(libc, "prctl"):
+        libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)

@@ -9,6 +9,7 @@ import resource
 import socket
 import ssl
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Any
 
 from windlass.certificates import Reloader
@@ -80,8 +81,9 @@ class Acceptor:
 
     async def _open(self, connection: socket.socket, link: Link) -> None:
         tls = self._tls.current if self._tls else None
-        try:
+        with suppress(OSError):  # macOS rejects options after a reset; the handshake then fails and closes the socket
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        try:
             transport, _ = await self._loop.connect_accepted_socket(
                 lambda: self._protocol_of(link), connection, ssl=tls
             )

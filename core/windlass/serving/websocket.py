@@ -27,6 +27,7 @@ NORMAL, GOING_AWAY, INTERNAL_ERROR = 1000, 1001, 1011
 MAX_REASON_BYTES = 120
 """A close frame's payload has at most 125 bytes, including the code (RFC 6455, section 5.5)."""
 HANG_UP_SECONDS = 1.0
+HANG_UP_POLL_SECONDS = 0.5
 FAILED_CLOSE_SECONDS = 10.0
 Message = bytes | str
 Receive = Callable[[], Awaitable[Any]]
@@ -47,28 +48,42 @@ def peer_certificate(transport: asyncio.BaseTransport) -> dict[str, Any] | None:
 class HangUp:
     """Aborts a connection that the peer has closed. asyncio does not poll a paused transport, so this uses its own epoll.
 
-    The application has one second to read what the peer sent before closing.
+    The application has one second to read what the peer sent before closing. Without epoll, as on macOS, a timer polls.
     """
 
     def __init__(self, transport: asyncio.Transport) -> None:
         self._transport = transport
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
-        self._epoll = select.epoll()
-        self._epoll.register(transport.get_extra_info("socket").fileno(), select.EPOLLRDHUP)
-        self._loop.add_reader(self._epoll.fileno(), self._seen)
+        self._descriptor: int = transport.get_extra_info("socket").fileno()
+        self._epoll = select.epoll() if hasattr(select, "epoll") else None
+        if self._epoll is None:
+            self._poll()
+        else:
+            self._epoll.register(self._descriptor, select.EPOLLRDHUP)
+            self._loop.add_reader(self._epoll.fileno(), self._seen)
+
+    def _poll(self) -> None:
+        poller = select.poll()
+        # macOS has no POLLRDHUP. It reports the end of the peer's data as POLLHUP.
+        poller.register(self._descriptor, getattr(select, "POLLRDHUP", select.POLLHUP))
+        if poller.poll(0):
+            self._seen()
+        else:
+            self._timer = self._loop.call_later(HANG_UP_POLL_SECONDS, self._poll)
 
     def _seen(self) -> None:
-        self._loop.remove_reader(self._epoll.fileno())
+        self.close()
         self._timer = self._loop.call_later(HANG_UP_SECONDS, self._transport.abort)
 
     def close(self) -> None:
         """Stop watching."""
-        if self._timer is None:
-            self._loop.remove_reader(self._epoll.fileno())
-        else:
+        if self._timer is not None:
             self._timer.cancel()
-        self._epoll.close()
+        if self._epoll is not None:
+            self._loop.remove_reader(self._epoll.fileno())
+            self._epoll.close()
+            self._epoll = None
 
 
 def bearer_token(offered: Sequence[str]) -> str:

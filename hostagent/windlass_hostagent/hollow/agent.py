@@ -1,12 +1,15 @@
 """The host agent of the test kit."""
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 from windlass import Clock
 from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, VolumeProvisioner
+from windlass.procfs import has_procfs
 from windlass_hostagent.agent import HostAgent, NodeSettings
+from windlass_hostagent.hollow.machine import sample_simulated_machine
 from windlass_hostagent.hollow.probes import ControlledProbes
 from windlass_hostagent.hollow.volumes import HollowVolumes, in_real_time
 from windlass_hostagent.pods.steps.node_files import SIMULATED
@@ -23,6 +26,8 @@ class HollowAgent(HostAgent):
         super().__init__(settings, client=client, runtime=runtime, runtime_name=SIMULATED, network=None, clock=clock)
         self.probes = ControlledProbes(self.context, self.pods._poke)  # noqa: SLF001 - as for the table that it replaces
         self.pods.probes = self.probes
+        if not has_procfs():
+            self.maintenance.stats.read_node = partial(sample_simulated_machine, self.context.capacity.memory_bytes)
 
     def _build_provisioners(self, runtime_name: str) -> Mapping[str, VolumeProvisioner]:
         return {**super()._build_provisioners(runtime_name), **provisioners_of(self.settings.volumes.values())}

@@ -73,6 +73,9 @@ class HollowVolumes(VolumeManager):
     async def _unpack(self, entry: PodVolumes) -> None:
         """Do nothing: no container reads the files."""
 
+    def _create_mount_point(self, volume: str, path: str) -> None:
+        """Do nothing: no volume is mounted inside another."""
+
     async def _bind(self, entry: PodVolumes, volume: str, subpath: str, where: Path) -> None:
         """Do nothing: no container reads the subPath."""
 

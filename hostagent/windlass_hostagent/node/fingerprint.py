@@ -49,7 +49,7 @@ def _os_name() -> str:
 def read_node_info(runtime: str) -> Mapping[str, Any]:
     """Build `status.nodeInfo`. `runtime` as in `docker://28.2.2`."""
     machine_id = read_or_empty("/etc/machine-id").strip()
-    swap_bytes = parse_meminfo(Path("/proc/meminfo").read_text()).get("SwapTotal", 0) * 1024
+    swap_bytes = parse_meminfo(read_or_empty("/proc/meminfo")).get("SwapTotal", 0) * 1024
     return {
         **({"swap": {"capacity": swap_bytes}} if swap_bytes else {}),
         "architecture": {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine()),

@@ -20,6 +20,7 @@ FILES_SECONDS = 60.0
 RUNTIME_TIMEOUT_SECONDS = 8.0
 LIST_TIMEOUT_SECONDS = 5.0
 """Prometheus abandons a scrape after 10 s, and would lose the series of the last sample too."""
+NodeReader = Callable[[Path, str, Sequence[ContainerStats]], NodeSample]
 VolumeUsageReader = Callable[[], Awaitable[Mapping[str, Sequence[Obj]]]]
 log = get_logger(__name__)
 
@@ -37,6 +38,8 @@ class StatsCollector:
         pods: Callable[[], Sequence[Obj]],
         volumes: VolumeUsageReader,
     ) -> None:
+        self.read_node: NodeReader = read_node
+        """Samples the machine, in a thread."""
         self._node_name = node_name
         self._data_dir = data_dir
         self._runtime = runtime
@@ -72,7 +75,7 @@ class StatsCollector:
         async with asyncio.timeout(RUNTIME_TIMEOUT_SECONDS):
             containers = await self._runtime.container_stats()
             status = await self._runtime.status()
-        found = await asyncio.to_thread(read_node, self._data_dir, status.image_filesystem, containers)
+        found = await asyncio.to_thread(self.read_node, self._data_dir, status.image_filesystem, containers)
         now = replace(found, files=await self._measure_files())
         self._used = await self._volumes()
         self._before, self._now = self._now, now

@@ -93,7 +93,10 @@ def mounts_at_or_below(path: str) -> list[MountPoint]:
     """Return the mounts at and below a path, newest first, which is the order for unmounting."""
     real = _real_path(path)
     below = real.rstrip("/") + "/"
-    points = mount_points(containing=_escaped(real))
+    try:
+        points = mount_points(containing=_escaped(real))
+    except FileNotFoundError:  # macOS has no such table, but no bind mounts either: each mount has its own device
+        points = [MountPoint(directory, "", "") for directory, _, _ in os.walk(real) if os.path.ismount(directory)]
     return [m for m in reversed(points) if m.path == real or m.path.startswith(below)]
 
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from windlass.plugin.hostfs import mounts
+from windlass.procfs import has_procfs
 
 READ_WRITE, READ_ONLY, ENTER = 0o660, 0o440, 0o110
 BLOCK = 512
@@ -102,6 +103,9 @@ def give_to_group(path: str, gid: int, *, readonly: bool = False, only_on_mismat
     """
     if only_on_mismatch and not _mismatch(path, gid, readonly=readonly):
         return
+    if not has_procfs():
+        _give_by_name(path, gid, readonly=readonly)
+        return
     for parent, name in _entries(path):
         descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent)
         try:
@@ -131,6 +135,20 @@ def _give_one(descriptor: int, gid: int, *, readonly: bool) -> None:
         Path(through).chmod(stat.S_IMODE(found.st_mode) | _mask(found.st_mode, readonly=readonly))
 
 
+def _give_by_name(path: str, gid: int, *, readonly: bool) -> None:
+    """Apply `fsGroup` on a machine without /proc. No container runs there that could swap a file for a symlink."""
+
+    def give(parent: int | None, name: str, found: os.stat_result) -> None:
+        if found.st_gid != gid:
+            os.chown(name, -1, gid, dir_fd=parent, follow_symlinks=False)
+        if not stat.S_ISLNK(found.st_mode):
+            os.chmod(name, stat.S_IMODE(found.st_mode) | _mask(found.st_mode, readonly=readonly), dir_fd=parent)
+
+    for entry in walk(path):
+        give(*entry)
+    give(None, os.path.realpath(path), Path(path).stat())
+
+
 def _entries(path: str) -> Iterator[tuple[int, str]]:
     """Yield (descriptor of the parent, name) of everything in a tree, the top last."""
     for parent, name, _ in walk(path):
@@ -158,6 +176,9 @@ def remove(path: str) -> None:
     """Unmount everything at and below a path, then remove the tree if it exists. Raises OSError."""
     if not os.path.lexists(path):
         return
+    if not has_procfs():
+        _remove_unless_mounted(Path(path))
+        return
     if points := mounts.mounts_at_or_below(path):
         for point in points:
             mounts.unmount(point.path)
@@ -170,3 +191,18 @@ def remove(path: str) -> None:
         found.rmdir()
     else:
         found.unlink()
+
+
+def _remove_unless_mounted(path: Path) -> None:
+    """Remove a tree without a table of mounts. `rmdir` fails with EBUSY at a mount point, before anything in it is deleted."""
+    if not stat.S_ISDIR(path.lstat().st_mode):
+        path.unlink()
+        return
+    try:
+        path.rmdir()
+    except OSError as error:
+        if error.errno != errno.ENOTEMPTY:
+            raise
+        for entry in path.iterdir():
+            _remove_unless_mounted(entry)
+        path.rmdir()

@@ -14,7 +14,7 @@ import asyncio
 import threading
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Future
-from contextlib import closing, nullcontext
+from contextlib import closing, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 from types import TracebackType
@@ -26,6 +26,7 @@ from windlass.client.client import Client
 from windlass.client.kubeconfig import load_kubeconfig
 from windlass.errors import WindlassError
 from windlass.gc_tuning import seldom_collecting
+from windlass.serving.open_files import PORTABLE_OPEN_FILES, raise_open_files_limit
 from windlass.testing.cluster import objects, pods, timeouts
 from windlass.testing.cluster.child import ChildCluster, UnavailableFaults, needs_own_process
 from windlass.testing.cluster.effects import show_warnings
@@ -65,6 +66,8 @@ class InProcessCluster:
     def start(self) -> Self:
         """Start the cluster and wait until the API responds and every node is Ready. Raises any start-up error."""
         self._identities.directory.mkdir(parents=True, exist_ok=True)
+        with suppress(ValueError, OSError):  # a small cluster also runs within the present limit
+            raise_open_files_limit(PORTABLE_OPEN_FILES)
         self._thread.start()
         try:
             self._ready.result(HANG_SECONDS)

@@ -129,8 +129,7 @@ class VolumeManager:
         found, plan = [], plan_mounts(container, published, env)
         await self._unpack(entry)
         for volume, path in nested_mount_points(pod, plan):
-            with suppress(OSError):  # a file is mounted on one of the volume's own, or the start reports the conflict
-                beneath.make_directories(volume, path)
+            self._create_mount_point(volume, path)
         for index, planned in enumerate(plan):
             mount = planned.mount
             if planned.subpath:
@@ -423,6 +422,10 @@ class VolumeManager:
 
     async def _unpack(self, entry: PodVolumes) -> None:
         await self._unpacker.fill(entry)
+
+    def _create_mount_point(self, volume: str, path: str) -> None:
+        with suppress(OSError):  # a file is mounted on one of the volume's own, or the start reports the conflict
+            beneath.make_directories(volume, path)
 
     async def _bind(self, entry: PodVolumes, volume: str, subpath: str, where: Path) -> None:
         async with entry.subpaths:

@@ -6,6 +6,7 @@ Each direction has one message in flight, so a slow reader slows the sender down
 import asyncio
 import socket
 import struct
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from windlass.aio import first
@@ -52,11 +53,12 @@ class Relay:
     async def close_backend(self) -> None:
         """Close the backend's WebSocket with a short timeout. TLS would wait 30 s for a peer that has stopped reading."""
         connection = self._backend.get_extra_info("socket")
-        if connection is not None:
+        if connection is not None and hasattr(socket, "TCP_USER_TIMEOUT"):
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(CLOSE_SECONDS * 1000))
         if connection is not None and self._backend.close_code == ABNORMAL_CLOSURE:
             # `close` would block on the full send buffer. With zero linger, the caller's abort resets the connection.
-            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            with suppress(OSError):  # macOS rejects options if the peer has reset it already
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             return
         try:
             async with asyncio.timeout(CLOSE_SECONDS):

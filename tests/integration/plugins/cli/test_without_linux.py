@@ -37,12 +37,18 @@ POD = "{apiVersion: v1, kind: Pod, metadata: {name: mac}, spec: {containers: [{n
 def test_client_commands_work_and_node_commands_need_linux(windlass_module_cluster, tmp_path):
     (tmp_path / "mine.py").write_text(PLUGIN)
     (pod := tmp_path / "pod.yaml").write_text(POD)
+    compose = tmp_path / "compose.yaml"
+    compose.write_text("{services: {shop: {image: a, ports: ['8080:80'], volumes: ['./pod.yaml:/a:ro']}}}")
     expected = {
         f"diff -f {pod}": "name: mac",
         f"apply -f {pod}": "pod/mac created",
         "get pods": "mac",
         "describe pod mac": "mac",
         f"delete -f {pod} --dry-run": "pod/mac deleted",
+        "why pod/mac": "mac",
+        f"apply -f {compose} --dry-run": "deployment.apps/shop",
+        "create secret generic key --from-literal a=b": "secret/key created",
+        "cordon node1": "cordoned",
         "token env": "export WINDLASS_TOKEN=",
         "mine --help": "Mine.",
         "version": "windlass ",

@@ -195,3 +195,26 @@ async def test_an_empty_dir_gets_its_group_only_when_it_is_created(tmp_path, med
         assert (target.stat().st_mode, (target / "key").stat().st_mode) == (0o40700, 0o100600)
     finally:
         await EmptyDirDriver().node_unpublish_volume(str(target))
+
+
+def test_without_procfs_nothing_is_removed_through_a_bind_mount(tmp_path, monkeypatch):
+    monkeypatch.setattr(trees, "has_procfs", lambda: False)
+    (tmp_path / "data/kept").mkdir(parents=True)
+    (tmp_path / "pod/volume").mkdir(parents=True)
+    mounts.bind(str(tmp_path / "data"), str(tmp_path / "pod/volume"))
+    try:
+        with pytest.raises(OSError, match="busy"):
+            trees.remove(str(tmp_path / "pod"))
+    finally:
+        mounts.unmount_all(str(tmp_path))
+    assert (tmp_path / "data/kept").exists()
+
+
+def test_without_procfs_a_link_changes_its_group_and_not_its_target(tmp_path, monkeypatch):
+    monkeypatch.setattr(trees, "has_procfs", lambda: False)
+    link = tmp_path / "volume/link"
+    link.parent.mkdir()
+    link.symlink_to(tmp_path)
+    trees.give_to_group(str(link.parent), 1234)
+    assert [path.lstat().st_gid for path in (link, link.parent, tmp_path)] == [1234, 1234, os.getgid()]
+    assert link.lstat().st_uid == os.getuid()

@@ -1,6 +1,7 @@
 """A connection that nobody reads from ends when its peer closes it: asyncio alone does not look."""
 
 import asyncio
+import select
 
 import pytest
 
@@ -20,9 +21,12 @@ class Paused(asyncio.Protocol):
         self.lost.set_result(True)
 
 
-@pytest.fixture
-async def connected():
+@pytest.fixture(params=["epoll", "poll"])
+async def connected(request, monkeypatch):
     """The server's side of a connection, and the client's, which has sent something."""
+    if request.param == "poll":
+        monkeypatch.delattr(select, "epoll")
+        monkeypatch.setattr(websocket, "HANG_UP_POLL_SECONDS", 0)
     made = asyncio.Queue()
 
     def protocol():
@@ -52,3 +56,13 @@ async def test_a_closed_connection_is_no_longer_polled(connected):
     paused.transport.abort()
     async with asyncio.timeout(30):
         assert await paused.lost
+
+
+async def test_unread_data_is_not_a_hang_up(connected, monkeypatch):
+    monkeypatch.setattr(websocket, "HANG_UP_SECONDS", 0)
+    paused, writer = connected
+    await writer.drain()
+    for _ in range(20):
+        await asyncio.sleep(0)
+    assert not paused.transport.is_closing()
+    paused.transport.abort()

@@ -11,6 +11,7 @@ from setuptools.command.build_py import build_py
 from setuptools.command.sdist import sdist
 
 VERSION = runpy.run_path("core/windlass/version.py")
+LOCK = "constraints.txt"
 
 
 def _read(path: Path) -> dict[str, Any]:
@@ -45,11 +46,13 @@ class _BuildPy(build_py):
     def run(self) -> None:
         super().run()
         _write_commit(Path(self.build_lib, "windlass"))
+        if not self.editable_mode:  # `windlass upgrade` reads it from the wheel
+            self.copy_file(LOCK, str(Path(self.build_lib, "windlass_cluster", LOCK)))
 
 
 class _Sdist(sdist):
     def make_release_tree(self, base_dir: str, files: list[str]) -> None:
-        super().make_release_tree(base_dir, [*files, *map(str, PARTS)])
+        super().make_release_tree(base_dir, [*files, LOCK, *map(str, PARTS)])
         _write_commit(Path(base_dir, "core", "windlass"))
 
 

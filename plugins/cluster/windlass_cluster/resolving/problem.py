@@ -34,7 +34,8 @@ class Request:
 class Problem:
     """What pip is given for one environment.
 
-    `placeholders` has the versions that the environment provides, and `wheels` the files that must be used.
+    `placeholders` has the versions that the environment provides, and `wheels` the files that must be used. `locked`
+    has the versions for libraries that must be added or replaced.
     """
 
     def __init__(
@@ -49,6 +50,7 @@ class Problem:
         self.requests = requests
         self.environment = environment
         self.preferred = preferred
+        self.locked: Sequence[Requirement] = ()
         self._replaceable = replaceable
         self._users = {wheel.name: plugin for plugin, wheels in pinned.items() for wheel in wheels}
         self.wheels = {wheel.name: wheel for wheels in pinned.values() for wheel in wheels}
@@ -67,6 +69,11 @@ class Problem:
                 f"the plugin {self._users[wheel.name]} uses another build of {wheel.name} ({existing.version}); "
                 "name both in one command"
             )
+
+    def all_constraints(self) -> list[str]:
+        """Return the lines of pip's constraints file."""
+        fixed = {*self.placeholders, *self.wheels, *(Requirement(line).name for line in self.constraints)}
+        return [*self.constraints, *(str(pin) for pin in self.locked if canonicalize_name(pin.name) not in fixed)]
 
     def split(self, wheels: Mapping[str, Wheel]) -> list[Resolution]:
         """Return the part of pip's result that each request needs."""

@@ -89,8 +89,16 @@ class Resolver:
         return self._pip.url_of(filename)
 
     def resolve(self, wheel: Wheel, environment: Environment, *, replaceable: bool = False) -> Resolution:
-        """Return what one wheel needs in an environment. See `resolve_all`."""
+        """Return what one wheel needs in an environment. See `resolve_all`.
+
+        The versions of the wheel's own lock are preferred. A mirror or a folder of wheels may have only others.
+        """
         request = Request(wheel.path.name, Requirement(wheel.name), wheel)
+        problem = Problem([request], environment, {}, (), replaceable=replaceable)
+        problem.locked = wheel.locked_libraries()
+        if problem.locked:
+            with suppress(PluginError):
+                return self._resolve(problem)[0]
         return self.resolve_all([request], environment, replaceable=replaceable)[0]
 
     def resolve_all(
@@ -141,7 +149,7 @@ class Resolver:
         files = [*placeholders, *(wheel.path for wheel in problem.wheels.values())]
         lines = [*(file.as_uri() for file in files), *(str(request.requirement) for request in problem.requests)]
         (directory / "requirements.txt").write_text("\n".join(lines))
-        (directory / "constraints.txt").write_text("\n".join(problem.constraints))
+        (directory / "constraints.txt").write_text("\n".join(problem.all_constraints()))
         arguments = [f"--requirement={directory / 'requirements.txt'}", f"--constraint={directory / 'constraints.txt'}"]
         arguments += [f"--find-links={wheel.path.parent}" for wheel in (*self._built.values(), *problem.preferred)]
         self._pip.download(list(dict.fromkeys(arguments)), problem.environment, directory / "wheels")

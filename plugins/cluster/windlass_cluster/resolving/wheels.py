@@ -14,6 +14,9 @@ from windlass.errors import PluginError
 from windlass.plugin.hookspecs import PROJECT
 from windlass.plugin.loading.minimum_version import minimum_in_text
 
+LOCK_FILE = "windlass_cluster/constraints.txt"
+"""Where `setup.py` puts the repository's lock."""
+
 
 @dataclass(frozen=True, slots=True)
 class Wheel:
@@ -46,6 +49,18 @@ class Wheel:
     def as_file(self) -> dict[str, Any]:
         """Return what identifies the file in the API."""
         return {"filename": self.path.name, "sha256": self.sha256, "size": self.path.stat().st_size}
+
+    def locked_libraries(self) -> list[Requirement]:
+        """Return the versions that a release of Windlass was tested with. Other wheels, and 0.4.0's, have none."""
+        with zipfile.ZipFile(self.path) as archive:
+            if LOCK_FILE not in archive.namelist():
+                return []
+            text = archive.read(LOCK_FILE).decode(errors="replace")
+        lines = [line.partition("#")[0].strip() for line in text.splitlines()]
+        try:
+            return [Requirement(line) for line in lines if line]
+        except ValueError as error:
+            raise PluginError(f"{self.path.name} has an invalid {LOCK_FILE}: {error}") from None
 
     def minimum_versions(self) -> dict[str, str | None]:
         """Return the `windlass_minimum_version` of each plugin."""

@@ -11,6 +11,7 @@ import pytest
 from tests.support.fresh import Fresh
 from tests.support.repository import ROOT, declared_dependencies
 from windlass.testing.ports import free_port
+from windlass_cluster.resolving.wheels import Wheel
 
 EXAMPLE = ROOT / "examples/plugins/require-labels"
 SOURCES = ("core", "hostagent", "plugins")
@@ -24,7 +25,7 @@ def wheels(tmp_path_factory, build_wheels):
     house = root / "windlass"
     for name in SOURCES:
         shutil.copytree(ROOT / name, house / name, ignore=shutil.ignore_patterns("__pycache__", "*.egg-info"))
-    for name in ("pyproject.toml", "setup.py", "README.md", "LICENSE"):
+    for name in ("pyproject.toml", "setup.py", "constraints.txt", "README.md", "LICENSE"):
         shutil.copy(ROOT / name, house / name)
     (house / ".git").mkdir()
     (house / ".git/HEAD").write_text("0123456789abcdef" * 2)
@@ -103,3 +104,8 @@ def uses_it(fresh):
         assert post(fresh, port, "/api/v1/namespaces/default/pods", pod)[0] == 201
     finally:
         fresh.windlass("down", *data, "--purge")
+
+
+@pytest.mark.long
+def test_the_wheel_has_the_lock_for_upgrades(wheels):
+    assert "gunicorn" in {pin.name for pin in Wheel.read(wheels["windlass"]).locked_libraries()}

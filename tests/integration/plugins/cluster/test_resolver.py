@@ -3,6 +3,7 @@
 import shutil
 import subprocess
 import tarfile
+import zipfile
 
 import pytest
 
@@ -12,7 +13,7 @@ from windlass.errors import PluginError
 from windlass_cluster.resolving import pip_process
 from windlass_cluster.resolving.environments import describe_environment, find_mismatch
 from windlass_cluster.resolving.resolver import Resolver
-from windlass_cluster.resolving.wheels import Wheel
+from windlass_cluster.resolving.wheels import LOCK_FILE, Wheel
 
 BACKEND = """
 import shutil
@@ -151,6 +152,21 @@ def test_replaceable_libraries_change_only_if_necessary(resolver, index, tmp_pat
     wheel = resolver.build(str(write_wheel(tmp_path, "windlass", "99", "click>=9", "yarl")))
     resolution = resolver.resolve(wheel, linux(click="8", yarl="1"), replaceable=True)
     assert filenames(resolution) == ["windlass-99-py3-none-any.whl", "click-9-py3-none-any.whl"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("locked", "chosen"), [("9", "9"), ("9.5", "10")], ids=["available", "unavailable"])
+def test_new_and_replaced_libraries_get_their_locked_versions(resolver, index, tmp_path, locked, chosen):
+    for name in ("click", "added", "yarl"):
+        write_wheel(index, name, "9")
+        write_wheel(index, name, "10")
+    path = write_wheel(tmp_path, "windlass", "99", "click>=9", "added", "yarl")
+    with zipfile.ZipFile(path, "a") as archive:
+        archive.writestr(
+            LOCK_FILE, f"# a lock\nadded=={locked}\nclick==9\nclick==1 ; sys_platform == 'darwin'\nyarl==9"
+        )
+    resolution = resolver.resolve(Wheel.read(path), linux(click="8", yarl="1"), replaceable=True)
+    assert {wheel.name: wheel.version for wheel in resolution.wheels[1:]} == {"click": chosen, "added": chosen}
 
 
 @pytest.mark.long

@@ -109,5 +109,5 @@ bench: setup
 # It does not run the set-up, which fails while the lock contradicts a requirement.
 .PHONY: lock
 lock:
-	PATH="$(BIN):$$PATH" uv pip compile pyproject.toml --extra dev --universal --python-version 3.11 --refresh-package windlass \
-		--quiet --no-annotate --custom-compile-command 'make lock' --output-file constraints.txt $(ARGS)
+	PATH="$(BIN):$$PATH" uv pip compile pyproject.toml --extra dev --group lock --universal --python-version 3.11 --refresh-package windlass \
+		--quiet --no-python-downloads --no-annotate --custom-compile-command 'make lock' --output-file constraints.txt $(ARGS)

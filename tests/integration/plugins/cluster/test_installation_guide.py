@@ -9,7 +9,7 @@ from packaging.requirements import Requirement
 
 from tests.support.environments import windlass_wheel
 from tests.support.manual import Shell
-from tests.support.repository import declared_dependencies
+from tests.support.repository import ROOT, declared_dependencies
 
 
 @pytest.mark.long
@@ -24,6 +24,7 @@ def test_uv_installs_the_command(tmp_path):
         "/opt/uv-tools": str(tmp_path / "tools"),
         "/usr/local/bin": f"{tmp_path}/bin PATH={tmp_path}/bin:$PATH",
         "/usr/bin/python3": sys._base_executable,
+        "constraints.txt": str(ROOT / "constraints.txt"),
         "--compile-bytecode .": str(windlass_wheel(tmp_path)),
         "$ windlass version": f"$ PYTHONPATH={sysconfig.get_path('purelib')} windlass version",
     }

@@ -68,10 +68,15 @@ def kopf():
     return create
 
 def windlass():
-    from click.testing import CliRunner
-    from windlass.cli.commands.apply import apply
-    import json
-    return lambda name: CliRunner().invoke(apply, ["-f", "-"], input=json.dumps(body(name)), catch_exceptions=False)
+    import json, pytest, tempfile
+    from unittest.mock import patch
+    from windlass.cli.main import main
+    def create(name):
+        with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
+            print(json.dumps(body(name)), file=file, flush=True)
+            with patch("sys.argv", ["windlass", "apply", "-f", file.name]), pytest.raises(SystemExit, match="0"):
+                main()
+    return create
 
 def kubectl():
     return lambda name: subprocess.run(["kubectl", "create", "configmap", name], check=True)

@@ -11,10 +11,9 @@ from pathlib import Path
 import jwt
 import pytest
 import yaml
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.repository import ROOT
-from windlass.cli.main import cli
 from windlass.client.rollout import diagnosis, tracking, waiting
 
 DEPLOYMENT = """\
@@ -44,15 +43,15 @@ def cluster(windlass_module_cluster, tmp_path, monkeypatch):
 
 
 def run(*arguments, stdin=None):
-    result = CliRunner().invoke(cli, list(map(str, arguments)), input=stdin)
-    assert result.exit_code == 0, (result.output, result.exception)
+    result = run_windlass(arguments, stdin=stdin)
+    assert result.exit_code == 0, result.output
     return result.output.splitlines()
 
 
 def error_of(*arguments):
-    result = CliRunner().invoke(cli, list(map(str, arguments)))
+    result = run_windlass(arguments)
     assert result.exit_code == 1, result.output
-    return str(result.exception)
+    return str(result.error)
 
 
 def config_map(name):
@@ -80,12 +79,12 @@ def test_json_output_has_the_results_and_their_hints(cluster):
     Path("two.yaml").write_text(f"{config_map('good')}---\n{config_map('bad')}data: {{port: 80}}")
     hint = 'line 10: quote the value, or YAML reads it as a number: `port: "80"`'
     assert error_of("apply", "-f", "two.yaml", "--dry-run").endswith(f"\n    hint: {hint}")
-    result = CliRunner().invoke(cli, ["-n", "default", "apply", "-f", "two.yaml", "--dry-run", "-o", "json"])
+    result = run_windlass(["-n", "default", "apply", "-f", "two.yaml", "--dry-run", "-o", "json"])
     printed = json.loads(result.stdout)
     assert (result.exit_code, printed["status"]) == (1, "Failure")
     assert [(one["action"], one.get("hint")) for one in printed["results"]] == [("created", None), ("failed", hint)]
     Path("Chart.yaml").write_text("appVersion: 1")
-    assert "helm" in json.loads(CliRunner().invoke(cli, ["apply", "-f", "Chart.yaml", "-o", "json"]).stdout)["hint"]
+    assert "helm" in json.loads(run_windlass(["apply", "-f", "Chart.yaml", "-o", "json"]).stdout)["hint"]
 
 
 def test_the_guestbook_example_is_accepted(cluster):

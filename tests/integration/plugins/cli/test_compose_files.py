@@ -223,8 +223,9 @@ def test_a_third_partys_format(cluster, monkeypatch):  # noqa: F811
 @pytest.mark.usefixtures("cluster")
 def test_manifests_load_no_plugin():
     write("map.yaml", config_map("plain"))
-    program = "import sys; from windlass.cli.main import cli; cli(['apply', '-f', 'map.yaml'], standalone_mode=False); print(*sys.modules)"
-    modules = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
+    program = "import atexit, sys; atexit.register(lambda: print(*sys.modules)); import windlass.cli.__main__"
+    command = [sys.executable, "-c", program, "apply", "-f", "map.yaml"]
+    modules = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
     assert {"windlass.plugin.loading.manager", "windlass_compose"}.isdisjoint(modules)
 
 

@@ -5,11 +5,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
 from tests.integration.plugins.cli.test_apply_command import DEPLOYMENT, cluster, config_map, names, run  # noqa: F401
+from tests.support.command_line import run_windlass
 from windlass.apis.resources import CONFIGMAPS
-from windlass.cli.main import cli
 from windlass.client.manifests import apply_manifests
 from windlass_api.manifests.applyset import ID, KINDS, ApplySet
 
@@ -22,7 +21,7 @@ def write(path, *documents):
 
 
 def invoke(*arguments, stdin=None):
-    return CliRunner().invoke(cli, arguments, input=stdin)
+    return run_windlass(arguments, stdin=stdin)
 
 
 def test_diff_shows_what_is_then_pruned(cluster):  # noqa: F811
@@ -82,7 +81,7 @@ def test_a_pipe_needs_a_name():
     assert "--applyset NAME" in invoke("apply", "-f", "-", "--prune", stdin=config_map("first")).output
     run("apply", "-f", "-", "--applyset", "piped", stdin=config_map("first"))
     command = ("apply", "-f", "-", "--applyset", "piped", "--prune")
-    assert "--take-over" in str(invoke(*command, stdin=config_map("second")).exception)
+    assert "--take-over" in str(invoke(*command, stdin=config_map("second")).error)
     lines = run(*command, "--take-over", stdin=config_map("second"))
     assert lines == ["configmap/second created", "configmap/first pruned"]
 
@@ -106,7 +105,7 @@ def test_kubectl_and_windlass_leave_each_others_sets_alone(cluster):  # noqa: F8
     assert kubectl("windlass-applyset-theirs", "by-kubectl").returncode == 0
     parent = cluster.get("configmaps", "windlass-applyset-theirs")["metadata"]
     assert (parent["labels"][ID], parent["annotations"][KINDS]) == (ApplySet("theirs", "default").id, "ConfigMap")
-    assert "not an ApplySet of Windlass" in str(windlass("theirs", "intruder").exception)
+    assert "not an ApplySet of Windlass" in str(windlass("theirs", "intruder").error)
     assert windlass("ours", "by-windlass", "by-kubectl").exit_code == 0
     assert windlass("ours", "by-windlass").output == "configmap/by-windlass unchanged\n"
     assert "configmap/by-kubectl pruned" in kubectl("windlass-applyset-theirs", "next").stdout

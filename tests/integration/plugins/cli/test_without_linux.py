@@ -15,7 +15,7 @@ simulate()
 
 import json, os, sys, click
 from unittest.mock import patch
-from click.testing import CliRunner
+from tests.support.command_line import run_windlass
 from windlass.cli.main import cli
 from windlass.plugin.loading.manager import PluginManager
 
@@ -25,9 +25,9 @@ assert plugins.problems() == []
 with patch.dict(os.environ):
     del os.environ["WINDLASS_PLUGINS_DIR"]  # every command would import its file in a child process
     for name in cli.list_commands(click.Context(cli)):
-        assert CliRunner().invoke(cli, [name, "--help"], catch_exceptions=False).exit_code == 0
-results = {line: CliRunner().invoke(cli, line) for line in sys.argv[1:]}
-print(json.dumps({line: f"{one.output}{one.exception or ''}" for line, one in results.items()}))
+        assert run_windlass([name, "--help"], raises=True).exit_code == 0
+results = {line: run_windlass(line) for line in sys.argv[1:]}
+print(json.dumps({line: one.output for line, one in results.items()}))
 """
 PLUGIN = "import click, windlass\nregister_commands = windlass.hookimpl(lambda: [click.Command('mine', help='Mine.')])"
 POD = "{apiVersion: v1, kind: Pod, metadata: {name: mac}, spec: {containers: [{name: a, image: a}]}}"

@@ -1,10 +1,9 @@
 """`windlass down --purge` with real mounts."""
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.main import cli
 from windlass.plugin.hostfs import mounts
 from windlass_cluster.cluster import Cluster
 
@@ -21,7 +20,7 @@ def test_purge_keeps_the_files_of_a_volume_that_is_still_mounted(tmp_path):
     target.mkdir(parents=True)
     mounts.bind(str(disk), str(target))
     try:
-        result = CliRunner().invoke(cli, ["down", "--purge", "--data-dir", str(data_dir.root)])
+        result = run_windlass(["down", "--purge", "--data-dir", str(data_dir.root)])
     finally:
         mounts.unmount_all(str(target))
     assert (disk / "precious").exists()

@@ -2,12 +2,13 @@
 
 import os
 import sys
+from contextlib import contextmanager
 from unittest import mock
 
 import click
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass import version
 from windlass.cli import overview, plugin_commands
 from windlass.cli.commands import control_plane
@@ -18,7 +19,6 @@ from windlass.cli.main import cli
 from windlass.cli.own_commands import FALLBACK_COMMANDS
 from windlass.errors import ConfigError, WindlassError
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.commands import restart as whole_restart
 from windlass_cluster.commands import up as whole_up
 from windlass_cluster.rollouts.directory import RolloutDir
 
@@ -42,17 +42,30 @@ def data_dir(tmp_path, monkeypatch):
     processes.disconnect()
 
 
+@contextmanager
+def core_alone():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(version, "find_spec", lambda _name: None)
+        patch.setattr(plugin_commands, "own_entry_points", lambda _group: {})
+        patch.setattr(plugin_commands, "has_third_parties", lambda _directories: False)
+        yield
+
+
 @pytest.fixture
-def alone(monkeypatch):
-    monkeypatch.setattr(version, "find_spec", lambda _name: None)
-    monkeypatch.setattr(plugin_commands, "own_entry_points", lambda _group: {})
-    monkeypatch.setattr(plugin_commands, "has_third_parties", lambda _directories: False)
+def alone():
+    with core_alone():
+        yield
 
 
-def run(command, *arguments):
-    result = CliRunner().invoke(command, list(map(str, arguments)), catch_exceptions=False)
+def run_whole(*arguments):
+    result = run_windlass(arguments, raises=True)
     assert result.exit_code == 0, result.output
     return result.output
+
+
+def run(*arguments):
+    with core_alone():
+        return run_whole(*arguments)
 
 
 def pids(data_dir):
@@ -71,58 +84,58 @@ def test_core_knows_every_command_of_the_whole():
 @pytest.mark.usefixtures("alone", "data_dir")
 def test_core_says_what_needs_the_whole(tmp_path):
     assert cli.get_command(click.Context(cli), "up") is control_plane.up
-    assert "+core" in run(cli, "version")
-    assert "hello" not in run(cli, "--help")
-    assert f"{sys.executable} -m pip install" in CliRunner().invoke(cli, ["join"]).output
-    assert "needs the whole" in run(cli, "plugins", "new", "--type", "runtime", "--directory", tmp_path, "mine")
+    assert "+core" in run("version")
+    assert "hello" not in run("--help")
+    assert f"{sys.executable} -m pip install" in run_windlass(["join"]).output
+    assert "needs the whole" in run("plugins", "new", "--type", "runtime", "--directory", tmp_path, "mine")
     for arguments in (["up", "--store", "zookeeper"], ["plugins", "install", "--cluster", "mine"]):
         with pytest.raises(WindlassError, match="needs the whole"):
-            run(cli, *arguments)
+            run(*arguments)
 
 
 def test_up_remembers_its_options_and_rejects_others_while_it_runs(data_dir, tmp_path):
-    run(control_plane.up, "--port", 7443)
+    run("up", "--port", 7443)
     before = pids(data_dir)
-    assert "https://127.0.0.1:7443" in run(control_plane.up)
+    assert "https://127.0.0.1:7443" in run("up")
     with pytest.raises(ConfigError, match="another port; run `windlass down`"):
-        run(control_plane.up, "--port", 7444)
+        run("up", "--port", 7444)
     (config := tmp_path / "windlass.toml").write_text('[apiserver]\nstore = "memory"\n')
     with pytest.raises(ConfigError, match="changes store, which a restart cannot do"):
-        run(control_plane.restart, "--config", config)
+        run("restart", "--config", config)
     assert pids(data_dir) == before
-    run(control_plane.restart, "manager")
+    run("restart", "manager")
     assert {name for name, pid in pids(data_dir).items() if pid != before[name]} == {"manager"}
-    run(control_plane.down)
-    assert "store memory" in run(control_plane.up, "--config", config)
+    run("down")
+    assert "store memory" in run("up", "--config", config)
 
 
 def test_restart_does_not_start_a_stopped_cluster(data_dir):
     data_dir.prepare()
     LocalCluster("sqlite", "", 6443, "one", "127.0.0.1", "").save(data_dir)
     with pytest.raises(ConfigError, match="no cluster is running"):
-        run(control_plane.restart)
+        run("restart")
     assert not pids(data_dir)
 
 
 def test_up_starts_only_what_does_not_run(data_dir, monkeypatch):
-    run(control_plane.up)
+    run("up")
     monkeypatch.setattr(control_plane, "_start", start := mock.Mock())
-    run(control_plane.up)
+    run("up")
     assert start.call_args.args[3:] == ()
 
 
 def test_a_failed_start_leaves_no_process(data_dir, monkeypatch):
     monkeypatch.setattr(control_plane, "_wait", mock.Mock(side_effect=WindlassError("not ready")))
     with pytest.raises(WindlassError, match="not ready"):
-        run(control_plane.up)
+        run("up")
     assert not pids(data_dir)
 
 
 def test_purge_keeps_what_windlass_did_not_create(data_dir):
     (data_dir.root / "rollouts").mkdir(parents=True)
-    run(control_plane.up)
+    run("up")
     (data_dir.root / "scripts.yaml").touch()
-    assert "did not create: rollouts, scripts.yaml" in run(control_plane.down, "--purge")
+    assert "did not create: rollouts, scripts.yaml" in run("down", "--purge")
     assert sorted(path.name for path in data_dir.root.iterdir()) == ["rollouts", "scripts.yaml"]
 
 
@@ -136,19 +149,19 @@ def test_a_cluster_that_core_cannot_stop_is_left_alone(data_dir, command, store,
         LocalCluster(store, runtime, 6443, "one", "127.0.0.1", "").save(data_dir)
     before = sorted(data_dir.root.rglob("*"))
     with pytest.raises(ConfigError, match="needs the whole of Windlass"):
-        run(getattr(control_plane, command[0]), *command[1:])
+        run(*command)
     assert sorted(data_dir.root.rglob("*")) == before
 
 
 def test_the_whole_adds_a_host_agent_to_a_running_control_plane(data_dir, monkeypatch):
-    run(control_plane.up, "--port", 7443)
+    run("up", "--port", 7443)
     with pytest.raises(ConfigError, match="a restart cannot add; run `windlass up`"):
-        run(whole_restart.restart)
+        run_whole("restart")
     running_at_start = []
     monkeypatch.setattr(whole_up, "start_cluster", lambda *_: running_at_start.append(pids(data_dir)))
     monkeypatch.setattr(whole_up, "report_degradations", lambda *_: None)
     monkeypatch.setattr(whole_up, "wait_for_address", lambda *_: None)
-    assert "to add a host agent" in run(whole_up.up, "--runtime", "hollow")
+    assert "to add a host agent" in run_whole("up", "--runtime", "hollow")
     assert running_at_start == [{}]
     assert (Cluster.load(data_dir).runtime, Cluster.load(data_dir).port) == ("hollow", 7443)
     assert RolloutDir(data_dir).accepts({})

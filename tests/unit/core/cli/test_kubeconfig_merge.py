@@ -9,11 +9,10 @@ from pathlib import Path
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.needs import needs
 from windlass.cli import sudo
-from windlass.cli.main import cli
 from windlass.client.kubeconfig import Kubeconfig, parse_kubeconfig
 from windlass.plugin.hostfs.privileges import Ability
 
@@ -59,8 +58,8 @@ def create_cluster(data_dir, port=6443):
 
 
 def merge(*options):
-    result = CliRunner().invoke(cli, ["kubeconfig", "--merge", *map(str, options)])
-    assert result.exit_code == 0, (result.output, result.exception)
+    result = run_windlass(["kubeconfig", "--merge", *map(str, options)])
+    assert result.exit_code == 0, result.output
     return result.output
 
 
@@ -178,7 +177,7 @@ def test_names_in_every_file_of_the_variable_are_avoided(config, tmp_path, monke
 @pytest.mark.parametrize(("name", "cause"), [("config", "invalid YAML"), ("config.lock", "another program")])
 def test_a_broken_or_locked_file_is_left_alone(config, name, cause):
     (config.parent / name).write_text("clusters: [")
-    assert cause in str(CliRunner().invoke(cli, ["kubeconfig", "--merge"]).exception)
+    assert cause in str(run_windlass(["kubeconfig", "--merge"]).error)
     assert {path.name: path.read_text() for path in config.parent.iterdir()} == {name: "clusters: ["}
 
 

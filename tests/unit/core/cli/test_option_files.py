@@ -3,11 +3,10 @@
 import tomllib
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli.commands.servers.apiserver import apiserver
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.main import cli
 from windlass.config.option_files import read_options
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
@@ -62,11 +61,11 @@ def test_an_invalid_option_names_its_key(config, line, message):
 def test_up_takes_its_choices_from_the_file_and_show_prints_the_result(config, tmp_path, monkeypatch):
     monkeypatch.setattr(sequence, "_start", lambda *_: None)
     where = ("--data-dir", str(tmp_path / "d"))
-    result = CliRunner().invoke(cli, ["up", "--no-restart", "--max-pods", "50", "--config", str(config()), *where])
-    assert result.exit_code == 0, result.exception
+    result = run_windlass(["up", "--no-restart", "--max-pods", "50", "--config", str(config()), *where])
+    assert result.exit_code == 0, result.error
     cluster = Cluster.load(DataDir(tmp_path / "d"))
     assert (cluster.runtime, cluster.max_pods) == ("hollow", 50)
-    shown = tomllib.loads(CliRunner().invoke(cli, ["config", "show", *where]).stdout)
+    shown = tomllib.loads(run_windlass(["config", "show", *where]).stdout)
     agent = {key: shown["hostagent"][key] for key in ("max_pods", "eviction_hard", "port", "image_gc_high", "node_ip")}
     assert list(agent.values()) == [50, "memory.available<1Gi", 7001, 85, "127.0.0.1"]
     assert (shown["apiserver"]["workers"], shown["manager"]["port"], shown["plugins"]["deadline_seconds"]) == (
@@ -78,7 +77,7 @@ def test_up_takes_its_choices_from_the_file_and_show_prints_the_result(config, t
 
 def test_show_needs_no_cluster_and_hides_passwords(config, tmp_path):
     path = config('[apiserver]\nstore = "zookeeper://me:hunter2@zk:2181/w"')
-    result = CliRunner().invoke(cli, ["config", "show", "--config", str(path), "--data-dir", str(tmp_path / "none")])
+    result = run_windlass(["config", "show", "--config", str(path), "--data-dir", str(tmp_path / "none")])
     assert tomllib.loads(result.stdout)["apiserver"]["store"] == "zookeeper://me:***@zk:2181/w"
 
 
@@ -91,6 +90,6 @@ def test_show_needs_no_cluster_and_hides_passwords(config, tmp_path):
     ],
 )
 def test_up_rejects_a_file_before_it_creates_anything(config, tmp_path, text, message):
-    result = CliRunner().invoke(cli, ["up", "--config", str(config(text)), "--data-dir", str(tmp_path / "d")])
-    assert message in str(result.exception)
+    result = run_windlass(["up", "--config", str(config(text)), "--data-dir", str(tmp_path / "d")])
+    assert message in str(result.error)
     assert not (tmp_path / "d").exists()

@@ -5,8 +5,8 @@ from importlib import metadata
 
 import click
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli.main import cli
 from windlass.config import PLUGINS_VARIABLE
 
@@ -40,7 +40,7 @@ def _no_cluster(tmp_path, monkeypatch):
 
 
 def groups():
-    output = CliRunner().invoke(cli, ["--help"]).output
+    output = run_windlass(["--help"]).output
     assert "...\n" not in output.partition("Options:")[2]
     return {title: " ".join(rows.split()) for title, rows in re.findall(r"^(\w+):\n((?: .*\n)+)", output, re.MULTILINE)}
 
@@ -59,7 +59,7 @@ def test_third_parties_are_listed_in_full(tmp_path):
     found = groups()
     assert found["Plugins"].endswith(f"plain {LONG}")
     assert "lazy Lazy." in found["Cluster"]
-    assert CliRunner().invoke(cli, ["lazy"]).output.startswith("windlass ")
+    assert run_windlass(["lazy"]).output.startswith("windlass ")
 
 
 def test_the_tables_list_what_the_hooks_register():
@@ -90,7 +90,7 @@ def test_every_listed_command_exists():
     ],
 )
 def test_an_unknown_command_gets_advice(typed, advice):
-    result = CliRunner().invoke(cli, [typed])
+    result = run_windlass([typed])
     assert result.exit_code == 2
     assert f"No such command {typed!r}.{advice}" in result.output
 
@@ -104,13 +104,13 @@ def test_an_unknown_command_gets_advice(typed, advice):
     ],
 )
 def test_a_missing_subcommand_is_named(line, advice):
-    result = CliRunner().invoke(cli, line.split())
+    result = run_windlass(line.split())
     assert (result.exit_code, advice in result.output, "hush" in result.output) == (2, True, False)
 
 
 def test_restart_with_the_name_of_an_application_points_to_rollout(tmp_path):
-    result = CliRunner().invoke(cli, ["restart", "web", "--data-dir", str(tmp_path)])
-    assert "run `windlass rollout restart deployment/web`" in str(result.exception)
+    result = run_windlass(["restart", "web", "--data-dir", str(tmp_path)])
+    assert "run `windlass rollout restart deployment/web`" in str(result.error)
 
 
 @pytest.mark.parametrize(("line", "word"), [("doc", "doctor"), ("--v", "--version"), ("apply --dry", "--dry-run")])
@@ -120,7 +120,7 @@ def test_the_shell_completes_commands_and_options(line, word):
         "COMP_WORDS": f"windlass {line}",
         "COMP_CWORD": str(len(line.split())),
     }
-    assert CliRunner().invoke(cli, env=env, prog_name="windlass").output == f"plain,{word}\n"
+    assert run_windlass(env=env).output == f"plain,{word}\n"
 
 
 @pytest.mark.parametrize(
@@ -136,4 +136,4 @@ def test_options_may_come_before_the_command(tmp_path, monkeypatch, line, output
     monkeypatch.chdir(tmp_path)
     (tmp_path / "windlass.toml").write_text("[plugins]\ndisabled = ['commands/show']")
     (tmp_path / "mine.py").write_text(SHOW)
-    assert CliRunner().invoke(cli, line).output == f"{output}\n"
+    assert run_windlass(line).output == f"{output}\n"

@@ -5,10 +5,9 @@ import sys
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli import installing
-from windlass.cli.commands.plugins import plugins
 from windlass.config import PLUGINS_VARIABLE
 from windlass.errors import PluginError
 
@@ -37,7 +36,7 @@ def register_runtimes():
 def run(tmp_path, monkeypatch):
     """Run a subcommand over a directory of one-file plugins."""
     monkeypatch.setenv(PLUGINS_VARIABLE, "")
-    return lambda *arguments: CliRunner().invoke(plugins, [*arguments, "--plugins-dir", str(tmp_path)])
+    return lambda *arguments: run_windlass(["plugins", *arguments, "--plugins-dir", str(tmp_path)])
 
 
 def test_a_directory_of_files_is_listed_and_traced(run, tmp_path):
@@ -60,7 +59,7 @@ def test_an_error_is_reported_once_and_sets_the_exit_code(run, tmp_path):
     (tmp_path / "bad.py").write_text("raise ValueError('boom')")
     checked = run("check")
     assert checked.exit_code == 1
-    assert isinstance(checked.exception, PluginError)
+    assert isinstance(checked.error, PluginError)
     assert checked.output.count("boom") == 1
 
 
@@ -76,7 +75,7 @@ def test_check_reports_every_runtime_that_up_would_reject(run, tmp_path):
         (tmp_path / f"{name}.py").write_text(HALF % (method, build))
     checked = run("check")
     assert checked.exit_code == 1
-    for line, (name, (*_, words)) in zip(checked.output.splitlines(), faults.items(), strict=True):
+    for line, (name, (*_, words)) in zip(checked.stdout.splitlines(), faults.items(), strict=True):
         assert line.startswith(f"plugin {name} ")
         assert words in line
 
@@ -123,7 +122,7 @@ def test_install_runs_pip_quietly_by_default(monkeypatch):
         return subprocess.CompletedProcess(command, 0)
 
     monkeypatch.setattr(subprocess, "run", run)
-    told = CliRunner().invoke(plugins, ["install", "-v", "./mine"])
+    told = run_windlass(["plugins", "install", "-v", "./mine"])
     first, last = told.output.splitlines()
     assert (first, "windlass restart" in last) == (f"Installing into {sys.prefix}", True)
     _tried, _resolved, installed, checked = commands

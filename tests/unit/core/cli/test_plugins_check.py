@@ -3,10 +3,9 @@
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.repository import ROOT
-from windlass.cli.commands.plugins import plugins
 from windlass.config import PLUGINS_VARIABLE, load_config
 from windlass.manager.schedulers import build_schedulers
 from windlass.plugin import hookspecs
@@ -79,9 +78,9 @@ def check(tmp_path, monkeypatch):
         build_schedulers(manager)
         assert all(one["status"]["state"] == "loaded" for one in manager.inventory())
         manager.check()
-        result = CliRunner().invoke(plugins, ["check", "--config", str(path)])
+        result = run_windlass(["plugins", "check", "--config", str(path)])
         assert result.exit_code == (0 if "nothing wrong" in result.output else 1)
-        return result.output.splitlines() if result.exit_code else []
+        return result.stdout.splitlines() if result.exit_code else []
 
     return run
 

@@ -4,9 +4,8 @@ import sys
 from importlib import import_module
 
 import pytest
-from click.testing import CliRunner
 
-from windlass.cli.main import cli
+from tests.support.command_line import run_windlass
 from windlass.errors import PluginError
 
 SOURCE = """
@@ -54,7 +53,7 @@ def pip_calls(tmp_path, monkeypatch):
 
 def uninstall(tmp_path, *arguments):
     command = ["plugins", "uninstall", "--data-dir", tmp_path / "data", *arguments]
-    return CliRunner().invoke(cli, list(map(str, command)), catch_exceptions=False)
+    return run_windlass(command, raises=True)
 
 
 def test_objects_must_be_deleted_first(tmp_path, pip_calls, windlass_cluster_factory):

@@ -4,10 +4,9 @@ import runpy
 import shutil
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass import version
-from windlass.cli.main import cli
 
 HASH = "0123456789abcdef0123456789abcdef01234567"
 BRANCH = "ref: refs/heads/main\n"
@@ -15,7 +14,7 @@ BRANCH = "ref: refs/heads/main\n"
 
 def test_the_command_and_the_option_agree():
     expected = f"windlass {version.describe(version.__version__, version.commit())}\n"
-    assert [CliRunner().invoke(cli, [word]).output for word in ("version", "--version")] == [expected, expected]
+    assert [run_windlass([word]).output for word in ("version", "--version")] == [expected, expected]
 
 
 @pytest.mark.parametrize(

@@ -1,10 +1,9 @@
 """`windlass_requires`, `requires=` and `[plugins] built_in`, as a plugin's author and an operator see them."""
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass import PluginError
-from windlass.cli.commands.plugins import plugins
 from windlass.config import PLUGINS_VARIABLE, load_config
 from windlass.plugin.loading.manager import PluginManager
 
@@ -32,7 +31,7 @@ class Installation:
         (self.directory / f"{name}.py").write_text(PLUGIN.format(name=name, plugins=plugins, registration=registration))
 
     def run(self, *arguments):
-        result = CliRunner().invoke(plugins, [*arguments, "--config", str(self.config)])
+        result = run_windlass(["plugins", *arguments, "--config", str(self.config)])
         return result.exit_code, result.output
 
     def rows(self, *options):

@@ -1,11 +1,10 @@
 """How plugins' commands are found, and how `[plugins] disabled` turns off commands, routes and middleware."""
 
 import pytest
-from click.testing import CliRunner
 
 from tests.support.api_server import serving
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.main import cli
 from windlass.config import PLUGINS_VARIABLE
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
@@ -42,26 +41,26 @@ def test_a_disabled_command_is_hidden_and_does_not_run(tmp_path, monkeypatch):
     config = tmp_path / "windlass.toml"
     config.write_text("[plugins]\ndisabled = ['commands/explain']")
     monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path))
-    assert "\n  explain " in CliRunner().invoke(cli, ["--help"]).output
+    assert "\n  explain " in run_windlass(["--help"]).output
     for option in (["--config", str(config)], [f"--config={config}"]):
         with pytest.raises(ConfigError, match="commands/explain is in"):
-            CliRunner().invoke(cli, ["explain", "pod", "web", *option], catch_exceptions=False)
+            run_windlass(["explain", "pod", "web", *option], raises=True)
     Cluster("sqlite", "hollow", 6443, "n1", "127.0.0.1", "10.244.0.0/24", config=str(config)).save(DataDir(tmp_path))
-    assert "\n  explain " not in CliRunner().invoke(cli, ["--help"]).output
+    assert "\n  explain " not in run_windlass(["--help"]).output
     with pytest.raises(ConfigError, match="commands/explain is in"):
-        CliRunner().invoke(cli, ["explain", "--help"], catch_exceptions=False)
+        run_windlass(["explain", "--help"], raises=True)
 
 
 def test_the_command_of_a_single_file_plugin_is_found(tmp_path, monkeypatch):
     (tmp_path / "waving.py").write_text(COMMAND)
     monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path))
     monkeypatch.setenv(PLUGINS_VARIABLE, "")
-    assert "No such command" in CliRunner().invoke(cli, ["wave"]).output
-    assert CliRunner().invoke(cli, ["wave", "--plugins-dir", str(tmp_path)]).stdout == "{}\n"
+    assert "No such command" in run_windlass(["wave"]).output
+    assert run_windlass(["wave", "--plugins-dir", str(tmp_path)]).stdout == "{}\n"
     monkeypatch.setenv(PLUGINS_VARIABLE, "")
     cluster = Cluster("sqlite", "hollow", 6443, "n1", "127.0.0.1", "10.244.0.0/24", plugins_dirs=str(tmp_path))
     cluster.save(DataDir(tmp_path))
-    assert CliRunner().invoke(cli, ["wave"]).stdout == "{}\n"
+    assert run_windlass(["wave"]).stdout == "{}\n"
 
 
 @pytest.mark.parametrize(("name", "status", "stamp"), [("routes/page", 404, "1"), ("middleware/stamp", 200, None)])

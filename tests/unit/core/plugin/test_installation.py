@@ -3,10 +3,9 @@
 from importlib import metadata
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli import plugin_commands
-from windlass.cli.main import cli
 from windlass.cli.uninstalling import distribution_of
 from windlass.errors import PluginError
 from windlass.plugin.loading.installation import check_packages
@@ -69,7 +68,7 @@ def test_a_built_in_without_its_files_says_how_to_repair_it(install):
 def test_commands_work_while_the_files_of_another_plugin_are_missing(monkeypatch):
     tables = {**plugin_commands.own_entry_points(plugin_commands.TABLES), "windlass-dashboard": "windlass_deleted:ALL"}
     monkeypatch.setattr(plugin_commands, "own_entry_points", lambda _group: tables)
-    result = CliRunner().invoke(cli, ["describe", "--help"])
+    result = run_windlass(["describe", "--help"])
     assert result.exit_code == 0
     assert "windlass-dashboard" in result.stderr
     assert REPAIR in result.stderr

@@ -1,9 +1,8 @@
 """A third party's name wins over a built-in that 0.1.0 did not have, with a warning."""
 
 import pytest
-from click.testing import CliRunner
 
-from windlass.cli.main import cli
+from tests.support.command_line import run_windlass
 from windlass.config import PLUGINS_VARIABLE, PluginsConfig
 from windlass.errors import PluginError
 from windlass.plugin import hookspecs
@@ -121,12 +120,12 @@ def test_a_command_wins_unless_the_first_release_had_it(tmp_path, monkeypatch):
     monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path))
     monkeypatch.setattr("windlass.plugin.loading.discovery.probe_import", lambda *_, **__: None)
     for name in ("apply", "compose", "create", "dashboard", "doctor"):
-        result = CliRunner().invoke(cli, [name, "--help"])
+        result = run_windlass([name, "--help"])
         assert "Mine." in result.stdout
         assert f"warning: plugin old overrides the built-in command {name}" in result.stderr
-    assert "kubectl" not in CliRunner().invoke(cli, ["create", "--unknown"]).output
+    assert "kubectl" not in run_windlass(["create", "--unknown"]).output
     for name in ("status", "version", "builtin:apply", "builtin:dashboard", "builtin:doctor"):
-        result = CliRunner().invoke(cli, [name, "--help"])
+        result = run_windlass([name, "--help"])
         assert (result.exit_code, "Mine." in result.output, result.stderr) == (0, False, "")
 
 

@@ -2,17 +2,31 @@
 
 from importlib import import_module
 
-import click
 import pytest
-from click.testing import CliRunner
 
-from windlass.apis.resources import CONFIGMAPS, PLUGINREPORTS
-from windlass.cli.main import cli
+from tests.support.command_line import run_windlass
+from windlass.apis.resources import PLUGINREPORTS
 from windlass.commands import plugin_options
 from windlass.errors import ForbiddenError, InvalidError, PluginError
 from windlass.plugin.reports import compare_reports
 from windlass.version import __version__, commit, describe
 
+SAVING = """
+import click
+from windlass import hookimpl
+from windlass.apis.resources import CONFIGMAPS
+from windlass.commands import plugin_options
+
+@click.command()
+@click.argument("name")
+@plugin_options("windlass-controllers")
+async def save(name, client, config):
+    await client.create(CONFIGMAPS, {"metadata": {"name": name}, "data": {"a": config["cluster_cidrs"][0]}}, "default")
+
+@hookimpl
+def register_commands():
+    return [save]
+"""
 GREETER = """
 import asyncio
 from marshmallow import Schema, fields
@@ -136,7 +150,7 @@ class TestWithOneNode:
         other = report("node2", *spec["plugins"], extra, version=spec["version"])
         windlass_cluster.run(lambda client: client.create(PLUGINREPORTS, other))
         options = ["--data-dir", str(tmp_path), "--kubeconfig", str(windlass_cluster.kubeconfig)]
-        result = CliRunner().invoke(cli, ["plugins", "list", *options], catch_exceptions=False)
+        result = run_windlass(["plugins", "list", *options], raises=True)
         assert f"windlass {spec['version']}, gpus 2 b, runtimes/hollow" in result.stdout
         assert spec.get("commit", "") == commit()
         assert f"windlass {describe(__version__, commit())}, runtimes/hollow" in result.stdout
@@ -149,7 +163,7 @@ class TestWithOneNode:
         status = {"conditions": [{"type": "Ready", "status": "Unknown"}]}
         windlass_cluster.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "down"}, "status": status})
         options = ["--data-dir", str(tmp_path), "--kubeconfig", str(windlass_cluster.kubeconfig)]
-        result = CliRunner().invoke(cli, ["plugins", "list", *options], catch_exceptions=False)
+        result = run_windlass(["plugins", "list", *options], raises=True)
         assert [line.split()[1:] for line in result.stdout.splitlines() if "(stale)" in line] == [
             ["down", "(stale)", "windlass", "0.0.1"]
         ]
@@ -157,17 +171,12 @@ class TestWithOneNode:
         assert "0.0.1" not in result.stderr
 
     def test_a_command_gets_a_client_and_its_configuration(self, windlass_cluster, tmp_path):
-        @click.command()
-        @click.argument("name")
-        @plugin_options("windlass-controllers")
-        async def save(name, client, config):
-            await client.create(
-                CONFIGMAPS, {"metadata": {"name": name}, "data": {"a": config["cluster_cidrs"][0]}}, "default"
-            )
-
+        (tmp_path / "saving.py").write_text(SAVING)
         (tmp_path / "w.toml").write_text('[plugins.config.windlass-controllers]\ncluster_cidrs = ["10.7.0.0/16"]\n')
         options = ["saved", "--data-dir", str(tmp_path), "--config", str(tmp_path / "w.toml")]
-        CliRunner().invoke(save, [*options, "--kubeconfig", str(windlass_cluster.kubeconfig)], catch_exceptions=False)
+        run_windlass(
+            ["save", "--plugins-dir", tmp_path, *options, "--kubeconfig", str(windlass_cluster.kubeconfig)], raises=True
+        )
         assert windlass_cluster.get("configmaps", "saved")["data"] == {"a": "10.7.0.0/16"}
 
 

@@ -1,11 +1,10 @@
 """`[plugins] disabled` and `replaces=`."""
 
 import pytest
-from click.testing import CliRunner
 
 from tests.support.api_server import serving
+from tests.support.command_line import run_windlass
 from windlass import DriverRegistration
-from windlass.cli.commands.plugins import plugins
 from windlass.config import PLUGINS_VARIABLE, PluginsConfig
 from windlass.errors import PluginError
 from windlass.plugin import hookspecs
@@ -71,7 +70,7 @@ async def test_a_disabled_kind_is_not_served(tmp_path):
 def test_a_wrong_name_fails_check_and_is_a_warning_of_up(tmp_path, capsys, name, message):
     config = tmp_path / "windlass.toml"
     config.write_text(f"[plugins]\ndisabled = ['{name}']")
-    result = CliRunner().invoke(plugins, ["check", "--config", str(config)])
+    result = run_windlass(["plugins", "check", "--config", str(config)])
     assert (result.exit_code, result.output.count(message)) == (1, 1)
     check_drivers(loaded(disabled=(name,)), {"runtime": "auto", "network": "none"})
     assert f"warning: [plugins] disabled: {message}" in capsys.readouterr().err
@@ -85,7 +84,7 @@ def test_a_plugin_replaces_one_controller_under_its_name(tmp_path, monkeypatch):
     assert controllers["job"].owner == "jobs"
     assert manager.problems() + manager.mistakes() == []
     monkeypatch.setenv(PLUGINS_VARIABLE, str(tmp_path))
-    listed = CliRunner().invoke(plugins, ["list", "-o", "wide", "--data-dir", str(tmp_path)]).output
+    listed = run_windlass(["plugins", "list", "-o", "wide", "--data-dir", str(tmp_path)]).output
     assert "controllers/job (replaced by controllers/job)" in listed
     assert " more" not in listed
 

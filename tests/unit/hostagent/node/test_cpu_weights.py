@@ -3,11 +3,10 @@
 import asyncio
 
 import pytest
-from click.testing import CliRunner
 
 from tests.support.agent import make_pod
+from tests.support.command_line import run_windlass
 from windlass.apis.resources import PODS
-from windlass_hostagent.command import hostagent
 from windlass_hostagent.node.cpu_weights import SETTLE_SECONDS, CpuWeights
 from windlass_hostagent.pods.config.resources import parent_cpu_millis, pod_resources
 
@@ -60,6 +59,6 @@ async def test_the_weights_follow_the_pods(boxes):
 
 @pytest.mark.parametrize("root", ["", "relative", "/a/../b", "/a.slice", "//a"])
 def test_a_bad_cgroup_root_is_rejected(root, tmp_path):
-    result = CliRunner().invoke(hostagent, ["--data-dir", str(tmp_path), "--cgroup-root", root])
+    result = run_windlass(["hostagent", "--data-dir", str(tmp_path), "--cgroup-root", root])
     assert result.exit_code == 2
     assert "must be an absolute path" in result.output

@@ -8,11 +8,10 @@ from unittest import mock
 
 import orjson
 import pytest
-from click.testing import CliRunner
 
 from tests.support import stored
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.main import cli
 from windlass.errors import BackupError, ConfigError, CorruptStoreError, UnusableStoreError
 from windlass.store.backup import encryption
 from windlass.store.identity import IDENTITY
@@ -23,10 +22,7 @@ from windlass_cluster.processes import ProcessTable
 
 
 def run(*arguments):
-    result = CliRunner().invoke(cli, list(map(str, arguments)))
-    if result.exception and not isinstance(result.exception, SystemExit):
-        raise result.exception
-    return result
+    return run_windlass(arguments, raises=True)
 
 
 def in_store(root, work):

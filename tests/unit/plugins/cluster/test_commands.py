@@ -6,11 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 from cryptography import x509
 
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.main import cli, main
+from windlass.cli.main import main
 from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.starting import supervised
@@ -21,12 +21,12 @@ from windlass_cluster.processes import ProcessTable
 
 
 def test_version():
-    assert CliRunner().invoke(cli, ["version"]).output.startswith("windlass ")
+    assert run_windlass(["version"]).output.startswith("windlass ")
 
 
 @pytest.mark.parametrize("store", ["etcd://x", "zookeeper://", "../x"])
 def test_up_rejects_an_unknown_store_before_anything_is_created(store, tmp_path):
-    result = CliRunner().invoke(cli, ["up", "--store", store, "--data-dir", str(tmp_path / "d")])
+    result = run_windlass(["up", "--store", store, "--data-dir", str(tmp_path / "d")])
     assert result.exit_code == 2
     assert "sqlite, memory, zookeeper, zookeeper://" in result.output
     assert not (tmp_path / "d").exists()
@@ -35,9 +35,9 @@ def test_up_rejects_an_unknown_store_before_anything_is_created(store, tmp_path)
 @pytest.mark.parametrize("server", ["http://192.0.2.1", "192.0.2.1:99999", "192.0.2.1:x", "[::1", "192.0.2.1/api"])
 def test_join_rejects_an_invalid_server(server, tmp_path):
     options = ["--token", "t", "--ca-cert-hash", "h", "--data-dir", str(tmp_path / "d")]
-    result = CliRunner().invoke(cli, ["join", server, *options])
-    assert isinstance(result.exception, ConfigError)
-    assert "expected the API server's address" in str(result.exception)
+    result = run_windlass(["join", server, *options])
+    assert isinstance(result.error, ConfigError)
+    assert "expected the API server's address" in str(result.error)
 
 
 def test_an_agent_that_hangs_in_cleanup_is_reported(tmp_path, monkeypatch):
@@ -54,9 +54,9 @@ def test_an_agent_that_hangs_in_cleanup_is_reported(tmp_path, monkeypatch):
 
 
 def test_kubeconfig_without_a_cluster_names_the_fix(tmp_path):
-    result = CliRunner().invoke(cli, ["kubeconfig", "--data-dir", str(tmp_path)])
-    assert isinstance(result.exception, ConfigError)
-    assert "windlass up" in str(result.exception)
+    result = run_windlass(["kubeconfig", "--data-dir", str(tmp_path)])
+    assert isinstance(result.error, ConfigError)
+    assert "windlass up" in str(result.error)
 
 
 def test_our_errors_are_one_line(capsys):
@@ -75,12 +75,12 @@ def test_identities_of_a_cluster(tmp_path):
     issue_identities(data_dir, cluster)
     cluster.save(data_dir)
     assert Cluster.load(data_dir) == cluster
-    result = CliRunner().invoke(cli, ["kubeconfig", "--data-dir", str(data_dir.root)])
+    result = run_windlass(["kubeconfig", "--data-dir", str(data_dir.root)])
     assert result.output.strip() == str(data_dir.kubeconfig("admin"))
 
 
 def test_status_without_a_cluster_exits_1(tmp_path):
-    result = CliRunner().invoke(cli, ["status", "--data-dir", str(tmp_path)])
+    result = run_windlass(["status", "--data-dir", str(tmp_path)])
     assert (result.exit_code, "windlass up" in result.output) == (1, True)
 
 
@@ -88,7 +88,7 @@ def test_status_needs_no_action_for_processes_that_the_supervisor_restarts(tmp_p
     Cluster("sqlite", "hollow", 6443, "n", "127.0.0.1", "").save(DataDir(tmp_path))
     monkeypatch.setattr(ProcessTable, "supervisor_pid", lambda _: 1)
     monkeypatch.setattr(ProcessTable, "kept", lambda _: ["apiserver", "manager", "hostagent"])
-    assert "The supervisor will restart" in CliRunner().invoke(cli, ["status", "--data-dir", str(tmp_path)]).output
+    assert "The supervisor will restart" in run_windlass(["status", "--data-dir", str(tmp_path)]).output
 
 
 def test_an_interrupted_start_says_how_to_go_on(tmp_path, capsys):
@@ -99,16 +99,16 @@ def test_an_interrupted_start_says_how_to_go_on(tmp_path, capsys):
 
 def test_status_explains_how_to_start_stopped_processes(tmp_path):
     Cluster("sqlite", "hollow", 6443, "n", "127.0.0.1", "").save(DataDir(tmp_path))
-    result = CliRunner().invoke(cli, ["status", "--data-dir", str(tmp_path)])
+    result = run_windlass(["status", "--data-dir", str(tmp_path)])
     assert result.exit_code == 1
     assert "not running" in result.output
     assert result.output.endswith("Run `windlass up` to start the stopped processes\n")
 
 
 def test_up_rejects_a_runtime_that_is_not_installed_before_anything_is_created(tmp_path):
-    result = CliRunner().invoke(cli, ["up", "--runtime", "nosuch", "--data-dir", str(tmp_path / "d")])
-    assert isinstance(result.exception, PluginError)
-    assert "choose from auto, containerd, cri, docker, hollow, process" in str(result.exception)
+    result = run_windlass(["up", "--runtime", "nosuch", "--data-dir", str(tmp_path / "d")])
+    assert isinstance(result.error, PluginError)
+    assert "choose from auto, containerd, cri, docker, hollow, process" in str(result.error)
     assert not (tmp_path / "d").exists()
 
 
@@ -123,9 +123,9 @@ def test_up_rejects_a_runtime_that_is_not_installed_before_anything_is_created(t
     ],
 )
 def test_up_rejects_conflicting_ranges_before_anything_is_created(tmp_path, options, why):
-    result = CliRunner().invoke(cli, ["up", "--runtime", "hollow", *options, "--data-dir", str(tmp_path / "d")])
-    assert isinstance(result.exception, ConfigError)
-    assert why in str(result.exception)
+    result = run_windlass(["up", "--runtime", "hollow", *options, "--data-dir", str(tmp_path / "d")])
+    assert isinstance(result.error, ConfigError)
+    assert why in str(result.error)
     assert not (tmp_path / "d").exists()
 
 
@@ -144,7 +144,7 @@ def test_down_where_nothing_ran_is_harmless(tmp_path):
     data_dir.prepare()
     Cluster("sqlite", "nosuch", 6443, "n1", "127.0.0.1", "10.244.0.0/24").save(data_dir)
     for arguments in ([], [], ["--purge"]):
-        result = CliRunner().invoke(cli, ["down", "--data-dir", str(data_dir.root), *arguments])
+        result = run_windlass(["down", "--data-dir", str(data_dir.root), *arguments])
         assert result.exit_code == 0, result.output
     assert not data_dir.root.exists()
 
@@ -159,8 +159,8 @@ def test_what_a_failed_clean_up_left_is_the_next_downs(tmp_path, monkeypatch):
     monkeypatch.setattr(
         importlib.import_module("windlass_cluster.commands.down"), "remove_members", lambda *_, **__: next(answers)
     )
-    first, second, third = (CliRunner().invoke(cli, ["down", "--data-dir", str(data_dir.root)]) for _ in range(3))
-    assert "a container stays" in str(first.exception)
+    first, second, third = (run_windlass(["down", "--data-dir", str(data_dir.root)]) for _ in range(3))
+    assert "a container stays" in str(first.error)
     assert (second.exit_code, third.exit_code) == (0, 0)
     assert next(answers, "all asked for") == "all asked for"
 
@@ -175,10 +175,8 @@ def test_what_a_failed_start_left_is_the_next_downs(tmp_path, monkeypatch):
         raise WindlassError("the manager is not up")
 
     monkeypatch.setattr("windlass_cluster.lifecycle.sequence._start", start)
-    result = CliRunner().invoke(
-        cli, ["up", "--runtime", "hollow", "--network", "none", "--data-dir", str(data_dir.root)]
-    )
-    assert "the manager is not up" in str(result.exception)
+    result = run_windlass(["up", "--runtime", "hollow", "--network", "none", "--data-dir", str(data_dir.root)])
+    assert "the manager is not up" in str(result.error)
     assert [(left.name, left.running) for left in ProcessTable(data_dir.run, data_dir.logs).all()] == [
         ("hostagent", False)
     ]
@@ -192,8 +190,8 @@ def test_a_plugin_that_keeps_the_agent_from_starting_does_not_keep_it_from_clean
     config.write_text(f'[plugins]\ndirectories = ["{tmp_path}"]\n')
     drivers = ["--runtime", "hollow", "--network", "none"]
     node = ["--config", str(config), "--data-dir", str(tmp_path / "d")]
-    result = CliRunner().invoke(cli, ["hostagent", "--cleanup", *node, *drivers])
-    assert result.exit_code == 0, result.exception
+    result = run_windlass(["hostagent", "--cleanup", *node, *drivers])
+    assert result.exit_code == 0, result.error
 
 
 def test_purge_keeps_what_the_directory_held_before_the_cluster(tmp_path):
@@ -202,7 +200,7 @@ def test_purge_keeps_what_the_directory_held_before_the_cluster(tmp_path):
     for _ in range(2):
         data_dir.prepare()
         Cluster("sqlite", "hollow", 7443, "n1", "127.0.0.1", "").save(data_dir)
-    result = CliRunner().invoke(cli, ["down", "--purge", "--data-dir", str(tmp_path)])
+    result = run_windlass(["down", "--purge", "--data-dir", str(tmp_path)])
     assert (result.exit_code, list(tmp_path.iterdir())) == (0, [tmp_path / "thesis.tex"])
     assert "was kept because it contains files that predate" in result.output
 
@@ -218,14 +216,14 @@ def test_purge_leaves_a_mount_point_empty(tmp_path, monkeypatch):
         raise OSError(errno.EBUSY, "Device or resource busy")
 
     monkeypatch.setattr(Path, "rmdir", busy)
-    result = CliRunner().invoke(cli, ["down", "--purge", "--data-dir", str(data_dir.root)])
+    result = run_windlass(["down", "--purge", "--data-dir", str(data_dir.root)])
     assert (result.exit_code, result.output) == (0, "Windlass is down and its data removed\n")
     assert list(data_dir.root.iterdir()) == []
 
 
 @pytest.mark.parametrize("ports", ["80", "80:x", "0:443", "80:70000"])
 def test_up_rejects_invalid_ingress_ports(ports, tmp_path):
-    result = CliRunner().invoke(cli, ["up", "--ingress", ports, "--data-dir", str(tmp_path / "d")])
+    result = run_windlass(["up", "--ingress", ports, "--data-dir", str(tmp_path / "d")])
     assert (result.exit_code, "such as 80:443" in result.output) == (2, True)
 
 
@@ -270,14 +268,14 @@ def test_up_names_the_nodes_that_have_no_host_any_more(tmp_path, monkeypatch, ca
 )
 def test_up_rejects_what_cannot_work_before_anything_is_created(tmp_path, options, environment, why):
     arguments = ["up", "--runtime", "hollow", "--network", "none", *options, "--data-dir", str(tmp_path / "d")]
-    result = CliRunner().invoke(cli, arguments, env=environment)
-    assert why in f"{result.output}{result.exception}"
+    result = run_windlass(arguments, env=environment)
+    assert why in result.output
     assert not (tmp_path / "d").exists()
 
 
 def test_up_rejects_a_port_in_use_before_it_starts_a_process(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = str(taken.getsockname()[1])
-        result = CliRunner().invoke(cli, ["up", "--runtime", "hollow", "--port", port, "--data-dir", str(tmp_path)])
-    assert f"127.0.0.1:{port}: the port is in use or privileged; choose another with --port" in str(result.exception)
+        result = run_windlass(["up", "--runtime", "hollow", "--port", port, "--data-dir", str(tmp_path)])
+    assert f"127.0.0.1:{port}: the port is in use or privileged; choose another with --port" in str(result.error)
     assert list(DataDir(tmp_path).logs.iterdir()) == []

@@ -8,12 +8,11 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.waiting import wait_until
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.status_report import StatusReport, add_api
-from windlass.cli.main import cli
 from windlass.config import PLUGINS_VARIABLE
 from windlass.errors import ConfigError, StoreUnavailableError
 from windlass.store.marker import StoreMarker
@@ -35,7 +34,7 @@ def register_stores():
 
 
 def windlass(data_dir, *arguments):
-    return CliRunner().invoke(cli, [*arguments, "--data-dir", str(data_dir.root)])
+    return run_windlass([*arguments, "--data-dir", str(data_dir.root)])
 
 
 @pytest.fixture
@@ -80,7 +79,7 @@ def test_purge_names_the_data_that_it_deletes_without_the_api_or_a_terminal(data
 def test_purge_asks_on_a_terminal(data_dir, with_volumes, monkeypatch, options, reply, is_kept):
     terminal = SimpleNamespace(isatty=lambda: True)
     monkeypatch.setattr(down, "sys", SimpleNamespace(stdin=terminal, stderr=terminal))
-    result = CliRunner().invoke(cli, ["down", "--purge", *options, "--data-dir", str(data_dir.root)], input=reply)
+    result = run_windlass(["down", "--purge", *options, "--data-dir", str(data_dir.root)], stdin=reply)
     assert with_volumes[0] in result.stderr
     assert (result.exit_code != 0, data_dir.agent("n1").exists()) == (is_kept, is_kept)
 
@@ -94,7 +93,7 @@ def test_purge_names_the_data_that_it_leaves(data_dir, tmp_path):
 
 def test_advice_to_purge_names_the_data(data_dir, with_volumes):
     result = windlass(data_dir, "join", "127.0.0.1:1", "--token", "a.b", "--ca-cert-hash", "sha256:0")
-    assert f"`windlass down --purge` (which deletes the data of {', '.join(with_volumes)})" in str(result.exception)
+    assert f"`windlass down --purge` (which deletes the data of {', '.join(with_volumes)})" in str(result.error)
 
 
 def test_no_other_message_advises_a_purge():
@@ -173,7 +172,7 @@ def test_status_shows_failed_checks_and_warnings(capsys):
 
 @pytest.mark.parametrize("name", ["a:b", "a\nb", "a\udcffb"])
 def test_a_path_that_kubeconfig_or_a_unit_cannot_name_is_rejected_at_once(tmp_path, name):
-    assert "in its path" in str(windlass(DataDir(tmp_path / name), "up").exception)
+    assert "in its path" in str(windlass(DataDir(tmp_path / name), "up").error)
     assert list(tmp_path.iterdir()) == []
 
 

@@ -6,11 +6,10 @@ from itertools import count
 from types import SimpleNamespace
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.status_report import StatusReport
-from windlass.cli.main import cli
 from windlass.errors import StoreUnavailableError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import rotate_ca
@@ -126,9 +125,9 @@ def test_a_rotation_cannot_skip_a_voter(ensemble, monkeypatch, command):
     if command == "finish":
         Staging(data_dir.pki).directory.mkdir()
     monkeypatch.setattr(rotate_ca, "with_admin_client", lambda *_: machines(1, 2))
-    result = CliRunner().invoke(cli, ["rotate-ca", command, "--skip", "m3", "--yes", "--data-dir", str(data_dir.root)])
-    assert "m3 is a ZooKeeper voter" in str(result.exception)
-    assert "`windlass remove m3`" in str(result.exception)
+    result = run_windlass(["rotate-ca", command, "--skip", "m3", "--yes", "--data-dir", str(data_dir.root)])
+    assert "m3 is a ZooKeeper voter" in str(result.error)
+    assert "`windlass remove m3`" in str(result.error)
     assert Staging(data_dir.pki).exists == (command == "finish")
 
 

@@ -6,11 +6,10 @@ import zipfile
 from dataclasses import replace
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass import ConfigError
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.main import cli
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass.store.backup import encryption
 from windlass.store.managed_metrics import EnsembleMetrics
@@ -47,8 +46,8 @@ def member_dir(tmp_path, monkeypatch):
 
 
 def run(member_dir, *arguments):
-    result = CliRunner().invoke(cli, [*arguments, "--data-dir", str(member_dir.data_dir.root)])
-    return result.output + str(result.exception or "")
+    result = run_windlass([*arguments, "--data-dir", str(member_dir.data_dir.root)])
+    return result.output
 
 
 def test_missing_or_old_packages_are_named(member_dir, tmp_path, monkeypatch):

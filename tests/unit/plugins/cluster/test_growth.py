@@ -6,10 +6,9 @@ from unittest.mock import patch
 
 import orjson
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.main import cli
 from windlass.errors import ConfigError, WindlassError
 from windlass.store.backup import transfer
 from windlass.store.identity import IDENTITY
@@ -36,8 +35,8 @@ def contents(access):
 
 
 def windlass(data_dir, *arguments):
-    result = CliRunner().invoke(cli, [*arguments, "--data-dir", str(data_dir.root)])
-    return result.output + str(result.exception or "")
+    result = run_windlass([*arguments, "--data-dir", str(data_dir.root)])
+    return result.output
 
 
 @pytest.fixture

@@ -3,12 +3,11 @@
 import ipaddress
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.commands.host import host
 from windlass_cluster.hosts.simulated import Underlay, choose_network, cluster_tag
 from windlass_cluster.lifecycle.members import members
 
@@ -51,8 +50,8 @@ def test_a_cluster_is_read_back(tmp_path):
 
 @pytest.mark.parametrize("command", ["stop", "start", "cut", "heal"])
 def test_a_host_that_is_not_there(tmp_path, command):
-    run = lambda name: CliRunner().invoke(host, [command, name, "--data-dir", str(tmp_path)])
-    assert "no simulated hosts in" in str(run("node1").exception)
+    run = lambda name: run_windlass(["host", command, name, "--data-dir", str(tmp_path)])
+    assert "no simulated hosts in" in str(run("node1").error)
     THREE.save(DataDir(tmp_path))
-    assert 'host "node9" not found; available hosts: node1, node2, node3' in str(run("node9").exception)
-    assert "host node1 does not exist" in str(run("node1").exception)
+    assert 'host "node9" not found; available hosts: node1, node2, node3' in str(run("node9").error)
+    assert "host node1 does not exist" in str(run("node1").error)

@@ -4,8 +4,8 @@ import json
 from types import SimpleNamespace
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
 from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
@@ -26,7 +26,7 @@ def run(tmp_path, monkeypatch):
     (tmp_path / "app.tar").write_bytes(b"archive")
 
     def run(*arguments):
-        return CliRunner().invoke(images.images, [*arguments, "--data-dir", str(tmp_path)])
+        return run_windlass(["images", *arguments, "--data-dir", str(tmp_path)])
 
     run.answers = answers
     run.archive = str(tmp_path / "app.tar")
@@ -88,8 +88,8 @@ def test_a_nodes_error_is_shown(run, nodes, answer, message):
 
 def test_an_unknown_node_is_named(run, nodes):
     done = run("import", run.archive, "--node", "n3")
-    assert isinstance(done.exception, ImagesError)
-    assert str(done.exception) == 'node "n3" not found; available nodes: n1, n2'
+    assert isinstance(done.error, ImagesError)
+    assert str(done.error) == 'node "n3" not found; available nodes: n1, n2'
     assert nodes.sent == {}
 
 
@@ -99,15 +99,15 @@ def test_a_file_that_is_not_there(run):
 
 def test_without_a_cluster(tmp_path):
     (tmp_path / "a.tar").write_bytes(b"")
-    done = CliRunner().invoke(images.images, ["import", str(tmp_path / "a.tar"), "--data-dir", str(tmp_path / "none")])
-    assert "windlass up" in str(done.exception)
+    done = run_windlass(["images", "import", str(tmp_path / "a.tar"), "--data-dir", str(tmp_path / "none")])
+    assert "windlass up" in str(done.error)
 
 
 def test_a_cluster_without_nodes_and_one_that_does_not_respond(run):
     run.answers["/api/v1/nodes"] = (200, b'{"items": []}')
-    assert str(run("list").exception) == "the cluster has no nodes"
+    assert str(run("list").error) == "the cluster has no nodes"
     run.answers["/api/v1/nodes"] = (0, b"connection refused")
-    assert "connection refused" in str(run("list").exception)
+    assert "connection refused" in str(run("list").error)
 
 
 def test_the_list(run):

@@ -1,10 +1,9 @@
 """`windlass down --keep-pods`, and the `up` or `down` after it, over processes that do nothing."""
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.main import cli
 from windlass.errors import WindlassError
 from windlass_cluster.commands import down, up
 from windlass_cluster.lifecycle import sequence
@@ -20,7 +19,7 @@ class Machine:
         self.cleanups, self.failure = 0, None
 
     def windlass(self, *arguments):
-        return CliRunner().invoke(cli, [*arguments, "--data-dir", str(self.data_dir.root)])
+        return run_windlass([*arguments, "--data-dir", str(self.data_dir.root)])
 
     def running(self):
         return {record.name for record in self.processes.all() if record.running}
@@ -52,11 +51,11 @@ def machine(tmp_path, monkeypatch):
 
 def test_daemons_stay_and_the_next_up_may_have_another_store(machine):
     machine.processes.start("dockerd-node1", ["sleep", "infinity"])
-    assert "--keep-pods" in str(machine.windlass("up", "--store", "memory").exception)
+    assert "--keep-pods" in str(machine.windlass("up", "--store", "memory").error)
     assert "its pods keep running" in machine.windlass("down", "--keep-pods").output
     assert machine.running() == {"dockerd-node1"}
     assert "store memory" in machine.windlass("up", "--store", "memory").output
-    assert "different options is running" in str(machine.windlass("up", "--store", "sqlite").exception)
+    assert "different options is running" in str(machine.windlass("up", "--store", "sqlite").error)
     assert machine.cleanups == 0
 
 
@@ -72,14 +71,14 @@ def test_a_later_down_cleans_up(machine):
 @pytest.mark.parametrize("option", [("--nodes", "2"), ("--runtime", "process"), ("--network", "none")])
 def test_up_rejects_options_that_would_lose_track_of_the_pods(machine, option):
     machine.windlass("down", "--keep-pods")
-    assert "pods were kept" in str(machine.windlass("up", *option).exception)
+    assert "pods were kept" in str(machine.windlass("up", *option).error)
     assert machine.windlass("up").exit_code == 0
 
 
 def test_a_failed_up_keeps_the_pods_too(machine):
     assert machine.windlass("down", "--keep-pods").exit_code == 0
     machine.failure = WindlassError("the store does not answer")
-    assert machine.windlass("up", "--store", "memory").exception is machine.failure
+    assert machine.windlass("up", "--store", "memory").error is machine.failure
     assert (machine.cleanups, machine.running()) == (0, set())
 
 

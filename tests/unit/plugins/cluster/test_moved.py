@@ -4,12 +4,11 @@ import json
 import shutil
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.processes import location
 from windlass.cli.local.recall import recorded_options
-from windlass.cli.main import cli
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import service
 from windlass_cluster.processes import ProcessTable
@@ -72,23 +71,23 @@ def test_a_file_in_another_clusters_directory_is_not_replaced(old, new):
 @pytest.mark.parametrize("command", [["up"], ["restart"], ["down", "--purge"]])
 def test_a_copy_of_a_running_cluster_leaves_the_original_alone(old, new, processes, command):
     copy(old.root, new.root)
-    result = CliRunner().invoke(cli, [*command, "--data-dir", str(new.root)])
-    assert f"was copied from {old.root}" in f"{result.output}{result.exception}"
+    result = run_windlass([*command, "--data-dir", str(new.root)])
+    assert f"was copied from {old.root}" in result.output
     assert processes.running() == {"manager"}
 
 
 def test_a_copy_is_usable_once_the_original_is_stopped(old, new, processes):
     copy(old.root, new.root)
     processes.stop("manager", 0)
-    assert CliRunner().invoke(cli, ["down", "--keep-pods", "--data-dir", str(new.root)]).exit_code == 0
+    assert run_windlass(["down", "--keep-pods", "--data-dir", str(new.root)]).exit_code == 0
 
 
 def test_a_directory_that_was_moved_under_its_pods_is_rejected_until_a_reboot(old, new):
     location.record_location(old.run)
     old.pods_kept.touch()
     old.root.rename(new.root)
-    result = CliRunner().invoke(cli, ["up", "--data-dir", str(new.root)])
-    assert f"was moved from {old.root}" in f"{result.output}{result.exception}"
+    result = run_windlass(["up", "--data-dir", str(new.root)])
+    assert f"was moved from {old.root}" in result.output
     (new.run / location.FILE).write_text(json.dumps({"dataDir": str(old.root), "bootId": "an earlier boot"}))
     location.check_not_moved_live(new)
 

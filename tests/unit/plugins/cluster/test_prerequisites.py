@@ -5,11 +5,10 @@ import sys
 from dataclasses import replace
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.privileges import simulate_root, simulate_user
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.main import cli
 from windlass.config import PLUGINS_VARIABLE
 from windlass.errors import ConfigError
 from windlass.plugin.interfaces.prerequisites import Daemon
@@ -52,8 +51,8 @@ def install(tmp_path, monkeypatch):
 
 
 def windlass(data_dir, *arguments):
-    result = CliRunner().invoke(cli, [*arguments, "--data-dir", str(data_dir.root)])
-    return f"{result.output}{result.exception or ''}"
+    result = run_windlass([*arguments, "--data-dir", str(data_dir.root)])
+    return result.output
 
 
 def test_a_failed_check_stops_up_and_is_shown_by_doctor(install, data_dir):

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 from unittest.mock import MagicMock
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.auth.pki import certificate_key_hash
 from windlass.cli.local.datadir import DataDir
 from windlass_cluster.api import Api
@@ -121,7 +121,7 @@ def remove(data_dir, monkeypatch):
             return next(remaining), json.dumps({"items": [{"spec": spec}], "message": "no quorum"}).encode()
 
         monkeypatch.setattr(Api, "fetch", fetch)
-        return CliRunner().invoke(ensemble.remove, ["m3", "--data-dir", str(data_dir.root)]), deleted
+        return run_windlass(["remove", "m3", "--data-dir", str(data_dir.root)]), deleted
 
     return remove
 
@@ -135,7 +135,7 @@ def test_remove_names_the_claims_although_the_lost_machine_caused_an_election(re
 def test_remove_deletes_nothing_while_the_api_server_is_unavailable(remove, monkeypatch):
     monkeypatch.setattr(ensemble, "ELECTION_SECONDS", 0)
     result, deleted = remove(503)
-    assert "no quorum; check `windlass status`" in str(result.exception)
+    assert "no quorum; check `windlass status`" in str(result.error)
     assert deleted == []
 
 
@@ -162,7 +162,7 @@ def test_recover_deletes_the_node_of_a_member_that_joined_after_the_roster_was_s
     monkeypatch.setattr(recovery, "observe", lambda _: View(member_dir.roster, member_dir.roles, {}))
     monkeypatch.setattr(ensemble, "recover_store", lambda *_: None)
     monkeypatch.setattr(ensemble, "up", MagicMock())
-    result = CliRunner().invoke(ensemble.recover, ["--yes", "--data-dir", str(data_dir.root)])
+    result = run_windlass(["recover", "--yes", "--data-dir", str(data_dir.root)])
     assert deleted == ["/api/v1/nodes/m3"]
     assert result.stdout.startswith("Removed m3.")
 

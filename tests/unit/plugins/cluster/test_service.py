@@ -1,8 +1,8 @@
 """`windlass service`, with a recording systemctl. `make test-vm` runs it under systemd."""
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import WindlassError
 from windlass_cluster.cluster import Cluster
@@ -15,7 +15,7 @@ def run(tmp_path, monkeypatch):
         data_dir = DataDir(tmp_path / directory)
         data_dir.prepare()
         Cluster("sqlite", "docker", 6443, "n1", "10.243.0.1", "").save(data_dir)
-        return CliRunner().invoke(service.service, [*arguments, "--data-dir", str(data_dir.root)])
+        return run_windlass(["service", *arguments, "--data-dir", str(data_dir.root)])
 
     run.calls = []
     monkeypatch.setattr(service, "UNIT_DIRECTORY", tmp_path)
@@ -32,7 +32,7 @@ def test_install_writes_enables_and_starts_the_unit_and_uninstall_removes_it(run
     (start,) = (line for line in lines if line.startswith("ExecStart="))
     assert start.endswith(f' up --foreground --data-dir "{tmp_path}/my \\"data\\" 100%% $$HOME"')
     assert [call for call in run.calls if call != "show"] == ["daemon-reload", "enable", "start"]
-    assert "another data directory" in str(run("uninstall", directory="other").exception)
+    assert "another data directory" in str(run("uninstall", directory="other").error)
     assert run("uninstall").exit_code == 0
     assert not (tmp_path / "windlass.service").exists()
 
@@ -40,12 +40,12 @@ def test_install_writes_enables_and_starts_the_unit_and_uninstall_removes_it(run
 @pytest.mark.parametrize("command", ["install", "uninstall"])
 def test_a_third_party_unit_is_left_alone(run, tmp_path, command):
     (tmp_path / "windlass.service").write_text("[Unit]\n")
-    assert "was not written by" in str(run(command).exception)
+    assert "was not written by" in str(run(command).error)
     assert ((tmp_path / "windlass.service").read_text(), run.calls) == ("[Unit]\n", [])
 
 
 def test_a_path_cannot_add_a_line(run):
-    assert "control character" in str(run("install", "--print", directory="a\nExecStartPre=x").exception)
+    assert "control character" in str(run("install", "--print", directory="a\nExecStartPre=x").error)
 
 
 def test_the_clusters_variables_reach_the_unit_in_a_private_file(run, tmp_path, monkeypatch):
@@ -75,5 +75,5 @@ def test_a_cluster_is_started_again_if_its_unit_fails(run, monkeypatch):
     monkeypatch.setattr(service, "_systemctl", systemctl)
     monkeypatch.setattr(service, "running_environment", lambda _: {"OF_A_PLUGIN": "set"})
     monkeypatch.setattr(service, "WINDLASS", ("/bin/sh", "-c", 'test "$0 $OF_A_PLUGIN" = "up set"'))
-    assert "the cluster runs as before" in str(run("install").exception)
+    assert "the cluster runs as before" in str(run("install").error)
     assert run.calls[-1] == "disable"

@@ -6,13 +6,12 @@ from datetime import UTC, datetime, timedelta
 from unittest.mock import Mock
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.certificates import certified_hosts, read_validity, write_private
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.ready import NotReadyError
-from windlass.cli.main import cli
 from windlass.errors import WindlassError
 from windlass.serving.api_servers import MEMORY
 from windlass.store.marker import StoreMarker
@@ -111,7 +110,7 @@ def test_up_starts_the_agent_although_the_member_is_lost(machine, others_respond
     machine.others_respond = others_respond
     StoreMarker(machine.data_dir.root, CLUSTER.store).set()
     MemberDir(machine.data_dir).delete()
-    error = str(CliRunner().invoke(cli, ["up", "--data-dir", str(machine.data_dir.root)]).exception)
+    error = str(run_windlass(["up", "--data-dir", str(machine.data_dir.root)]).error)
     assert "is missing, but this data directory has a cluster" in error
     assert machine.processes.running() == set(machine.processes.kept()) == expected
 
@@ -151,7 +150,7 @@ def test_status_names_the_processes_that_are_not_supervised(machine):
     machine.starter("hostagent")()
     machine.processes.keep_running()
     machine.starter("apiserver")()
-    result = CliRunner().invoke(cli, ["status", "-o", "json", "--data-dir", str(machine.data_dir.root)])
+    result = run_windlass(["status", "-o", "json", "--data-dir", str(machine.data_dir.root)])
     assert "apiserver will not be restarted after an exit; run `windlass up`" in json.loads(result.stdout)["warnings"]
 
 

@@ -3,16 +3,14 @@
 import json
 from types import SimpleNamespace
 
-from click.testing import CliRunner
-
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.main import cli
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor.problems import describe_diagnosis, read_diagnosis
 
 
 def as_json(command, tmp_path):
-    result = CliRunner().invoke(cli, [command, "-o", "json", "--data-dir", str(tmp_path)])
+    result = run_windlass([command, "-o", "json", "--data-dir", str(tmp_path)])
     return result.exit_code, json.loads(result.stdout)
 
 

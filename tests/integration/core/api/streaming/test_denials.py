@@ -2,10 +2,9 @@
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.waiting import wait_until
-from windlass.cli.main import cli
 
 POD = "/api/v1/namespaces/default/pods/web"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
@@ -57,9 +56,9 @@ def failure_of(kubeconfigs, tmp_path, monkeypatch):
     (tmp_path / "map.yaml").write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: map}}")
 
     def run(user, command):
-        result = CliRunner().invoke(cli, command.split(), env={"KUBECONFIG": str(kubeconfigs[user])})
+        result = run_windlass(command.split(), env={"KUBECONFIG": str(kubeconfigs[user])})
         assert result.exit_code, result.output
-        return f"{result.output}{result.exception}"
+        return result.output
 
     return run
 

@@ -4,13 +4,13 @@ import asyncio
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.restic import PASSWORD, create_repository
 from windlass import WindlassError
 from windlass_backups.cluster.images import IMAGE, Image, ImageError, Images
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY, SEQUENCE
-from windlass_backups.commands.restore_cluster import STORE_RESTORED, restore_cluster
+from windlass_backups.commands.restore_cluster import STORE_RESTORED
 from windlass_backups.controllers import cluster_backups
 from windlass_backups.names import REPOSITORIES
 from windlass_backups.restic.repository import Repository
@@ -108,7 +108,7 @@ def test_a_restore_that_cannot_succeed_changes_nothing(tmp_path):
 
     def error_of(*options, password=PASSWORD):
         arguments = [url, "--password-file=-", f"--data-dir={data_dir}", *options]
-        error = CliRunner().invoke(restore_cluster, arguments, input=password).exception
+        error = run_windlass(["volumes", "restore-cluster", *arguments], stdin=password).error
         assert isinstance(error, WindlassError)
         return str(error)
 
@@ -131,5 +131,7 @@ def test_a_restore_that_cannot_succeed_changes_nothing(tmp_path):
     assert "has a cluster that is no drill" in error_of("--drill")
     (data_dir / STORE_RESTORED).write_text("Drill")
     assert "has a drill" in error_of()
-    both = CliRunner().invoke(restore_cluster, [url, "--password-file=-", "--drill", "--take-over"], input=PASSWORD)
+    both = run_windlass(
+        ["volumes", "restore-cluster", url, "--password-file=-", "--drill", "--take-over"], stdin=PASSWORD
+    )
     assert "cannot be combined" in both.output

@@ -1,11 +1,10 @@
 """Changes of strategy, and the commands `rollout` and `scale` behind a gate that has failed."""
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.compose_cluster import AWAITED, exits, pods_of, progress, up
 from windlass.apis.resources import DEPLOYMENTS
-from windlass.cli.main import cli
 
 pytestmark = pytest.mark.windlass(virtual_clock=True)
 SECONDS = 8
@@ -18,8 +17,8 @@ def run(windlass_cluster, tmp_path, monkeypatch):
     monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path))
 
     def invoke(command):
-        result = CliRunner().invoke(cli, command.split())
-        assert result.exit_code == 0, (result.output, result.exception)
+        result = run_windlass(command.split())
+        assert result.exit_code == 0, result.output
         windlass_cluster.advance(SECONDS)
         return result.output
 

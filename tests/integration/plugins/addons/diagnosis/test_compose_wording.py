@@ -7,10 +7,9 @@ import subprocess
 import sys
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.compose_cluster import AWAITED, SERVICE, exits
-from windlass.cli.main import cli
 from windlass.plugin.formats import FormatRequest
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 from windlass_compose import conversion
@@ -26,7 +25,7 @@ KUBERNETES = re.compile(
 
 
 def windlass(case, *arguments):
-    return CliRunner().invoke(cli, [*arguments, "--kubeconfig", str(case.cluster.kubeconfig), "-n", case.namespace])
+    return run_windlass([*arguments, "--kubeconfig", str(case.cluster.kubeconfig), "-n", case.namespace])
 
 
 @pytest.fixture
@@ -158,5 +157,5 @@ def test_each_add_on_works_without_the_other(tmp_path, blocked):
         arguments = (
             ["why"] if blocked == "windlass-compose" else ["apply", "--wait", "-f", str(tmp_path / "compose.yaml")]
         )
-        result = CliRunner().invoke(cli, [*arguments, "--kubeconfig", str(cluster.kubeconfig)])
-        assert result.exit_code == 0, (result.output, result.exception)
+        result = run_windlass([*arguments, "--kubeconfig", str(cluster.kubeconfig)])
+        assert result.exit_code == 0, result.output

@@ -4,16 +4,15 @@ import json
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.workloads import service, workload
-from windlass.cli.main import cli
 
 pytestmark = pytest.mark.windlass(virtual_clock=True)
 
 
 def why(case, *arguments):
-    return CliRunner().invoke(cli, ["why", "--kubeconfig", str(case.cluster.kubeconfig), *arguments])
+    return run_windlass(["why", "--kubeconfig", str(case.cluster.kubeconfig), *arguments])
 
 
 def test_an_error_is_printed_with_its_evidence_and_its_fix(case):

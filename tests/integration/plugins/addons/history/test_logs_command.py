@@ -4,11 +4,10 @@ import itertools
 import re
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.waiting import wait_until
 from tests.support.workloads import core, service, workload
-from windlass.cli.main import cli
 from windlass.cli.toolkit.scope import Scope
 from windlass_cli.logs import ending, following, history
 from windlass_compose.commands import waiting
@@ -52,11 +51,11 @@ class Shop:
         wait_until(lambda: not self.pods())
 
     def run(self, line):
-        return CliRunner().invoke(cli, [*line.split(), "-n", self.namespace])
+        return run_windlass([*line.split(), "-n", self.namespace])
 
     def logs(self, arguments):
         result = self.run(f"logs --no-prefix {arguments}")
-        assert (result.exit_code, result.stderr) == (0, ""), result.exception
+        assert (result.exit_code, result.stderr) == (0, ""), result.error
         return result.stdout.split()
 
 
@@ -173,8 +172,8 @@ def test_without_a_history_or_a_record_the_errors_are_those_of_the_api(shop, mon
 
 def test_compose_prints_stopped_replaced_and_removed_services(shop, tmp_path, monkeypatch):
     def compose(line):
-        result = CliRunner().invoke(cli, ["compose", *line.split()])
-        assert result.exit_code == 0, (result.output, result.exception)
+        result = run_windlass(["compose", *line.split()])
+        assert result.exit_code == 0, result.output
         return [" ".join(line.split()) for line in result.output.splitlines()]
 
     services = "{image: app, restart: always, stop_grace_period: 0s, deploy: {update_config: {order: stop-first}}}"

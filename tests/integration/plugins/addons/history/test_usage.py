@@ -6,10 +6,9 @@ import random
 from collections import Counter
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.queues import job, queue
-from windlass.cli.main import cli
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 from windlass_runtime.hollow.driver import HollowDriver
 
@@ -19,7 +18,7 @@ HOUR = 360
 
 
 def windlass(cluster, *arguments, exit_code=0):
-    result = CliRunner().invoke(cli, [*arguments, "--kubeconfig", str(cluster.kubeconfig)], catch_exceptions=False)
+    result = run_windlass([*arguments, "--kubeconfig", str(cluster.kubeconfig)], raises=True)
     assert result.exit_code == exit_code, result.output
     return result
 

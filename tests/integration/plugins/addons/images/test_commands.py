@@ -7,13 +7,12 @@ import shutil
 import subprocess
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.pushed import image_of
 from tests.support.python_images import python_base, write_files
 from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_archive
 from windlass import WindlassError
-from windlass.cli.main import cli
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 from windlass_images.commands import default_name
 from windlass_images.pushing import push_image
@@ -34,7 +33,7 @@ def images(cluster, tmp_path, monkeypatch):
 
     def run(*arguments):
         words = ["images", *map(str, arguments), "--kubeconfig", str(cluster.kubeconfig)]
-        result = CliRunner().invoke(cli, words, catch_exceptions=False)
+        result = run_windlass(words, raises=True)
         assert result.exit_code == 0, result.output
         return result
 
@@ -93,12 +92,12 @@ def test_an_archive_is_built_without_a_cluster(tmp_path, monkeypatch):
     monkeypatch.chdir(write_files(tmp_path / "shop", {"requirements.txt": ""}))
     (tmp_path / "base.tar").write_bytes(docker_archive(python_base()))
     words = ["images", "build", ".", "--base=../base.tar", "-o", "../shop.tar", "-t", "shop:2"]
-    assert CliRunner().invoke(cli, words, catch_exceptions=False).stdout.startswith("shop@sha256:")
+    assert run_windlass(words, raises=True).stdout.startswith("shop@sha256:")
     with ImageArchive.opened(tmp_path / "shop.tar", limit=1 << 20) as archive:
         assert [image.names for image in archive.images()] == [["shop:2"]]
     os.mkfifo(tmp_path / "pipe")
-    assert "is not a regular file" in CliRunner().invoke(cli, [*words, "-o", "../pipe"]).stderr
-    assert "does not exist" in CliRunner().invoke(cli, [*words, "-o", "missing/shop.tar"]).stderr
+    assert "is not a regular file" in run_windlass([*words, "-o", "../pipe"]).stderr
+    assert "does not exist" in run_windlass([*words, "-o", "missing/shop.tar"]).stderr
 
 
 def test_a_new_pod_follows_a_tag_and_a_restart_does_not(cluster, images, tmp_path):
@@ -182,5 +181,5 @@ def test_a_cluster_without_the_plugin_says_so(windlass_cluster_factory, tmp_path
     blocked = windlass_cluster_factory(nodes=0, controllers=[], scheduler=False, blocked=["windlass-images"])
     with pytest.raises(WindlassError, match="the cluster has no image registry"):
         blocked.run(lambda client: push_image(client, "default", "web", image_of(tmp_path, "file")))
-    listed = CliRunner().invoke(cli, ["images", "list", "--pushed", "--kubeconfig", str(blocked.kubeconfig)])
-    assert "its plugin windlass-images is not loaded" in str(listed.exception)
+    listed = run_windlass(["images", "list", "--pushed", "--kubeconfig", str(blocked.kubeconfig)])
+    assert "its plugin windlass-images is not loaded" in str(listed.error)

@@ -9,15 +9,14 @@ import ssl
 import subprocess
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.containerd import running_containerd
 from tests.support.features import POLICY
 from tests.support.saved_images import Saved, docker_archive, entry, layer
 from tests.support.waiting import wait_until
 from windlass import ConfigError, ForbiddenError, NotFoundError
 from windlass.apis.resources import SERVICEACCOUNTS
-from windlass.cli.main import cli
 from windlass.client import HttpRequest
 from windlass.client.kubeconfig import Kubeconfig
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
@@ -104,9 +103,7 @@ def log_in(registry, tmp_path, monkeypatch):
             content = {f"{key}s": [{"name": "one", key: value}] for key, value in parts.items()}
             kubeconfig = tmp_path / "kubeconfig"
             kubeconfig.write_text(json.dumps(content | {"current-context": "one"}))
-        return CliRunner().invoke(
-            cli, ["images", "login", *arguments, f"--kubeconfig={kubeconfig}"], catch_exceptions=False
-        )
+        return run_windlass(["images", "login", *arguments, f"--kubeconfig={kubeconfig}"], raises=True)
 
     return run
 

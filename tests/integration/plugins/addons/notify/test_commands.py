@@ -1,19 +1,28 @@
 """`windlass notify`, with the real Apprise, a mail server and a webhook."""
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from tests.support.inboxes import MailServer, Webhook
 from windlass import ForbiddenError
 from windlass_notify import plugin
-from windlass_notify.commands import notify
 
 pytestmark = pytest.mark.windlass(plugins=[plugin], nodes=0)
 
 
+@pytest.fixture(autouse=True)
+def installed(tmp_path, monkeypatch):
+    """Give `windlass` the add-on's command, which the root distribution leaves out."""
+    (tmp_path / "notify_command.py").write_text("from windlass_notify.plugin import register_commands\n")
+    monkeypatch.setenv("WINDLASS_PLUGINS_DIR", str(tmp_path))
+    monkeypatch.setattr(
+        "windlass.plugin.loading.discovery.probe_import", lambda *_, **__: None
+    )  # saves a process for each command
+
+
 def run(cluster, *arguments, url=None):
-    result = CliRunner().invoke(notify, [*arguments, "--kubeconfig", str(cluster.kubeconfig)], input=url)
-    text = f"{result.output}{result.exception or ''}"
+    result = run_windlass(["notify", *arguments, "--kubeconfig", str(cluster.kubeconfig)], stdin=url)
+    text = result.output
     assert "t0ken" not in text
     return text
 

@@ -13,13 +13,12 @@ from types import SimpleNamespace
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass import ApiError, Credentials, ForbiddenError, Resource, UnauthorizedError, UnavailableError
 from windlass.apis.resources import CONFIGMAPS, NODES, PODS, SECRETS, SERVICEACCOUNTS
 from windlass.client import Client, load_kubeconfig
 from windlass_users import access
-from windlass_users.commands import users
 from windlass_users.tokens import Tokens, digest_of
 
 pytestmark = pytest.mark.windlass(nodes=0, scheduler=False, controllers=["namespace", "clusterrole-aggregation"])
@@ -42,8 +41,8 @@ def name():
 @pytest.fixture
 def run(cluster):
     def run(line, *, fails=False, kubeconfig=cluster.kubeconfig):
-        result = CliRunner().invoke(users, [*line.split(), "--kubeconfig", str(kubeconfig)])
-        text = f"{result.output}{result.exception or ''}"
+        result = run_windlass(["users", *line.split(), "--kubeconfig", str(kubeconfig)])
+        text = result.output
         assert bool(result.exit_code) == fails, text
         assert not re.search("[0-9a-f]{64}", text)
         return text

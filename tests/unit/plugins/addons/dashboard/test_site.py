@@ -6,11 +6,10 @@ import re
 import zipfile
 
 import pytest
-from click.testing import CliRunner
 
 from tests.support.api_server import serving
+from tests.support.command_line import run_windlass
 from windlass import UserInfo
-from windlass.cli.main import cli
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.authn import Attributes
 from windlass.plugin.loading.manager import PluginManager
@@ -79,8 +78,8 @@ async def test_blocked_and_disabled_remove_the_route_and_the_command(tmp_path, s
     config.write_text(f"[plugins]\n{setting}")
     async with serving(tmp_path / "data", "memory", config) as server:
         assert (await server.call("GET", SITE_PATH)).status == (200 if is_on else 404)
-    result = CliRunner().invoke(cli, ["dashboard", f"--config={config}", "--help"])
-    assert ("is in [plugins]" in str(result.exception)) is not is_on
+    result = run_windlass(["dashboard", f"--config={config}", "--help"])
+    assert ("is in [plugins]" in str(result.error)) is not is_on
 
 
 def test_scripts_parse_no_html_and_import_only_local_files():

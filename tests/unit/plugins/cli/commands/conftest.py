@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 import pytest
 
+from tests.support.command_line import run_windlass
 from tests.support.pods import pod_manifest
-from windlass.cli.main import cli, main
 from windlass.testing.cluster import InProcessCluster
 
 
@@ -25,7 +25,6 @@ class Done(NamedTuple):
 class User:
     cluster: InProcessCluster
     namespace: str
-    capture: pytest.CaptureFixture
 
     def __call__(self, line, *more):
         """Run a command line. `-n` is added unless it has one."""
@@ -33,11 +32,8 @@ class User:
         return self.run(line, *more, *([] if has_namespace else ["-n", self.namespace]))
 
     def run(self, line, *more):
-        arguments = [*line.split(), *map(str, more)]
-        self.capture.readouterr()
-        with pytest.raises(SystemExit) as exited:
-            main(lambda **options: cli.main(arguments, **options))
-        return Done(exited.value.code, *self.capture.readouterr())
+        result = run_windlass([*line.split(), *more])
+        return Done(result.exit_code, result.stdout, result.stderr)
 
     def ok(self, line, *more):
         done = self(line, *more)
@@ -70,9 +66,9 @@ class User:
 
 
 @pytest.fixture
-def user(windlass_module_cluster, capsys, monkeypatch):
+def user(windlass_module_cluster, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", str(windlass_module_cluster.kubeconfig))
-    user = User(windlass_module_cluster, f"t-{os.urandom(4).hex()}", capsys)
+    user = User(windlass_module_cluster, f"t-{os.urandom(4).hex()}")
     windlass_module_cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": user.namespace}})
     user.wait("serviceaccounts", "default")
     return user

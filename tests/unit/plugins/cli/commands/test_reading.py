@@ -5,11 +5,10 @@ import json
 
 import pytest
 import yaml
-from click.shell_completion import ShellComplete
 
+from tests.support.command_line import run_windlass
 from tests.support.pods import pod_manifest
 from tests.support.waiting import wait_until
-from windlass.cli.main import cli
 from windlass.errors import UnavailableError
 
 pytestmark = pytest.mark.windlass(nodes=1)
@@ -150,7 +149,12 @@ def test_describe_never_shows_a_secrets_values(user):
 
 
 def complete(*words):
-    return [one.value for one in ShellComplete(cli, {}, "windlass", "").get_completions(list(words[:-1]), words[-1])]
+    line = " ".join(["windlass", *words])
+    result = run_windlass(
+        env={"_WINDLASS_COMPLETE": "bash_complete", "COMP_WORDS": line, "COMP_CWORD": str(len(words))}
+    )
+    assert (result.exit_code, result.stderr) == (0, "")
+    return [item.removeprefix("plain,") for item in result.stdout.split()]
 
 
 def test_completion(user):
@@ -179,4 +183,3 @@ def test_completion_is_silent_without_a_cluster(user, monkeypatch, tmp_path):
     assert complete("get", "po") == []
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "absent"))
     assert complete("logs", "") == []
-    assert user.capture.readouterr().err == ""

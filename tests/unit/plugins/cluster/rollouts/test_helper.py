@@ -7,8 +7,8 @@ from itertools import count
 from types import SimpleNamespace
 
 import pytest
-from click.testing import CliRunner
 
+from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
 from windlass.clock import rfc3339
 from windlass.errors import ConfigError
@@ -307,8 +307,8 @@ def test_a_failed_restart_is_reported_without_the_commands_advice(host, monkeypa
         raise error
 
     def run_in_process(_host, title, command, _seconds):
-        result = CliRunner().invoke(restart_command.restart, command[command.index("builtin:restart") + 1 :])
-        assert result.exception is error
+        result = run_windlass(command[command.index("builtin:restart") :])
+        assert result.error is error
         raise RolloutError(f"{title} failed: the output")
 
     monkeypatch.setattr(restart_command, "_restart_machine", fail)

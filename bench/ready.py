@@ -37,7 +37,9 @@ def cluster(store: str):
     try:
         yield data_dir, time.monotonic() - started
     finally:
-        subprocess.run([*windlass, "down", "--purge", "--data-dir", data_dir], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(
+            [*windlass, "down", "--purge", "--yes", "--data-dir", data_dir], check=True, stdout=subprocess.DEVNULL
+        )
         shutil.rmtree(data_dir.parent, ignore_errors=True)
 
 

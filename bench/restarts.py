@@ -133,7 +133,7 @@ def main() -> None:
             measure(dockerd, environment)
         finally:
             subprocess.run(
-                [*windlass, "down", "--purge", "--data-dir", str(data_dir)], env=environment, check=True,
+                [*windlass, "down", "--purge", "--yes", "--data-dir", str(data_dir)], env=environment, check=True,
                 stdout=subprocess.DEVNULL,
             )  # fmt: skip
 

@@ -141,7 +141,10 @@ def windlass(daemon: PrivateDockerd):
         yield Windlass(root, port, daemon)
     finally:
         subprocess.run(
-            [*command, "down", "--purge", "--data-dir", root], check=True, env=environment, stdout=subprocess.DEVNULL
+            [*command, "down", "--purge", "--yes", "--data-dir", root],
+            check=True,
+            env=environment,
+            stdout=subprocess.DEVNULL,
         )
         shutil.rmtree(root, ignore_errors=True)
 

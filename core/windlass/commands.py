@@ -12,6 +12,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
 from windlass.cli.manifest_files import read_files
 from windlass.cli.options import config_option, data_dir_option, log_level_option, plugins_dir_option
+from windlass.cli.questions import confirm, is_interactive, prompt_secret
 from windlass.cli.results import show_results
 from windlass.cli.submission import read_submission, submission_options
 from windlass.cli.terminal import echo_styled, unfiltered_output
@@ -38,14 +39,17 @@ __all__ = [
     "all_namespaces_option",
     "complete_targets",
     "config_option",
+    "confirm",
     "connection_of",
     "data_dir_option",
     "echo_styled",
+    "is_interactive",
     "kubeconfig_options",
     "load_plugins",
     "log_level_option",
     "parse_targets",
     "plugin_options",
+    "prompt_secret",
     "read_files",
     "read_submission",
     "scoped_command",

@@ -77,9 +77,10 @@ class Cluster:
     def run(
         self, *command: str, check: bool = True, text: str | None = None, timeout: float = COMMAND_TIMEOUT
     ) -> subprocess.CompletedProcess[str]:
+        """Run a command. It never inherits standard input, because on a terminal it might ask a question."""
         environment = environment_for(command, self.environment)
         result = subprocess.run(
-            command, capture_output=True, text=True, check=False, input=text, env=environment, timeout=timeout
+            command, capture_output=True, text=True, check=False, input=text or "", env=environment, timeout=timeout
         )
         assert not check or result.returncode == 0, f"{command}\n{result.stdout}\n{result.stderr}"
         return result

@@ -73,7 +73,7 @@ application_returns_after_a_reboot() {
     return 1
 }
 
-service_uninstall() { windlass service uninstall && ! systemctl cat windlass && windlass down --purge; }
+service_uninstall() { windlass service uninstall && ! systemctl cat windlass && windlass down --purge --yes; }
 
 import_busybox() {
     mkdir -p /tmp/image/bin && cp /usr/bin/busybox /tmp/image/bin && ln -s busybox /tmp/image/bin/sh &&

@@ -99,7 +99,7 @@ user_namespace() {
 process_runtime() {
     windlass up --runtime process && windlass hello && kubectl exec deployment/hello -- cat /sys/fs/cgroup/memory.current &&
         grep -x 79 /sys/fs/cgroup/kubepods/cpu.weight && oom_kill && resize && user_namespace &&
-        windlass down --purge && [ ! -e /sys/fs/cgroup/kubepods ]
+        windlass down --purge --yes && [ ! -e /sys/fs/cgroup/kubepods ]
 }
 
 if [ "$BOOT" = 2 ]; then

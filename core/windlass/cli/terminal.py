@@ -1,26 +1,42 @@
 """Filters what commands print, because much of it is text that nodes and tenants wrote.
 
 A terminal interprets control characters: they can hide or overwrite lines, set the title or fill the clipboard. The
-filter replaces `sys.stdout` and `sys.stderr`, so no command has to remember it.
+filter replaces `sys.stdout` and `sys.stderr`, so no command has to remember it. It changes only what is written:
+`isatty`, `fileno` and the other attributes are those of the real stream.
 """
 
+import codecs
+import io
 import os
 import re
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, redirect_stderr, redirect_stdout
-from typing import Any, TextIO
+from functools import cached_property
+from typing import Any, BinaryIO, TextIO
 
 import click
 
 CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 """C0 and C1 controls except tab and newline, and the characters that reorder bidirectional text."""
 LABEL_STYLES = {"windlass": "red", "error": "red", "warning": "yellow", "hint": "cyan", "fix": "cyan", "note": "cyan"}
+_SURROGATES = re.compile(r"[\ud800-\udfff]")
+"""In the C locale, Python writes these as raw bytes, which can form a control character."""
 _LABEL = re.compile(rf"^( *(?:{'|'.join(LABEL_STYLES)}):)", re.MULTILINE)
 
 
-def _escaped(text: str) -> str:
-    return CONTROLS.sub(lambda found: ascii(found.group())[1:-1], text)
+def escaped(text: str) -> str:
+    """Return a text with its control characters as Python escapes."""
+    return CONTROLS.sub(_as_escape, text)
+
+
+def _as_escape(found: re.Match[str]) -> str:
+    return ascii(found.group())[1:-1]
+
+
+def is_terminal(stream: TextIO | None) -> bool:
+    """Return whether a standard stream is a terminal. It is None if the process started with it closed."""
+    return stream is not None and stream.isatty()
 
 
 class _Filter:
@@ -28,36 +44,79 @@ class _Filter:
 
     def __init__(self, stream: TextIO) -> None:
         self.unfiltered = stream
+        # click takes ASCII for a mistake, and would write UTF-8 to the buffer, past this filter.
+        if isinstance(stream, io.TextIOWrapper) and codecs.lookup(stream.encoding).name == "ascii":
+            stream.reconfigure(encoding="utf-8", errors=stream.errors)
 
     def write(self, text: str) -> int:
-        self.unfiltered.write(_escaped(text))
+        shown = text
+        if self.unfiltered.isatty():
+            # Libraries send colours to a terminal. They cannot be told from a tenant's, and as escapes they are clutter.
+            shown = _SURROGATES.sub(_as_escape, click.unstyle(text))
+        self.unfiltered.write(escaped(shown))
         return len(text)
 
     def writelines(self, lines: Iterable[str]) -> None:
         self.write("".join(lines))
 
-    def isatty(self) -> bool:
-        """Keep libraries from sending colours, which would be escaped too."""
-        return False
+    @cached_property
+    def buffer(self) -> "BinaryIO | _ByteFilter":
+        """The binary stream. A pipe or a file gets bytes unchanged."""
+        return _ByteFilter(self) if self.unfiltered.isatty() else self.unfiltered.buffer
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.unfiltered, name)
 
 
+class _ByteFilter:
+    """A binary stream that writes through the filter. A character that is split between two writes appears as escapes."""
+
+    def __init__(self, text: _Filter) -> None:
+        self._text = text
+
+    def write(self, data: bytes) -> int:
+        self._text.write(str(data, self._text.encoding, "backslashreplace"))
+        return len(data)
+
+    def writelines(self, lines: Iterable[bytes]) -> None:
+        self.write(b"".join(lines))
+
+    def flush(self) -> None:
+        self._text.flush()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._text.unfiltered.buffer, name)
+
+
 @contextmanager
-def _redirected(stdout: Any, stderr: Any) -> Iterator[None]:
+def filtered_output() -> Iterator[None]:
+    """Escape control characters in stdout and stderr."""
+    streams = {name: getattr(sys, name) for name in ("stdout", "stderr")}
+    filters = {name: _Filter(stream) for name, stream in streams.items() if stream is not None}
+    for name, stream in filters.items():
+        setattr(sys, name, stream)
+    try:
+        yield
+    finally:
+        for name, stream in filters.items():
+            # After a closed pipe, click wraps the streams so that the flush at exit is silent. Its wrappers must stay.
+            if getattr(sys, name) is stream:
+                setattr(sys, name, stream.unfiltered)
+
+
+def _unfiltered(stream: TextIO) -> TextIO:
+    return getattr(stream, "unfiltered", stream)
+
+
+@contextmanager
+def _redirected(stdout: TextIO, stderr: TextIO) -> Iterator[None]:
     with redirect_stdout(stdout), redirect_stderr(stderr):
         yield
 
 
-def filtered_output() -> AbstractContextManager[None]:
-    """Escape control characters in stdout and stderr. A stream is None if the process started with it closed."""
-    return _redirected(*(stream and _Filter(stream) for stream in (sys.stdout, sys.stderr)))
-
-
 def unfiltered_output() -> AbstractContextManager[None]:
     """Suspend the filter, for a command that draws on the terminal or passes bytes through."""
-    return _redirected(*(getattr(stream, "unfiltered", stream) for stream in (sys.stdout, sys.stderr)))
+    return _redirected(_unfiltered(sys.stdout), _unfiltered(sys.stderr))
 
 
 def echo_styled(*parts: str | tuple[str, str], err: bool = False) -> None:
@@ -67,13 +126,20 @@ def echo_styled(*parts: str | tuple[str, str], err: bool = False) -> None:
 
     A pair is a text and its style: `bold`, `dim` or a colour of `click.style`. Control characters in the texts are escaped.
     """
-    with unfiltered_output():
-        stream = sys.stderr if err else sys.stdout
-        has_colour = (
-            bool(stream) and stream.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
-        )
-        line = "".join(_escaped(part) if isinstance(part, str) else _styled(*part) for part in parts)
-        click.echo(line, err=err, color=has_colour)
+    stream = _unfiltered(sys.stderr if err else sys.stdout)  # suspending the filter would affect other threads
+    line = "".join(escaped(part) if isinstance(part, str) else _styled(*part) for part in parts)
+    has_colour = False
+    if is_terminal(stream):
+        line = _SURROGATES.sub(_as_escape, line)
+        has_colour = _wants_colour()
+    click.echo(line, file=stream, err=err, color=has_colour)
+
+
+def _wants_colour() -> bool:
+    context = click.get_current_context(silent=True)
+    if context is not None and context.color is False:
+        return False
+    return not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
 
 
 def report(message: str, *, err: bool = False) -> None:
@@ -84,4 +150,4 @@ def report(message: str, *, err: bool = False) -> None:
 
 def _styled(text: str, style: str) -> str:
     colour = None if style in ("bold", "dim") else style
-    return click.style(_escaped(text), fg=colour, bold=style == "bold" or None, dim=style == "dim" or None)
+    return click.style(escaped(text), fg=colour, bold=style == "bold" or None, dim=style == "dim" or None)

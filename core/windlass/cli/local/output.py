@@ -22,6 +22,8 @@ def warn(text: str) -> None:
     _write(sys.stderr, f"warning: {text}")
 
 
-def _write(stream: TextIO, text: str) -> None:
+def _write(stream: TextIO | None, text: str) -> None:
+    if stream is None:  # the process started with it closed
+        return
     stream.write(f"{text}\n")
     stream.flush()

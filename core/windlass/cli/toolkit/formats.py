@@ -10,7 +10,6 @@ import click
 
 from windlass import Obj
 from windlass.apimachinery.parsing.yamlwrite import to_yaml
-from windlass.cli.terminal import unfiltered_output
 from windlass.cli.toolkit.documents import as_go_json, read_limited, to_json, without_managed_fields
 from windlass.cli.toolkit.tables import NONE, Columns
 from windlass.cli.toolkit.templates import Part, evaluate, parse_template, relaxed_path, values_at
@@ -40,9 +39,7 @@ def printer_for(output: str, *, no_headers: bool = False, show_managed_fields: b
 
 def echo_exactly(data: bytes) -> None:
     """Write the bytes to a pipe or a file unchanged. On a terminal, control characters are escaped."""
-    with unfiltered_output():
-        is_terminal = sys.stdout.isatty()
-    if is_terminal:
+    if sys.stdout.isatty():
         click.echo(data.decode(errors="backslashreplace"), nl=False)
     else:
         sys.stdout.buffer.write(data)

@@ -12,7 +12,7 @@ import click
 from windlass import AlreadyExistsError, NotFoundError, WindlassError
 from windlass.apis.resources import SECRETS
 from windlass.client import Client
-from windlass.commands import plugin_options
+from windlass.commands import echo_styled, is_interactive, plugin_options, prompt_secret
 from windlass_notify.messages import count_of
 from windlass_notify.names import PLUGIN, SECRET_NAMESPACE, TARGETS, secret_name
 
@@ -69,7 +69,7 @@ def _checked(url: str | None, *, heartbeat: bool) -> str:
     from windlass_notify.services import load  # noqa: PLC0415 - Apprise is slow to import
 
     if url in (None, "-"):
-        url = click.prompt("URL", hide_input=True, err=True) if sys.stdin.isatty() else sys.stdin.read()
+        url = prompt_secret("URL") if is_interactive() else sys.stdin.read()
     url = str(url).strip()
     if not heartbeat:
         load(url)
@@ -114,7 +114,7 @@ async def list_targets(client: Client) -> None:
         rows.append((target["metadata"]["name"], kind, *counts, status.get("error") or "ok"))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
-        click.echo("   ".join(map(str.ljust, row, widths)).rstrip())
+        echo_styled("   ".join(map(str.ljust, row, widths)).rstrip())  # only built-in commands have the output filter
 
 
 @notify.command()

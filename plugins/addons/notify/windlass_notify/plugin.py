@@ -8,7 +8,7 @@ from windlass import CommandRegistration, ControllerRegistration, hookimpl
 from windlass_notify.names import PLUGIN
 
 windlass_hookspec_versions = (1,)
-windlass_minimum_version = "0.4.0"
+windlass_minimum_version = "0.5.0"
 windlass_requires = ("windlass-diagnosis",)
 
 

@@ -1,7 +1,6 @@
 """`windlass run`."""
 
 import shlex
-import sys
 from dataclasses import dataclass, fields, replace
 from pathlib import Path
 from typing import Any
@@ -10,7 +9,7 @@ import click
 
 from windlass import ConfigError, Obj
 from windlass.client import Client
-from windlass.commands import Scope, ScopedCommand, scoped_command
+from windlass.commands import Scope, ScopedCommand, is_interactive, scoped_command
 from windlass_images.public import Program
 from windlass_run import manifests, names, output, states
 from windlass_run.options import Options
@@ -69,7 +68,7 @@ class _Shape:
             report(f"warning: --image goes to the command {words[0]}; for a pod of that name, use `kubectl run`")
         if len(words) == 1 and " " in words[0] and not Path(words[0]).exists():
             raise click.UsageError(f"pass a command as separate words, or as `sh -c {shlex.quote(words[0])}`")
-        if self.shell and not (self.detach or self.dry_run or sys.stdin.isatty()):
+        if self.shell and not (self.detach or self.dry_run or is_interactive()):
             raise click.UsageError("--shell needs a terminal")
 
     def completed(self, options: Options) -> Options:

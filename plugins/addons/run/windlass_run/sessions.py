@@ -9,7 +9,7 @@ from pathlib import Path
 from windlass import ApiError, Obj, WindlassError
 from windlass.apis.resources import JOBS, PODS
 from windlass.client import Client
-from windlass.commands import Scope, echo_styled
+from windlass.commands import Scope, echo_styled, is_interactive
 from windlass.objects import annotations_of, is_being_deleted
 from windlass_cli.public import LogReader, run_in_container
 from windlass_run import names, output, results, states
@@ -103,7 +103,7 @@ class Session:
 
     def _use_shell(self) -> None:
         pod = next(filter(_is_attachable, self._pods.values()))
-        if not sys.stdin.isatty():
+        if not is_interactive():
             raise WindlassError(f"{self._name} is a shell, which needs a terminal")
         report("if no prompt appears, press Enter")
         with suppress(WindlassError):  # the pod shows whether the shell has ended

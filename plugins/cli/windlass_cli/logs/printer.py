@@ -5,7 +5,7 @@ import sys
 from itertools import cycle
 from typing import Protocol
 
-from windlass.commands import echo_styled, unfiltered_output
+from windlass.commands import echo_styled
 from windlass_cli.logs.sources import Source
 
 COLOURS = ("cyan", "green", "yellow", "magenta", "blue")
@@ -35,8 +35,7 @@ class Printer:
         self._has_colours = colours
         self._colours: dict[Labelled, str] = {}
         self._next_colour = cycle(COLOURS)
-        with unfiltered_output():
-            self._is_terminal = sys.stdout.isatty()
+        self._is_terminal = sys.stdout.isatty()
 
     def print_stamped(self, source: Labelled, line: bytes) -> None:
         """Print a line that begins with a timestamp."""

@@ -17,7 +17,7 @@ from windlass import Obj, WindlassError
 from windlass.apis.resources import PODS
 from windlass.cli.toolkit.kinds import path_of
 from windlass.client import Client, HttpResponse, error_of
-from windlass.commands import Scope
+from windlass.commands import Scope, unfiltered_output
 from windlass_cli.toolkit.channels import Channels, open_channels
 
 STDIN, STDOUT, STDERR, STATUS, RESIZE = range(5)
@@ -40,7 +40,6 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
 
     `stdin` is the file descriptor to pass, and `stdout` replaces this process's. Raises WindlassError.
     """
-    output = stdout or sys.stdout.buffer
     streams = {"stdin": stdin is not None, "stdout": has_output, "stderr": has_output and not terminal, "tty": terminal}
     params = [
         ("container", container),
@@ -50,6 +49,7 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
     path = path_of(PODS, scope.namespace, pod["metadata"]["name"], "exec" if command else "attach")
 
     async def run(client: Client) -> Obj:
+        output = stdout or sys.stdout.buffer
         async with open_channels(client, path, params) as channels:
             # A caller may try again to attach, so no input is read until the node's empty first message accepts it.
             if not command and (rejection := await _receive_output(channels, output, until_accepted=True)):
@@ -57,7 +57,8 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
             with _raw_terminal() if terminal else nullcontext():
                 return await _session(channels, stdin, output, terminal=terminal)
 
-    return _exit_code(scope.run(run))
+    with unfiltered_output():  # the container's program draws on the terminal
+        return _exit_code(scope.run(run))
 
 
 def _exit_code(status: Obj) -> int:

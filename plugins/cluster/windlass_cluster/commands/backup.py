@@ -6,7 +6,6 @@ starts.
 """
 
 import os
-import sys
 from functools import partial
 from pathlib import Path
 from typing import IO
@@ -18,6 +17,7 @@ from windlass.cli.local.output import warn
 from windlass.cli.local.ready import NotReadyError
 from windlass.cli.options import FILE, config_option, data_dir_option
 from windlass.clock import SystemClock
+from windlass.commands import is_interactive, prompt_secret
 from windlass.errors import BackupError, CorruptStoreError
 from windlass.store import identity
 from windlass.store.backup import transfer
@@ -194,9 +194,9 @@ def _passphrase(file: Path | None, *, confirm: bool = False) -> str:
         return read_passphrase(file)
     if passphrase := os.environ.get(PASSPHRASE_VARIABLE):
         return passphrase
-    if not sys.stdin.isatty():
+    if not is_interactive():
         raise BackupError(f"the backup needs a passphrase; pass --passphrase-file, or set {PASSPHRASE_VARIABLE}")
-    return str(click.prompt("Passphrase", hide_input=True, confirmation_prompt=confirm, err=True))
+    return prompt_secret("Passphrase", twice=confirm)
 
 
 def _describe(summary: Summary) -> str:

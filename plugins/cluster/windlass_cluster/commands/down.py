@@ -1,6 +1,5 @@
 """`windlass down`: stop what `up` started and clean up the host, optionally keeping the pods."""
 
-import sys
 from contextlib import suppress
 
 import click
@@ -11,6 +10,7 @@ from windlass.cli.local.output import warn
 from windlass.cli.local.purge import purge_data_dir
 from windlass.cli.options import data_dir_option
 from windlass.cli.overview import compose_advice
+from windlass.commands import confirm, is_interactive
 from windlass.errors import ConfigError, WindlassError
 from windlass.store.marker import has_used_own_ensemble
 from windlass_cluster.cluster import Cluster
@@ -77,9 +77,10 @@ def down(  # noqa: PLR0913 - one per option
     if purge and cluster is not None:
         _announce_loss(data_dir, yes=yes)
     elif cluster is not None and not (keep_pods or yes) and (advice := compose_advice("down")):
-        warn(f"this stops every project on the machine; {advice}")
-        if sys.stdin.isatty() and sys.stderr.isatty():
-            click.confirm("Stop the cluster?", abort=True, err=True)
+        warning = f"this stops every project on the machine; {advice}"
+        warn(warning)
+        if is_interactive():
+            confirm("Stop the cluster?", details=warning)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)
     if keep_pods:
@@ -101,9 +102,10 @@ def _announce_loss(data_dir: DataDir, *, yes: bool) -> None:
     volumes = describe_volumes(data_dir)
     if not volumes:
         return
-    warn("\n  ".join(["--purge deletes the data of:", *volumes]))
-    if not yes and sys.stdin.isatty() and sys.stderr.isatty():
-        click.confirm("Delete it?", abort=True, err=True)
+    warning = "\n  ".join(["--purge deletes the data of:", *volumes])
+    warn(warning)
+    if not yes and is_interactive():
+        confirm("Delete it?", details=warning)
 
 
 def _purge(cluster: Cluster, data_dir: DataDir) -> None:

@@ -12,6 +12,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.processes.environment import inherit_settings
 from windlass.cli.options import data_dir_option
+from windlass.commands import confirm
 from windlass.errors import ConfigError, WindlassError
 from windlass_cluster.api import Api, error_message
 from windlass_cluster.cluster import Cluster
@@ -72,7 +73,7 @@ def recover(data_dir: DataDir, *, yes: bool) -> None:
         )
     dropped = machines_to_drop(data_dir)
     if not yes:
-        click.confirm(f"Remove {', '.join(dropped)} and continue with the data on this machine?", abort=True, err=True)
+        confirm(f"Remove {', '.join(dropped)} and continue with the data on this machine?")
     processes = ProcessTable(data_dir.run, data_dir.logs)
     inherit_settings(processes)
     recover_store(cluster, data_dir, processes, dropped)

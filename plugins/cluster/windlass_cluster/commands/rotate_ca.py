@@ -13,6 +13,7 @@ from windlass.cli.connection import kubeconfig_variable
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.cli.sudo import home_directory
+from windlass.commands import confirm, is_interactive
 from windlass_cluster.commands.ensemble import load_control_plane
 from windlass_cluster.commands.token import with_admin_client
 from windlass_cluster.rotation import api_objects
@@ -129,7 +130,7 @@ def finish(data_dir: DataDir, skip: Sequence[str], *, ignore_pods: bool, yes: bo
         has_stale_pods = _report_dependents(data_dir, *_refresh_pods(data_dir, driver, states), skip)
         if has_stale_pods and not ignore_pods:
             raise RotationError("pods have files that need the old keys; fix them as above, or pass --ignore-pods")
-        _confirm("\nDrop the old keys?", yes=yes)
+        _confirm("\nDrop the old keys?", "The redirected output lists what still depends on the old keys.", yes=yes)
     driver.advance(Step.SERVE)
     driver.advance(Step.RETIRE)
     with_admin_client(data_dir, partial(api_objects.clean_up, staging=staging, server=cluster.server))
@@ -164,21 +165,22 @@ def sign(request: Path, days: int, data_dir: DataDir) -> None:
 
 
 def _confirm_machines(states: States, *, yes: bool) -> None:
-    click.echo("These machines get new certificates, and the control planes get the new CA's key:")
+    lines = ["These machines get new certificates, and the control planes get the new CA's key:"]
     width = max(len(machine.name) for machine in states)
     for machine, state in states.items():
-        click.echo(
-            f"  {machine.name:<{width}}  {machine.endpoint:<22} {'control plane' if state.is_control_plane else 'worker'}"
-        )
-    click.echo("An intruder can add Nodes. If one is not yours, delete it and run this again.")
-    _confirm("Are all of them yours?", yes=yes)
+        role = "control plane" if state.is_control_plane else "worker"
+        lines.append(f"  {machine.name:<{width}}  {machine.endpoint:<22} {role}")
+    lines.append("An intruder can add Nodes. If one is not yours, delete it and run this again.")
+    details = "\n".join(lines)
+    click.echo(details)
+    _confirm("Are all of them yours?", details, yes=yes)
 
 
-def _confirm(question: str, *, yes: bool) -> None:
-    if not yes and not sys.stdin.isatty():
+def _confirm(question: str, details: str, *, yes: bool) -> None:
+    if not yes and not is_interactive():
         raise RotationError("check the output above, and pass --yes to confirm it")
     if not yes:
-        click.confirm(question, abort=True)
+        confirm(question, details=details, err=False)
 
 
 def _require_started(problem: str, machines: Iterable[Machine]) -> None:

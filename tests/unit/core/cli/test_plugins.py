@@ -75,7 +75,7 @@ def test_check_reports_every_runtime_that_up_would_reject(run, tmp_path):
         (tmp_path / f"{name}.py").write_text(HALF % (method, build))
     checked = run("check")
     assert checked.exit_code == 1
-    for line, (name, (*_, words)) in zip(checked.stdout.splitlines(), faults.items(), strict=True):
+    for line, (name, (*_, words)) in zip(checked.stderr.splitlines()[:-1], faults.items(), strict=True):
         assert line.startswith(f"plugin {name} ")
         assert words in line
 

@@ -80,7 +80,7 @@ def check(tmp_path, monkeypatch):
         manager.check()
         result = run_windlass(["plugins", "check", "--config", str(path)])
         assert result.exit_code == (0 if "nothing wrong" in result.output else 1)
-        return result.stdout.splitlines() if result.exit_code else []
+        return result.stderr.removesuffix(f"windlass: {result.error}\n").splitlines() if result.exit_code else []
 
     return run
 

@@ -11,6 +11,7 @@ import pytest
 
 from tests.support import stored
 from tests.support.command_line import run_windlass
+from tests.support.terminal import CTRL_C, CTRL_D, on_terminal
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import BackupError, ConfigError, CorruptStoreError, UnusableStoreError
 from windlass.store.backup import encryption
@@ -212,3 +213,25 @@ class TestKeys:
         file.write_bytes(file.read_bytes().replace(b'"version":1', b'"version":2', 1))
         with pytest.raises(BackupError, match="has version 2"):
             run("restore", file, "--data-dir", tmp_path / "new")
+
+
+@pytest.mark.long
+def test_the_passphrase_is_typed_twice_and_never_shown(filled, tmp_path):
+    issue_identities(DataDir(filled), Cluster("sqlite", "hollow", 7443, "n1", "127.0.0.1", ""))
+    file = tmp_path / "all.backup"
+    typed = ("Passphrase: ", "open sesame again\n")
+    replies = [typed, ("confirmation: ", "a typo\n"), typed, ("confirmation: ", typed[1])]
+    saved = on_terminal(["backup", file, "--include-keys", "--data-dir", filled], *replies, redirect=["stderr"])
+    assert "do not match" in saved.screen
+    assert "encrypted" in saved.screen
+    restored = on_terminal(["restore", file, "--skip-keys", "--data-dir", tmp_path / "new"], typed)
+    assert "sesame" not in saved.screen + saved.redirected + restored.screen
+    assert keys(tmp_path / "new") == keys(filled)
+
+
+@pytest.mark.parametrize("key", [CTRL_C, CTRL_D])
+def test_no_backup_is_written_if_the_prompt_is_left(filled, tmp_path, key):
+    issue_identities(DataDir(filled), Cluster("sqlite", "hollow", 7443, "n1", "127.0.0.1", ""))
+    file = tmp_path / "all.backup"
+    session = on_terminal(["backup", file, "--include-keys", "--data-dir", filled], ("Passphrase: ", key))
+    assert (session.exit_code, session.is_restored, file.exists()) == (1, True, False)

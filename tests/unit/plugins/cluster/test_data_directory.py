@@ -10,6 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from tests.support.command_line import run_windlass
+from tests.support.terminal import CTRL_C, CTRL_D, on_terminal
 from tests.support.waiting import wait_until
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.status_report import StatusReport, add_api
@@ -73,15 +74,42 @@ def test_purge_names_the_data_that_it_deletes_without_the_api_or_a_terminal(data
     assert (result.exit_code, data_dir.root.exists()) == (0, False)
 
 
-@pytest.mark.parametrize(
-    ("options", "reply", "is_kept"), [((), "\n", True), ((), "y\n", False), (("--yes",), "", False)]
-)
-def test_purge_asks_on_a_terminal(data_dir, with_volumes, monkeypatch, options, reply, is_kept):
-    terminal = SimpleNamespace(isatty=lambda: True)
-    monkeypatch.setattr(down, "sys", SimpleNamespace(stdin=terminal, stderr=terminal))
-    result = run_windlass(["down", "--purge", *options, "--data-dir", str(data_dir.root)], stdin=reply)
-    assert with_volumes[0] in result.stderr
-    assert (result.exit_code != 0, data_dir.agent("n1").exists()) == (is_kept, is_kept)
+PURGE_QUESTION = "Delete it? [y/N]: "
+
+
+@pytest.mark.parametrize("reply", ["n\n", "\n", "maybe\nn\n", CTRL_C, CTRL_D])
+def test_purge_keeps_the_data_unless_the_user_agrees(data_dir, with_volumes, reply):
+    session = on_terminal(f"down --purge --data-dir {data_dir.root}", (PURGE_QUESTION, reply))
+    assert session.screen.endswith("Aborted!\n")
+    assert session.exit_code == 1
+    assert (data_dir.agent("n1") / "volumes/local/pvc-1").exists()
+
+
+@pytest.mark.parametrize("redirect", [(), ("stdout",), ("stderr",), ("stdout", "stderr")])
+def test_purge_asks_on_the_terminal_wherever_its_output_goes(data_dir, with_volumes, redirect):
+    session = on_terminal(f"down --purge --data-dir {data_dir.root}", (PURGE_QUESTION, "y\n"), redirect=redirect)
+    assert session.screen.count(with_volumes[0]) == 1
+    assert PURGE_QUESTION not in session.redirected
+    assert (session.exit_code, data_dir.root.exists()) == (0, False)
+
+
+@pytest.mark.parametrize(("option", "redirect"), [("--yes", ()), ("", ("stdin",))])
+def test_purge_does_not_ask_a_script(data_dir, with_volumes, option, redirect):
+    session = on_terminal(f"down --purge {option} --data-dir {data_dir.root}", redirect=redirect)
+    assert with_volumes[0] in session.screen
+    assert (session.exit_code, data_dir.root.exists()) == (0, False)
+
+
+def test_down_asks_in_the_directory_of_a_compose_project(data_dir, tmp_path, monkeypatch):
+    (tmp_path / "compose.yaml").touch()
+    monkeypatch.chdir(tmp_path)
+    line = f"down --data-dir {data_dir.root}"
+    question = "Stop the cluster? [y/N]: "
+    declined = on_terminal(line, (question, "n\n"))
+    assert declined.screen.endswith(f"`windlass compose down`\n{question}n\nAborted!\n")
+    assert "Windlass is down" in on_terminal(line, (question, "y\n")).screen
+    assert "Windlass is down" in on_terminal(f"{line} --yes").screen
+    assert "Windlass is down" in run_windlass(line).stdout
 
 
 def test_purge_names_the_data_that_it_leaves(data_dir, tmp_path):

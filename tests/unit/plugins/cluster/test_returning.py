@@ -8,8 +8,10 @@ from unittest.mock import MagicMock
 import pytest
 
 from tests.support.command_line import run_windlass
+from tests.support.terminal import on_terminal
 from windlass.auth.pki import certificate_key_hash
 from windlass.cli.local.datadir import DataDir
+from windlass.errors import WindlassError
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands import ensemble
@@ -171,3 +173,12 @@ def test_recover_deletes_the_node_of_a_member_that_joined_after_the_roster_was_s
 def test_a_node_is_called_ready_only_if_it_is(data_dir, monkeypatch, status, described):
     monkeypatch.setattr(Api, "get", lambda *_: {"status": {"conditions": [{"type": "Ready", "status": status}]}})
     assert describe_readiness(CLUSTER, data_dir) == described
+
+
+@pytest.mark.parametrize(("reply", "outcome"), [("y\n", "the store is next"), ("n\n", "Aborted!")])
+def test_recover_asks_before_it_changes_the_store(data_dir, monkeypatch, reply, outcome):
+    monkeypatch.setattr(ensemble, "machines_to_drop", lambda _: ["m3"])
+    monkeypatch.setattr(ensemble, "recover_store", MagicMock(side_effect=WindlassError("the store is next")))
+    line = f"recover --data-dir {data_dir.root}"
+    assert outcome in on_terminal(line, ("Remove m3 and continue", reply), redirect=["stderr"]).redirected
+    assert outcome in run_windlass(line, stdin=reply).stderr

@@ -1,7 +1,6 @@
 """`windlass volumes move` and `discard`."""
 
 import asyncio
-import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -11,7 +10,7 @@ import click
 from windlass import ApiError, ForbiddenError, NotFoundError, WindlassError
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.client import Client
-from windlass.commands import Connection
+from windlass.commands import Connection, confirm, is_interactive
 from windlass.objects import annotations_of
 from windlass_backups.commands import session
 from windlass_backups.commands.moving import Group, find_groups, run_moves
@@ -72,8 +71,11 @@ async def move(  # noqa: PLR0913 - one per option
     if from_backup and not force:
         await _check_not_running(client, groups[0])
     if from_backup or not groups[0].is_node_ready:
-        await _show_losses(client, groups)
-        from_backup = from_backup or _confirm(groups[0].node)
+        losses = await _describe_losses(client, groups)
+        click.echo(losses, err=True)
+        if not from_backup:
+            _confirm(groups[0].node, losses)
+        from_backup = True
     requests = [group.request(nodeName=to_node, fromBackup=from_backup, force=force) for group in groups]
     await run_moves(client, requests, timeout_seconds)
 
@@ -103,7 +105,8 @@ async def _check_not_running(client: Client, group: Group) -> None:
     raise WindlassError(f"the volume is on node {group.node}, which is running. {advice}")
 
 
-async def _show_losses(client: Client, groups: Sequence[Group]) -> None:
+async def _describe_losses(client: Client, groups: Sequence[Group]) -> str:
+    lines = []
     now = datetime.now(UTC)
     for group in groups:
         backups = await items(client, BACKUPS, group.namespace)
@@ -112,18 +115,18 @@ async def _show_losses(client: Client, groups: Sequence[Group]) -> None:
             subject = f"claim {group.namespace}/{name} on node {group.node}"
             chosen = last_good(backups_of(name, backups), claim, now)
             if chosen is None:
-                click.echo(f"{subject} has no good backup", err=True)
+                lines.append(f"{subject} has no good backup")
                 continue
-            click.echo(f"{subject} loses what was written after {describe_backup(chosen.backup, now)}", err=True)
-            for warning in filter(None, (chosen.objection, *chosen.warnings)):
-                click.echo(f"warning: {warning}", err=True)
+            lines.append(f"{subject} loses what was written after {describe_backup(chosen.backup, now)}")
+            lines += [f"warning: {warning}" for warning in (chosen.objection, *chosen.warnings) if warning]
+    return "\n".join(lines)
 
 
-def _confirm(node: str) -> bool:
+def _confirm(node: str, losses: str) -> None:
     """Ask whether a node that is not Ready is lost. Raises unless the user agrees."""
-    if not sys.stdin.isatty():
+    if not is_interactive():
         raise WindlassError(f"node {node} is not Ready. Wait for it to return, or accept the loss with --from-backup")
-    return click.confirm(f"Node {node} is not Ready, but may return. Treat it as lost?", abort=True, err=True)
+    confirm(f"Node {node} is not Ready, but may return. Treat it as lost?", details=losses)
 
 
 @click.command()

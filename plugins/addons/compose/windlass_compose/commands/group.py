@@ -81,14 +81,18 @@ class ComposeGroup(click.Group):
 @value("--project-directory", "DIR", "The start of relative paths.  [default: the first file's directory]")
 @value("-O --option options", "NAME=VALUE", "An option of the format, as for `windlass apply`.", multiple=True)
 @value("-n --namespace", "NAME", "The namespace.  [default: the project's name]", default="")
-@ignored("--ansi --progress --parallel", has_value=True)
-@ignored("--compatibility --all-resources --no-ansi --verbose")
+@click.option("--ansi", hidden=True)
+@click.option("--no-ansi", is_flag=True, hidden=True)
+@ignored("--progress --parallel", has_value=True)
+@ignored("--compatibility --all-resources --verbose")
 @rejected("--dry-run", "use `windlass diff -f .`")
 @kubeconfig_options
 @data_dir_option
 @click.pass_context
 def compose(ctx: click.Context, /, paths: Sequence[str], options: Sequence[str], namespace: str, **given: Any) -> None:
     """Run a Docker Compose project, with the commands and options of `docker compose`."""
+    if given["no_ansi"] or given["ansi"] == "never":
+        ctx.color = False
     ctx.obj = Target(ctx, paths, namespace)
     for name in ("project-name", "profile", "env-file", "project-directory"):
         if values := given[name.replace("-", "_")]:

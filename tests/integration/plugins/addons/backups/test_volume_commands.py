@@ -3,11 +3,13 @@
 
 import base64
 import re
+from dataclasses import replace
 
 import pytest
 
 from tests.support import volume_moves
 from tests.support.pods import pod_manifest
+from tests.support.terminal import CTRL_C, on_terminal
 from tests.support.volume_moves import CONTROLLERS, PLENTY_OF_SPACE, TASKS, claim, mounting, workload
 from tests.unit.plugins.cli.commands.conftest import user  # noqa: F401
 from windlass import ApiError
@@ -26,15 +28,18 @@ NODES = [
 pytestmark = pytest.mark.windlass(
     nodes=NODES, plugins=[volume_moves], controllers=[*CONTROLLERS, "simulation", "volume-move"]
 )
+REPOSITORY = {
+    "apiVersion": REPOSITORIES.api_version,
+    "kind": "BackupRepository",
+    "metadata": {"name": "main"},
+    "spec": {"url": "/backups", "secretName": "main", "includeCluster": False},
+}
 LARGE = {"resources": {"requests": {"cpu": "1100m"}}}
 
 
 @pytest.fixture(autouse=True)
 def repository(user):
-    spec = {"url": "/backups", "secretName": "main", "includeCluster": False}
-    user.cluster.apply(
-        {"apiVersion": REPOSITORIES.api_version, "kind": "BackupRepository", "metadata": {"name": "main"}, "spec": spec}
-    )
+    user.cluster.apply(REPOSITORY)
     yield
     TASKS.fails, TASKS.space = lambda _task: False, PLENTY_OF_SPACE
     user.cluster.delete("namespaces", user.namespace)
@@ -278,14 +283,33 @@ def test_disruption_budget_is_respected(user):
     user.wait("volumemoves", "move", lambda move: move["status"]["phase"] == "Succeeded")
 
 
-def test_lost_node_needs_a_confirmation(user):
-    """The last test, since the node does not return."""
+@pytest.mark.long
+def test_a_terminal_is_asked_whether_the_node_is_lost(windlass_cluster, user, monkeypatch):
+    windlass_cluster.apply(REPOSITORY)
+    monkeypatch.setenv("KUBECONFIG", str(windlass_cluster.kubeconfig))
+    user = replace(user, cluster=windlass_cluster, namespace="default")  # the node does not return
+    node = lose_database_node(user)
+    question = "Treat it as lost? [y/N]: "
+    interrupted = on_terminal("volumes move data-db-0", (question, CTRL_C), redirect=["stderr"], fresh=True)
+    assert "loses what was written after backup" in interrupted.screen
+    assert (interrupted.exit_code, windlass_cluster.list("volumemoves")) == (1, [])
+    assert on_terminal("volumes move data-db-0", (question, "y\n"), fresh=True).exit_code == 0
+    assert node_of(user) != node
+
+
+def lose_database_node(user):
     node = start_database(user)
     TASKS.data[volume_of(user)] = "rows"
     user.ok("volumes backup data-db-0")
     user.cluster.stop_node(node)
     lost = {"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}}
     user.cluster.run(lambda client: client.patch(resources.NODES, node, lost, subresource="status"))
+    return node
+
+
+def test_lost_node_needs_a_confirmation(user):
+    """The last test, since the node does not return."""
+    node = lose_database_node(user)
     report = user("why statefulset/db").out
     assert f"Its volume is on node {node}" in report
     assert "days ago" in report

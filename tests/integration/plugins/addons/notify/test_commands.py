@@ -4,6 +4,8 @@ import pytest
 
 from tests.support.command_line import run_windlass
 from tests.support.inboxes import MailServer, Webhook
+from tests.support.repository import ROOT
+from tests.support.terminal import on_terminal
 from windlass import ForbiddenError
 from windlass_notify import plugin
 
@@ -62,3 +64,14 @@ def test_the_administrator_of_every_namespace_cannot_add_a_target(windlass_clust
     path, body = "/apis/notify.windlass.dev/v1/notificationtargets", {"metadata": {"name": "mine"}}
     with pytest.raises(ForbiddenError):
         windlass_cluster.run(lambda client: client.raw("POST", path, body=body, headers={"Impersonate-User": "ada"}))
+
+
+@pytest.mark.long
+def test_a_terminal_does_not_show_the_url(windlass_cluster):
+    options = f"--kubeconfig {windlass_cluster.kubeconfig}"
+    env = {"PYTHONPATH": str(ROOT / "tests/extensions")}
+    with Webhook() as hook:
+        reply = ("URL: ", f"http://{hook.address}/t0ken\n")
+        session = on_terminal(f"notify add beat --heartbeat {options}", reply, env=env, fresh=True)
+        assert hook.received[0] == {"path": "/t0ken"}
+    assert session.screen == "URL: \ntarget beat saved\nthe manager has sent a heartbeat to beat\n"

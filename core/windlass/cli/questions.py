@@ -1,0 +1,75 @@
+"""Questions to the user. Standard input decides whether there is a user: redirecting the output is not consent."""
+
+import os
+import signal
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stderr, suppress
+from typing import TextIO
+
+import click
+
+from windlass.cli.terminal import escaped, is_terminal
+
+
+def is_interactive() -> bool:
+    """Return whether standard input is a terminal, on which a user can reply to a question."""
+    return is_terminal(sys.stdin)
+
+
+def confirm(question: str, *, details: str = "", err: bool = True) -> None:
+    """Ask a question, and raise `click.Abort` unless the reply on standard input is yes. Blocks.
+
+    The question appears on the terminal even if the output is redirected. `details` is text that the command has already
+    printed on stderr, or without `err` on stdout. It is repeated on the terminal if that stream is redirected.
+    """
+    if sys.stdin is None:
+        raise click.Abort
+    has_missed_details = is_interactive() and not is_terminal(sys.stderr if err else sys.stdout)
+    with _asking():
+        if details and has_missed_details:
+            click.echo(escaped(details), err=True)
+        click.confirm(escaped(question), abort=True, err=True)
+
+
+def prompt_secret(label: str, *, twice: bool = False) -> str:
+    """Read a line from the terminal without showing it. Blocks. Raises `click.Abort` after Ctrl-C or Ctrl-D.
+
+    Check `is_interactive` first. With `twice`, the user must repeat the line.
+    """
+    with _asking():
+        return str(click.prompt(escaped(label), hide_input=True, confirmation_prompt=twice, err=True))
+
+
+@contextmanager
+def _asking() -> Iterator[None]:
+    with _screen() as screen, redirect_stderr(screen), _interruptible():
+        yield
+
+
+def _screen() -> AbstractContextManager[TextIO]:
+    """Return a stream to the terminal of standard input, or else stderr."""
+    if is_interactive() and not is_terminal(sys.stderr):
+        with suppress(OSError):  # after `su`, the device belongs to another user
+            return _open_terminal(os.ttyname(sys.stdin.fileno()))
+        with suppress(OSError):
+            return _open_terminal("/dev/tty")
+    return nullcontext(sys.stderr)
+
+
+def _open_terminal(path: str) -> TextIO:
+    return os.fdopen(os.open(path, os.O_WRONLY | os.O_NOCTTY), "w", errors="backslashreplace")
+
+
+@contextmanager
+def _interruptible() -> Iterator[None]:
+    """Let Ctrl-C interrupt a read. The handler of `asyncio.run` only cancels a task, and the read would continue."""
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGINT, handler)

@@ -22,7 +22,7 @@ DEBUG = "  debug: {image: tools, restart: always, profiles: [debug]}\n"
 def printed(*arguments):
     """Return the namespace and the image of each Deployment."""
     result = invoke("apply", "--print", *arguments)
-    assert result.exit_code == 0, (result.output, result.exception)
+    assert result.exit_code == 0, result.output
     deployments = [obj for obj in yaml.safe_load_all(result.stdout) if obj["kind"] == "Deployment"]
     return [
         (obj["metadata"]["namespace"], obj["spec"]["template"]["spec"]["containers"][0]["image"]) for obj in deployments

@@ -58,7 +58,7 @@ def windlass(data_dir, *arguments):
 def test_a_failed_check_stops_up_and_is_shown_by_doctor(install, data_dir):
     install(FAILS)
     output = windlass(data_dir, "up", "--runtime", "mine", "--network", "none", "--node-name", "n1")
-    assert (output, data_dir.root.exists()) == ("no socket for n1; install it", False)
+    assert (output, data_dir.root.exists()) == ("windlass: no socket for n1; install it\n", False)
     data_dir.prepare()
     CLUSTER.save(data_dir)
     assert "FAILED   mine            no socket for n1\n" in windlass(data_dir, "doctor")

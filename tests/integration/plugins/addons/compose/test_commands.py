@@ -34,14 +34,14 @@ def project(cluster, tmp_path, monkeypatch, request):  # noqa: F811
 
 def compose(line):
     result = invoke("compose", *line.split())
-    assert result.exit_code == 0, (result.output, result.exception)
+    assert result.exit_code == 0, result.output
     return result.stdout
 
 
 def error_of(line):
     result = invoke("compose", *line.split())
     assert result.exit_code == 1, result.output
-    return f"{result.stderr}{result.exception}"
+    return result.stderr
 
 
 def listed(field="State"):

@@ -91,7 +91,8 @@ def test_the_leader_completes_a_removal_while_it_waits_to_load_new_certificates(
     assert removal == "the removal of m3 is unfinished; run `windlass remove m3` again"
     assert quorum.startswith("the cluster tolerates no further failure")
     stopped_with = []
-    monkeypatch.setattr(keeper.Keeper, "_is_about_to_expire", lambda _: False)
+    for path, content in ensemble.member_dir.key_stores().items():
+        path.write_bytes(content + b"\n")  # what the JVM has loaded: valid, but not current
     monkeypatch.setattr(keeper.Keeper, "_stop", lambda _: stopped_with.append(ensemble.roles))
     assert not ensemble.member_dir.has_current_certificates
     for _ in range(2):

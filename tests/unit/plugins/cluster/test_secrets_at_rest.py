@@ -17,12 +17,14 @@ from tests.support import stored
 from tests.unit.plugins.cluster.test_backup import in_store, run
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.purge import purge_data_dir
+from windlass.client.kubeconfig import Kubeconfig
+from windlass.commands import Connection
 from windlass.errors import ConfigError, StoreUnavailableError, UnusableStoreError
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass.store.backup import encryption as backups
 from windlass.store.sqlite import SqliteStore
 from windlass.store.sqlite.group import Probe
-from windlass_cluster.cluster import Cluster
+from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.cluster_wide import upgrade
 from windlass_cluster.rollouts.upgrade.installation import Installation
 from windlass_cluster.store.encryption import check_encryption, key_in_use
@@ -199,7 +201,7 @@ def test_a_file_in_use_is_not_rewritten(old, monkeypatch):
     assert key_in_use(DataDir(old)) is None
 
 
-def test_the_backups_of_upgrades_are_encrypted_and_still_restore(old, monkeypatch):
+def test_the_backups_of_upgrades_are_encrypted_and_still_restore(old):
     earlier, own = old / "before-upgrade-1.backup", old / "before-upgrade-2.backup"
     run("backup", earlier, "--data-dir", old)
     (passphrase := old.parent / "passphrase").write_text("mine")
@@ -207,10 +209,12 @@ def test_the_backups_of_upgrades_are_encrypted_and_still_restore(old, monkeypatc
     assert run("encrypt-secrets", "--data-dir", old).output.count("Encrypted") == 1
     run("restore", own, "--force", "--data-dir", old, "--passphrase-file", passphrase)
 
-    monkeypatch.setattr(upgrade, "_is_same_cluster", lambda *_: True)
-    Cluster.load(DataDir(stored.RELEASE_0_3_0)).save(DataDir(old))
+    cluster = Cluster.load(DataDir(stored.RELEASE_0_3_0))
+    cluster.save(DataDir(old))
     with click.Context(upgrade.upgrade):
-        upgrade._back_up(None, DataDir(old), None, None)
+        upgrade._back_up(connection_to(cluster, old), DataDir(old), None, None)
+        with pytest.raises(ConfigError, match="not a control plane of this cluster"):
+            upgrade._back_up(connection_to(cluster, old.parent / "other"), DataDir(old), None, None)
     (later,) = old.glob("before-upgrade-*Z.backup")
     for file in (earlier, later):
         assert file.read_bytes().startswith(backups.MAGIC)
@@ -252,3 +256,11 @@ def test_a_purge_keeps_the_key_only_with_a_store_that_it_keeps(old, tmp_path):
         purge_data_dir(SimpleNamespace(store="sqlite"), DataDir(root), ())
     assert not fresh.exists()
     assert key_in_use(DataDir(old)) == old / "state.key"
+
+
+def connection_to(cluster, root):
+    """Give a data directory its keys, and return its administrator's connection."""
+    data_dir = DataDir(root)
+    data_dir.prepare()
+    issue_identities(data_dir, cluster)
+    return Connection(Kubeconfig([data_dir.root / "admin.kubeconfig"]))

@@ -1,5 +1,7 @@
 """`windlass service`, with a recording systemctl. `make test-vm` runs it under systemd."""
 
+import sys
+
 import pytest
 
 from tests.support.command_line import run_windlass
@@ -7,6 +9,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.errors import WindlassError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import service
+from windlass_cluster.processes import ProcessTable
 
 
 @pytest.fixture
@@ -65,7 +68,7 @@ def test_the_clusters_variables_reach_the_unit_in_a_private_file(run, tmp_path, 
     assert not file.exists()
 
 
-def test_a_cluster_is_started_again_if_its_unit_fails(run, monkeypatch):
+def test_a_cluster_is_started_again_if_its_unit_fails(run, monkeypatch, tmp_path):
     def systemctl(*words):
         run.calls.append(words[0])
         if words[0] == "start":
@@ -73,7 +76,16 @@ def test_a_cluster_is_started_again_if_its_unit_fails(run, monkeypatch):
         return ""
 
     monkeypatch.setattr(service, "_systemctl", systemctl)
-    monkeypatch.setattr(service, "running_environment", lambda _: {"OF_A_PLUGIN": "set"})
     monkeypatch.setattr(service, "WINDLASS", ("/bin/sh", "-c", 'test "$0 $OF_A_PLUGIN" = "up set"'))
-    assert "the cluster runs as before" in str(run("install").error)
+    data_dir = DataDir(tmp_path / "running")
+    data_dir.prepare()
+    processes = ProcessTable(data_dir.run, data_dir.logs)
+    with monkeypatch.context() as earlier_shell:
+        earlier_shell.setenv("OF_A_PLUGIN", "set")
+        processes.start("manager", [sys.executable, "-Sc", "import signal; signal.pause()", "windlass.cli"])
+    try:
+        assert "the cluster runs as before" in str(run("install", directory="running").error)
+    finally:
+        processes.stop("manager", 0)
+        processes.disconnect()
     assert run.calls[-1] == "disable"

@@ -6,6 +6,7 @@ claims and the volumes that it created. Creation and deletion are idempotent, so
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from typing import Any
 
 from windlass import AlreadyExistsError, NotFoundError, Obj, VolumeDriverError
@@ -227,13 +228,15 @@ class Provisioner:
                 return IN_USE_SECONDS  # a force-deleted pod is still terminating
             await self._delete(volume)
             await asyncio.to_thread(self._claim_names.forget, name)
-        if PROVISIONER_FINALIZER in finalizers(volume):
-            kept = [finalizer for finalizer in finalizers(volume) if finalizer != PROVISIONER_FINALIZER]
-            volume = await self._client.update(
-                PERSISTENTVOLUMES, {**volume, "metadata": {**volume["metadata"], "finalizers": kept}}
-            )
-        if plan is Reclaim.DELETE and not volume["metadata"].get("deletionTimestamp"):
-            await self._client.delete(PERSISTENTVOLUMES, name, uid=volume["metadata"]["uid"])
+        # The update queues the volume again, and the cache may not have the deletion by then.
+        with suppress(NotFoundError):
+            if PROVISIONER_FINALIZER in finalizers(volume):
+                kept = [finalizer for finalizer in finalizers(volume) if finalizer != PROVISIONER_FINALIZER]
+                volume = await self._client.update(
+                    PERSISTENTVOLUMES, {**volume, "metadata": {**volume["metadata"], "finalizers": kept}}
+                )
+            if plan is Reclaim.DELETE and not volume["metadata"].get("deletionTimestamp"):
+                await self._client.delete(PERSISTENTVOLUMES, name, uid=volume["metadata"]["uid"])
         return None
 
     async def _delete(self, volume: Obj) -> None:

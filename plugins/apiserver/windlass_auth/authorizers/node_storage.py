@@ -83,6 +83,10 @@ def _may_use_volume(attributes: Attributes, node: str, reader: ObjectReader) -> 
         return True  # NodeRestriction checks the volume's owner and source
     if _is_own(attributes, node, reader, "persistentvolumes"):
         return True
+    if attributes.verb in ("update", "delete") and attributes.name and not attributes.subresource:
+        # A node's cache can outlast its volume, and then the response is 404. If this cache is the stale one,
+        # NodeRestriction checks the owner of the stored volume.
+        return reader.get("persistentvolumes", "", attributes.name) is None
     if attributes.verb != "get" or not attributes.name:
         return False
     volume = reader.get("persistentvolumes", "", attributes.name) or {}

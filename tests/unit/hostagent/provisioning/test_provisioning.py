@@ -11,7 +11,7 @@ from windlass.errors import NotFoundError
 from windlass.testing.cluster import InProcessCluster
 from windlass_cluster.volumes import describe_volumes
 from windlass_hostagent.provisioning.intents import Intents
-from windlass_hostagent.provisioning.provisioner import MAKING
+from windlass_hostagent.provisioning.provisioner import MAKING, Provisioner
 
 SELECTED = "volume.kubernetes.io/selected-node"
 
@@ -49,6 +49,30 @@ def test_the_default_class_provisions_and_deletes_a_volume(windlass_cluster, sel
     assert volume["spec"]["capacity"] == {"storage": "60Gi"}
     windlass_cluster.delete("persistentvolumeclaims", "data")
     windlass_cluster.wait_for("persistentvolumes", name, lambda it: not it, namespace="")
+
+
+def test_reclaiming_a_deleted_volume_from_a_stale_cache_is_no_error(windlass_cluster, select, monkeypatch):
+    """The node's own removal of the finalizer queues the volume again, and the event of its deletion may come later."""
+    reclaim = Provisioner._reclaim
+    released = []
+
+    async def record(provisioner, volume):
+        if volume["status"]["phase"] == "Released":
+            released.append((provisioner, volume))
+        return await reclaim(provisioner, volume)
+
+    monkeypatch.setattr(Provisioner, "_reclaim", record)
+    windlass_cluster.apply(claim())
+    select("data")
+    name = windlass_cluster.wait_for("persistentvolumeclaims", "data", bound)["spec"]["volumeName"]
+    windlass_cluster.delete("persistentvolumeclaims", "data")
+    windlass_cluster.wait_for("persistentvolumes", name, lambda it: not it, namespace="")
+
+    provisioner, volume = released[0]
+    without_finalizer = {**volume, "metadata": {**volume["metadata"], "finalizers": []}}
+    windlass_cluster.run(lambda _client: reclaim(provisioner, without_finalizer))
+    windlass_cluster.run(lambda _client: reclaim(provisioner, volume))
+    assert windlass_cluster.list("persistentvolumes", "") == []
 
 
 def test_the_claims_of_volumes_are_recorded_for_a_purge(tmp_path):

@@ -60,6 +60,7 @@ def test_provisioning_writes_are_allowed():
     [
         (volume("n2"), None, "may only write volumes that it provisioned"),
         (volume(), volume("n2"), "did not provision it"),
+        (None, volume("n2"), "did not provision it"),
         (volume(claim_name="far"), None, "was not selected for the claim ns/far"),
         (volume(claim_name="far"), volume(), "may not rebind a volume to another claim"),
         (volume(hostPath={"path": "/"}), None, "other nodes' files"),

@@ -88,7 +88,7 @@ def attributes(verb, resource, target, user=NODE):
     return Attributes(user, verb, group, "v1", plural, subresource=subresource, **place)
 
 
-# Admission checks what a create contains, including its name. A pod or claim that is missing gets 404.
+# Admission checks what a create contains, including its name. A pod, claim or volume that is missing gets 404.
 LIMITED = [
     ("nodes", "n1", f"{READ} {WRITE}"),
     ("nodes", "n2", f"{READ} create"),
@@ -144,7 +144,9 @@ LIMITED = [
     (f"{CLAIMS}/status", "ns/theirs", ""),
     (VOLUMES, "mine", "get create"),
     (VOLUMES, "made-n1", "get create update patch delete"),
-    *((VOLUMES, target, "create") for target in ("", "theirs", "made-n2", "absent", f"?{MADE_BY}=n2")),
+    *((VOLUMES, target, "create") for target in ("", "theirs", "made-n2", f"?{MADE_BY}=n2")),
+    (VOLUMES, "absent", "create update delete"),
+    (f"{VOLUMES}/status", "absent", ""),
     (VOLUMES, f"?{MADE_BY}=n1", "list watch create"),
     (CONTENTS, "made-n1", "get update patch"),
     (CONTENTS, "made-n2", ""),

@@ -10,6 +10,8 @@ from windlass.api.config import ApiConfig
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass_api.connections.agents import AgentConnections
 
+MODULE = "windlass_api.connections.agents"
+
 
 class Agents(web.ServerRunner):
     """Serves as two nodes, and records the paths that each connection asks for."""
@@ -50,7 +52,10 @@ async def agents(authority):
 
 
 @pytest.fixture
-async def run(authority, agents):
+async def run(authority, agents, monkeypatch):
+    # Both limits are in real time, so a pause of this process would leave no spare connection.
+    monkeypatch.setattr(f"{MODULE}.PRECONNECT_SECONDS", 3600)
+    monkeypatch.setattr(f"{MODULE}.SPARE_SECONDS", 3600)
     connections = AgentConnections(ApiConfig(agent_ca=str(authority.certificate_path)))
 
     async def run(path, node=0):
@@ -80,7 +85,8 @@ async def test_another_node_gets_its_own_connection(agents, run):
 
 async def test_a_connection_that_the_agent_closed_is_replaced(agents, run):
     await run("first")
-    list(agents.paths)[-1].abort()
+    (spare,) = (transport for transport, paths in agents.paths.items() if paths == ["/healthz"])
+    spare.abort()
     await run("second")
     assert ["/second"] in agents.paths.values()
 
@@ -90,3 +96,10 @@ async def test_a_failure_to_connect_in_advance_is_no_error(agents, run):
     await run("first")
     await run("second")
     assert ["/second"] in agents.paths.values()
+
+
+async def test_a_timeout_of_connecting_in_advance_is_no_error(agents, run, monkeypatch):
+    monkeypatch.setattr(f"{MODULE}.PRECONNECT_SECONDS", 0)
+    await run("first")
+    await run("second")
+    assert list(agents.paths.values()) == [["/first"], ["/second"]]

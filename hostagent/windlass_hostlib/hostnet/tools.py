@@ -6,6 +6,7 @@ import subprocess
 
 from windlass.errors import NetworkDriverError
 from windlass.plugin.hostfs.packages import install_hint
+from windlass_hostlib.tool_input import whole_input
 
 TIMEOUT_SECONDS = 30
 SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
@@ -26,16 +27,17 @@ def run_tool(name: str, *arguments: str, stdin: str = "") -> str:
         hint = f"; {install_hint(_PACKAGES[name])}" if name in _PACKAGES else ""
         raise NetworkDriverError(f"{name} is not installed{hint}")
     try:
-        done = subprocess.run(  # noqa: S603 - a fixed tool, no shell
-            [path, *arguments],
-            input=stdin,
-            capture_output=True,
-            encoding="utf-8",
-            errors="replace",
-            check=False,
-            timeout=TIMEOUT_SECONDS,
-            env={**os.environ, "LC_ALL": "C"},
-        )
+        with whole_input(stdin) as script:
+            done = subprocess.run(  # noqa: S603 - a fixed tool, no shell
+                [path, *arguments],
+                stdin=script,
+                capture_output=True,
+                encoding="utf-8",
+                errors="replace",
+                check=False,
+                timeout=TIMEOUT_SECONDS,
+                env={**os.environ, "LC_ALL": "C"},
+            )
     except subprocess.TimeoutExpired as error:
         raise NetworkDriverError(f"{name} did not finish within {TIMEOUT_SECONDS} s") from error
     except OSError as error:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
 from windlass_hostlib.hostnet.namespaces import entered
+from windlass_hostlib.tool_input import whole_input
 from windlass_network.nftables.generation import read_generation
 from windlass_network.nftables.library import Session
 from windlass_network.nftables.monitor import TableMonitor
@@ -34,18 +35,19 @@ class Nft:
 
     async def _run(self, *arguments: str, text: str = "") -> tuple[int, str, str]:
         try:
-            process = await asyncio.create_subprocess_exec(
-                *self._command,
-                *arguments,
-                stdin=asyncio.subprocess.PIPE,
-                stdout=asyncio.subprocess.PIPE,
-                stderr=asyncio.subprocess.PIPE,
-            )
+            with whole_input(text) as script:
+                process = await asyncio.create_subprocess_exec(
+                    *self._command,
+                    *arguments,
+                    stdin=script,
+                    stdout=asyncio.subprocess.PIPE,
+                    stderr=asyncio.subprocess.PIPE,
+                )
         except OSError as error:
             raise NetworkDriverError(f"cannot run nft: {error}") from error
         try:
             async with asyncio.timeout(TIMEOUT_SECONDS):
-                out, err = await process.communicate(text.encode())
+                out, err = await process.communicate()
         except TimeoutError:
             raise NetworkDriverError(f"nft timed out after {TIMEOUT_SECONDS:g} s") from None
         finally:

@@ -1,7 +1,10 @@
 """nft as a library and as a command: the same transactions, the same errors, and what happens when one of them fails."""
 
 import asyncio
+import os
+import signal
 import subprocess
+import sys
 
 import pytest
 
@@ -82,3 +85,27 @@ async def test_an_error_quotes_the_line_that_is_wrong(table):
     for wrong in (f"delete chain {TABLE} none", f"nonsense {TABLE}"):
         with pytest.raises(NetworkDriverError, match=wrong):
             await table.commit([f"add chain {TABLE} one", wrong])
+
+
+COMMIT = """
+import asyncio
+from windlass_network.nftables.nft import Nft
+asyncio.run(Nft().commit(["# 16 bytes each"] * 100_000))
+"""
+RUN_TOOL = """
+from windlass_hostlib.hostnet.tools import run_tool
+run_tool("nft", "-f", "-", stdin="# 16 bytes each\\n" * 100_000)
+"""
+
+
+@pytest.mark.parametrize("caller", [COMMIT, RUN_TOOL], ids=["commit", "run_tool"])
+def test_the_command_reads_the_whole_transaction_if_its_caller_is_killed(tmp_path, caller):
+    """nft would commit the first part, which deletes the table and restores only some of it."""
+    count = tmp_path / "count"
+    os.mkfifo(count)
+    command = tmp_path / "nft"
+    command.write_text(f"#!/bin/sh\nkill -KILL $PPID\nwc -l > {count}\n")
+    command.chmod(0o755)
+    environment = os.environ | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    assert subprocess.call([sys.executable, "-c", caller], env=environment) == -signal.SIGKILL
+    assert int(count.read_text()) == 100_000

@@ -4,6 +4,10 @@ A packet costs the same with ten Services as with ten thousand. One lookup in a 
 selects the chain for the right *number* of endpoints (`pick4-3`), which looks up one of them by a random index. A
 Service therefore consists only of elements, and an update adds and removes a few of them. Only frontends with session
 affinity have their own chains. kube-proxy instead creates a chain per Service and per endpoint.
+
+A transaction is atomic, but a packet's way through the table is not: a commit can come between two of its lookups. The
+packet then stays untranslated although both the old and the new table serve it. So the translation runs a second time,
+and the filter drops what still gets through, where it would reject an unused address. The client then retransmits.
 """
 
 import ipaddress
@@ -111,6 +115,7 @@ def _render_frontend(rendered: Rendered, front: Frontend) -> None:
         table_map = "hostports"
     else:
         table_map = "services"
+        values[f"served{front.family}", place] = ""
     entry = f"{table_map}{front.family}", place
     rendered.members |= {(f"hairpin{front.family}", f"{address} . {address}") for address in front.hairpin}
     if front.affinity_seconds:
@@ -221,16 +226,20 @@ def skeleton(node: NodeProxyConfig, host: HostRoutes, *, sees_bridged: bool = Tr
     ports = "".join(f"{rule}; " for family in (4, 6) for rule in _node_port_rules(family))
     unserved = [rule for family in (4, 6) for rule in _refusal_rules(family)]
     unclaimed = [rule for cidr in node.service_cidrs for rule in _unclaimed_rules(cidr, host)]
+    missed = "".join(f"meta l4proto . {_ip(family)} daddr . th dport @served{family} drop; " for family in (4, 6))
     spared = [f"{match} accept" for match in shared]
     lines += [
         f"add chain {TABLE} refuse {{ meta l4proto tcp reject with tcp reset; reject; }}",
         # Conntrack treats a connection that predates it as new, so only SYN packets are rejected.
-        f"add chain {TABLE} unclaimed {{ tcp flags & (syn | ack) != syn accept; goto refuse; }}",
+        f"add chain {TABLE} unclaimed {{ tcp flags & (syn | ack) != syn accept; {missed}goto refuse; }}",
         f"add chain {TABLE} node-ports {{ {ports}}}",
         _base("allowed", "filter", "prerouting", -110, [r for f in (4, 6) for r in _source_rules(f)]),
         _base("postrouting", "nat", "postrouting", 100, masquerade),
     ]
-    lines += [_base(hook, "nat", hook, -100, lookups) for hook in ("prerouting", "output")]
+    for hook in ("prerouting", "output"):
+        lines.append(_base(hook, "nat", hook, -100, lookups))
+        # The kernel skips this chain for a packet that is already translated.
+        lines.append(_base(f"{hook}-again", "nat", hook, -99, lookups))
     lines.append(_base("refuse-input", "filter", "input", 0, [*spared, *unserved]))
     lines += [
         _base(f"refuse-{hook}", "filter", hook, 0, [*spared, *unserved, *unclaimed]) for hook in ("forward", "output")
@@ -331,6 +340,7 @@ def _maps(family: int) -> list[str]:
         f"add map {TABLE} allports{family} {{ type {address} : verdict; }}",
         f"add map {TABLE} allends{family} {{ typeof {_ip(family)} daddr . {number} : {_ip(family)} daddr; }}",
         f"add set {TABLE} hairpin{family} {{ type {address} . {address}; }}",
+        f"add set {TABLE} served{family} {{ type inet_proto . {address} . inet_service; }}",
         f"add set {TABLE} spared{family} {{ type inet_proto . {address} . inet_service; }}",
         f"add set {TABLE} restricted{family} {{ typeof {place}; }}",
         *(

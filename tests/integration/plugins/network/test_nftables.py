@@ -387,6 +387,28 @@ class TestNftables(ProxyConformance):
         assert "theirs" in network.run(network.node, "nft", "list", "table", "inet", "foreign")
         network.run(network.node, "nft", "delete", "table", "inet", "foreign")
 
+    @pytest.mark.parametrize("port", [80, 30080], ids=["cluster IP", "node port"])
+    async def test_a_lookup_that_a_commit_overtakes_is_repeated(self, proxy, network, port):
+        """Such a packet draws an index of the old endpoints, misses in the new ones, and leaves the chain untranslated."""
+        ports = [{"port": 80, "protocol": "TCP", "nodePort": 30080}]
+        await proxy.sync(keyed(ServiceState(service(type="NodePort", ports=ports), [endpoint_slice(endpoint(ONE))])))
+        for hook in ("prerouting", "output"):
+            network.run(network.node, "nft", f"insert rule inet windlass {hook} return")
+        address = VIP if port == 80 else NODE_IP
+        for client in (network.node, network.pods[TWO]):
+            assert network.ask(client, address, port)[0] == f"{ONE}:8080"
+
+    async def test_a_packet_that_missed_its_translation_is_not_refused(self, proxy, network):
+        """A commit can come between the translation and the filter. The client then sends its SYN again."""
+        await proxy.sync(keyed(state(endpoint(ONE))))
+        network.run(network.node, "nft", "flush map inet windlass ends4")
+        client = network.start(network.pods[TWO], KNOCK, VIP)
+        try:
+            await proxy.sync(keyed(state(endpoint(ONE))))
+            assert client.say("answer") == f"{ONE}:8080"
+        finally:
+            client.end()
+
     async def test_a_kill_during_sync_refuses_no_connection(self, network, tmp_path):
         """Whatever moment the process dies at, every connection is answered."""
         script = tmp_path / "syncing.py"

@@ -50,7 +50,7 @@ def check_ensemble(data_dir: DataDir, *, is_running: bool) -> Iterator[Finding]:
         yield Finding(Level.FAILED, CHECK, detail, fix)
         return
     if defect := jvm.describe_defects(jvm.installed_version()):
-        yield Finding(Level.WARNING, CHECK, defect, jvm.UPGRADE)
+        yield Finding(Level.NOTE, CHECK, defect, jvm.UPGRADE)
     if view is None:
         yield Finding(Level.OK, CHECK, "installed")
     elif view.tolerated_failures < 0:

@@ -33,7 +33,7 @@ DIFF_SYNC_FIXES: dict[tuple[int, ...], int] = {(3, 8): 4, (3, 9): 2}
 """The first patch release of each series with the fix of ZOOKEEPER-4785."""
 PREFERRED_VERSION = (3, 9, 4)
 """ZOOKEEPER-4394 is fixed in 3.9.3, and ZOOKEEPER-4925, which that fix caused, in 3.9.4."""
-UPGRADE = "prefer ZooKeeper 3.9.4 or later; 3.8.4 and 3.9.2 are next best. Avoid 3.9.3"
+UPGRADE = "no action is needed; with ZooKeeper 3.9.4 or later, members catch up faster"
 SNAPSHOT_SYNC = "-Dzookeeper.forceSnapshotSync=true"
 """A member then catches up from a snapshot, which is on disk before it records the new epoch, and never from a diff."""
 PACKAGES = ("libzookeeper-java", "default-jre-headless")

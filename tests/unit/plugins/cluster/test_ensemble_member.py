@@ -77,15 +77,15 @@ def test_missing_or_old_packages_are_named(member_dir, tmp_path, monkeypatch):
         ("3.10.0-SNAPSHOT", "", False),
     ],
 )
-def test_a_version_with_a_known_defect_gets_a_workaround_and_only_a_warning(
+def test_a_version_with_a_known_defect_gets_a_workaround_and_only_a_note(
     member_dir, tmp_path, version, defect, copies_snapshots
 ):
     install_jar(tmp_path, version)
     assert (jvm.SNAPSHOT_SYNC in jvm.command()) == copies_snapshots
-    *warnings, installed = check_ensemble(member_dir.data_dir, is_running=False)
+    *notes, installed = check_ensemble(member_dir.data_dir, is_running=False)
     assert installed.level is Level.OK
-    described = [(warning.level, defect in warning.detail, "3.9.4" in warning.fix) for warning in warnings]
-    assert described == [(Level.WARNING, True, True)] * bool(defect)
+    described = [(note.level, defect in note.detail, "3.9.4" in note.fix) for note in notes]
+    assert described == [(Level.NOTE, True, True)] * bool(defect)
 
 
 def test_the_configuration_that_zookeeper_has_rewritten_is_kept(member_dir):

@@ -94,7 +94,9 @@ class Served:
         return replace(plan, upstreams={name: self.endpoints[service] for name, service in services.items()})
 
     async def _test(self, plan):
-        return await self.nginx.test(render(self._with_endpoints(plan), self.listen, self.nginx.lua_modules))
+        nginx = self.nginx
+        plan = self._with_endpoints(plan)
+        return await nginx.test(render(plan, self.listen, nginx.lua_modules, http2_directive=nginx.has_http2_directive))
 
     def apply(self, cluster):
         """Serve a cluster's Ingresses, and return once no earlier worker accepts connections."""

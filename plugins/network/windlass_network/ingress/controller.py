@@ -232,7 +232,7 @@ class IngressController:
         return ""
 
     def _render(self, plan: IngressPlan) -> str:
-        return render(plan, self._listen, self._nginx.lua_modules)
+        return render(plan, self._listen, self._nginx.lua_modules, http2_directive=self._nginx.has_http2_directive)
 
     async def _test(self, plan: IngressPlan) -> str:
         return await self._nginx.test(self._render(plan))

@@ -26,6 +26,8 @@ from windlass_network.ingress.workers import limit_old_workers, wait_for_open_co
 CANDIDATE, CURRENT = "candidate.conf", "nginx.conf"
 LUA_MODULES = ("ndk_http_module.so", "ngx_http_lua_module.so")
 ERROR_LOG_OPTION_SINCE = (1, 19, 5)
+HTTP2_DIRECTIVE_SINCE = (1, 25, 1)
+"""Earlier versions reject `http2 on`. From this one, `listen ... http2` is deprecated."""
 MISSING_MODULE = re.compile(r"--without-http_(geo|limit_conn|limit_req|split_clients)_module")
 LOG_PREFIX = re.compile(r"^.*?\[\w+\] (\d+#\d+: )?| in \S+:\d+$")
 TEST_SECONDS = 60.0
@@ -42,6 +44,7 @@ class Build(NamedTuple):
 
     log_options: tuple[str, ...]
     lua_modules: tuple[str, ...]
+    has_http2_directive: bool = False
 
 
 def inspect_build(program: str) -> Build:
@@ -52,14 +55,15 @@ def inspect_build(program: str) -> Build:
         raise ConfigError(f"`{program} -V` did not finish within {TEST_SECONDS:.0f} s") from error
     if missing := MISSING_MODULE.findall(output.stderr):
         raise ConfigError(f"{program} lacks the modules {', '.join(missing)}; {install_hint('nginx-core')}")
-    version = re.search(r"version: \S+/(\d+)\.(\d+)\.(\d+)", output.stderr)
-    if version and tuple(map(int, version.groups())) < ERROR_LOG_OPTION_SINCE:
+    found = re.search(r"version: \S+/(\d+)\.(\d+)\.(\d+)", output.stderr)
+    version = tuple(map(int, found.groups())) if found else ()
+    if version and version < ERROR_LOG_OPTION_SINCE:
         # The Lua packages of that age lack `ngx.balancer`, which `nginx -t` does not notice.
         return Build((), ())
     directory = re.search(r"--modules-path=(\S+)", output.stderr)
     paths = [Path(directory[1], name) for name in LUA_MODULES] if directory else []
     has_lua = all(path.exists() for path in paths)
-    return Build(("-e", "stderr"), tuple(map(str, paths)) if has_lua else ())
+    return Build(("-e", "stderr"), tuple(map(str, paths)) if has_lua else (), version >= HTTP2_DIRECTIVE_SINCE)
 
 
 def _cause(stderr: str) -> str:
@@ -86,6 +90,7 @@ class Nginx:
         build = inspect_build(self._program)
         self._log_options = build.log_options
         self.lua_modules = build.lua_modules
+        self.has_http2_directive = build.has_http2_directive
         self.files = Files(self._prefix)
         self.process = NginxProcess(self._command(CURRENT), self._prefix, self._prefix / WORKING_DIRECTORY, clock)
 

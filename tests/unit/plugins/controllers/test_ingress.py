@@ -16,6 +16,7 @@ class Nginx:
     """Rejects whatever contains a text of its list. It is its own `files`."""
 
     lua_modules = ("lua.so",)
+    has_http2_directive = True
 
     def __init__(self):
         self.refused, self.used, self.reloads, self.tests = {"refused.example"}, "", 0, 0

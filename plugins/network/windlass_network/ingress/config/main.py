@@ -68,13 +68,14 @@ DRAIN = (
 """
 
 
-def render(plan: IngressPlan, listen: Listen, lua_modules: Sequence[str] = ()) -> str:
+def render(plan: IngressPlan, listen: Listen, lua_modules: Sequence[str] = (), *, http2_directive: bool = False) -> str:
     """Return the configuration. Without `lua_modules`, the paths of nginx's Lua support, it lists the endpoints."""
     modules = (f"load_module {quote(path)};" for path in lua_modules)
-    return "\n".join([*modules, *MAIN, *block("http", _http(plan, listen, lua=bool(lua_modules))), ""])
+    http = _http(plan, listen, lua=bool(lua_modules), http2_directive=http2_directive)
+    return "\n".join([*modules, *MAIN, *block("http", http), ""])
 
 
-def _http(plan: IngressPlan, listen: Listen, *, lua: bool) -> Iterator[str]:
+def _http(plan: IngressPlan, listen: Listen, *, lua: bool, http2_directive: bool) -> Iterator[str]:
     locations = [location for site in plan.sites for location in site.locations]
     yield from HTTP
     if lua:
@@ -94,7 +95,10 @@ def _http(plan: IngressPlan, listen: Listen, *, lua: bool) -> Iterator[str]:
     addresses = listen.on(listen.http_port)
     # Until something needs the HTTPS port, another program may have it.
     if any(site.wants_tls for site in plan.sites) and not listen.is_https_taken:
-        addresses += [f"{address} ssl http2" for address in listen.on(listen.https_port)]
+        if http2_directive:
+            yield "http2 on;"
+        parameters = "ssl" if http2_directive else "ssl http2"
+        addresses += [f"{address} {parameters}" for address in listen.on(listen.https_port)]
     arrival = ("set $is_draining '';", ARRIVAL_WITH_LUA if lua else ARRIVAL)
     for site in plan.sites:
         body = Locations(site, listen, plan.options, lua).render()

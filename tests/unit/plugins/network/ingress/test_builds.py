@@ -4,9 +4,12 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.ingresses import ingress, plan
 from windlass import ConfigError
 from windlass.clock import SystemClock
 from windlass.plugin.hostfs.packages import install_hint
+from windlass_network.ingress.config.main import render
+from windlass_network.ingress.listen import Listen
 from windlass_network.ingress.nginx import LUA_MODULES, Nginx, inspect_build
 
 
@@ -39,3 +42,12 @@ def test_a_build_without_a_needed_module_is_rejected_with_the_package_to_install
     program = installed(tmp_path, "1.18.0", "--without-http_browser_module --without-http_geo_module")
     with pytest.raises(ConfigError, match=f"lacks the modules geo; {install_hint('nginx-core')}"):
         inspect_build(program)
+
+
+@pytest.mark.parametrize(("version", "is_new"), [("1.18.0", False), ("1.25.0", False), ("1.25.1", True)])
+def test_http2_is_enabled_in_the_syntax_of_the_installed_version(tmp_path, version, is_new):
+    nginx = Nginx(tmp_path / "prefix", SystemClock(), program=installed(tmp_path, version))
+    secured = plan(ingress(tls=[{"secretName": "tls"}]))
+    text = render(secured, Listen(), http2_directive=nginx.has_http2_directive)
+    assert ("http2 on;" in text) is is_new
+    assert ("ssl http2" in text) is not is_new

@@ -17,10 +17,23 @@ from windlass_network.netlink import MISSING, ignoring
 from windlass_network.wireguard.plan import Member
 
 PROTOCOL = 89
-"""It marks these rules and routes as Windlass's."""
+"""It marks these routes as Windlass's. Until 0.4.0, the rules had it too."""
+KERNEL_PROTOCOL = 2
+"""The rules have it, because systemd-networkd deletes those of any other protocol whenever it configures a link.
+
+The routes are safe, since networkd does not manage their link.
+"""
 CLUSTER_TABLE, MACHINES_TABLE = 8473, 8474
 CLUSTER, PODS, BYPASS, MACHINES, END = range(8470, 8475)
 """The priorities of the rules."""
+OWN_RULES = {
+    (CLUSTER, FR_ACT_TO_TBL, CLUSTER_TABLE),
+    (PODS, FR_ACT_TO_TBL, MACHINES_TABLE),
+    (BYPASS, FR_ACT_GOTO, END),
+    (MACHINES, FR_ACT_TO_TBL, MACHINES_TABLE),
+    (END, FR_ACT_NOP, None),
+}
+"""The priority, action and target that identify a rule as Windlass's. Other programs use KERNEL_PROTOCOL too."""
 RELAY_OVERHEAD = 64
 """A second IPv4, UDP and WireGuard header, and what padding may add."""
 
@@ -50,9 +63,9 @@ class Rule(NamedTuple):
     dport_range: str | None = None
     goto: int | None = None
 
-    def arguments(self) -> dict[str, Any]:
+    def arguments(self, protocol: int = KERNEL_PROTOCOL) -> dict[str, Any]:
         """Return the arguments of a request."""
-        return {name: value for name, value in self._asdict().items() if value is not None} | {"protocol": PROTOCOL}
+        return {name: value for name, value in self._asdict().items() if value is not None} | {"protocol": protocol}
 
 
 def plan_routes(
@@ -110,20 +123,26 @@ def plan_rules(
 
 
 def sync_rules(netlink: Any, wanted: Sequence[Rule]) -> None:
-    """Install exactly these rules."""
-    present = [
-        _rule_of(one)
-        for family in FAMILIES.values()
-        for one in netlink.get_rules(family)
-        if one.get("protocol") == PROTOCOL
-    ]
-    for rule in sorted(set(present) - set(wanted), key=lambda rule: rule.priority != MACHINES):
-        with ignoring(*MISSING):
-            netlink.rule("del", **rule.arguments())
+    """Install exactly these rules. Those of an earlier release stay until their replacements exist."""
+    messages = [message for family in FAMILIES.values() for message in netlink.get_rules(family)]
+    present = _own_rules(messages, KERNEL_PROTOCOL)
+    _delete_rules(netlink, present - set(wanted), KERNEL_PROTOCOL)
     for rule in wanted:
         if rule not in present:
             with ignoring(errno.EEXIST):
                 netlink.rule("add", **rule.arguments())
+    _delete_rules(netlink, _own_rules(messages, PROTOCOL), PROTOCOL)
+
+
+def _own_rules(messages: Sequence[Any], protocol: int) -> set[Rule]:
+    rules = (_rule_of(message) for message in messages if message.get("protocol") == protocol)
+    return {rule for rule in rules if (rule.priority, rule.action, rule.table or rule.goto) in OWN_RULES}
+
+
+def _delete_rules(netlink: Any, rules: Collection[Rule], protocol: int) -> None:
+    for rule in sorted(rules, key=lambda rule: rule.priority != MACHINES):
+        with ignoring(*MISSING):
+            netlink.rule("del", **rule.arguments(protocol))
 
 
 def _rule_of(message: Any) -> Rule:

@@ -199,6 +199,11 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
 @click.option(
     "--seccomp-default", is_flag=True, help="Use the RuntimeDefault seccomp profile for pods that specify none."
 )
+@click.option(
+    "--single-process-oom-kill",
+    is_flag=True,
+    help="On cgroup v2, kill one process instead of the whole container when it runs out of memory.",
+)
 @click.option("--max-pods", default=110, show_default=True, help="Maximum number of pods on this node.")
 def hostagent(**options: Any) -> None:
     """Run the host agent, which runs the pods assigned to this node."""

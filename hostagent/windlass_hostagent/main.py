@@ -19,6 +19,7 @@ from windlass.config import load_config
 from windlass.gc_tuning import release_memory_periodically, use_one_heap
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
+from windlass.plugin.hostfs.cgroup_files import CGROUPS
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.devices import DeviceBroker
@@ -108,6 +109,7 @@ class AgentConfig:
     shutdown_grace_period_critical_pods: float = 0.0
     rotation_helper: str = ""
     daemon_logs: Path | None = None
+    single_process_oom_kill: bool = False
 
 
 def choose_runtime(name: str) -> str:
@@ -284,6 +286,7 @@ def log_root(plugins: PluginManager) -> str:
 def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
     """Return the node's defaults for its pods. `logs` is the result of `log_root`."""
     seccomp = RUNTIME_DEFAULT if config.seccomp_default else UNCONFINED
+    has_memory_v2 = "memory" in read_or_empty(CGROUPS / "cgroup.controllers").split()
     return PodOptions(
         dns=ClusterDns(tuple(config.cluster_dns), config.cluster_domain),
         resolv_conf=config.resolv_conf or RESOLV_CONF,
@@ -294,6 +297,7 @@ def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
         cgroup_root=f"{config.cgroup_root}/kubepods".lstrip("/"),
         apparmor=read_or_empty("/sys/module/apparmor/parameters/enabled").startswith("Y"),
         log_root=Path(logs).absolute() if logs else None,
+        oom_group=has_memory_v2 and not config.single_process_oom_kill,
     )
 
 

@@ -15,6 +15,7 @@ class PodOptions:
 
     `log_root` holds `pods` and `containers` for log collectors; None disables them.
     `complete_jobs` tells a simulating runtime that the containers of Jobs and of Helm's hook pods exit by themselves.
+    With `oom_group`, an OOM kill stops all processes of a container.
     """
 
     dns: ClusterDns = field(default_factory=ClusterDns)
@@ -28,3 +29,4 @@ class PodOptions:
     apparmor: bool = False
     log_root: Path | None = None
     complete_jobs: bool = False
+    oom_group: bool = False

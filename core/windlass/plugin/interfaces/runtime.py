@@ -138,6 +138,8 @@ class ContainerConfig:
     - `strict_groups`: do not add the groups that the image's /etc/group lists for the user.
     - `stop_signal`: a name or number that replaces the image's stop signal.
     - `annotations`: the pod's. `device_annotations` are those of device drivers, for the OCI runtime.
+    - `oom_group`: set `memory.oom.group`, so that an OOM kill stops all processes. It is true only on cgroup v2.
+    - `allows_readonly_submounts`: a runtime that makes all read-only mounts recursive by default, as Docker does, may do so.
     """
 
     name: str
@@ -173,6 +175,8 @@ class ContainerConfig:
     cdi: CdiEdits | None = None
     stop_signal: str = ""
     ulimits: Mapping[str, tuple[int, int]] = field(default_factory=dict)
+    oom_group: bool = False
+    allows_readonly_submounts: bool = False
 
 
 @dataclass(frozen=True, slots=True)

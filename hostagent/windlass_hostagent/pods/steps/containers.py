@@ -10,6 +10,7 @@ from windlass.apimachinery.meta import annotations_of, is_sidecar
 from windlass.apis.job_pods import is_job_pod
 from windlass.plugin.interfaces.runtime import ContainerConfig, Mount
 from windlass_hostagent.failpoints import fail_point
+from windlass_hostagent.pods.config.docker_defaults import has_docker_defaults
 from windlass_hostagent.pods.config.env import EnvContext, EnvError, build_env, expand_all, sources
 from windlass_hostagent.pods.config.host_devices import host_devices
 from windlass_hostagent.pods.config.resources import container_resources
@@ -102,6 +103,8 @@ def container_config(
         stop_signal=_stop_signal(pod, spec["name"]),
         target_container_id=start.target_id,
         runs_to_completion=_runs_to_completion(pod, spec, complete_jobs=context.options.complete_jobs),
+        oom_group=context.options.oom_group and not has_docker_defaults(pod),
+        allows_readonly_submounts=has_docker_defaults(pod),
     )
 
 

@@ -113,6 +113,7 @@ class LinuxContainerResources(Message):
     cpu_shares = Field(INT64, number=3)
     memory_limit_in_bytes = Field(INT64, number=4)
     oom_score_adj = Field(INT64, number=5)
+    unified = MapField(STRING, STRING, number=9)
     memory_swap_limit_in_bytes = Field(INT64, number=10)
 
 

@@ -207,7 +207,10 @@ def container_fields(config: ContainerConfig, sandbox: SandboxConfig, node_name:
         "stdin_once": config.stdin_once,
         "tty": config.tty,
         "linux": {
-            "resources": resource_fields(config.resources),
+            "resources": {
+                **resource_fields(config.resources),
+                "unified": {"memory.oom.group": "1"} if config.oom_group else {},
+            },
             "security_context": _security_context(config, sandbox),
         },
     }

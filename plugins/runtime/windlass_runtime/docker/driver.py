@@ -41,6 +41,7 @@ from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
 from windlass_runtime.docker.inventory import LISTING_SECONDS, Inventory
 from windlass_runtime.docker.logs import ContainerLog
+from windlass_runtime.docker.oom_group import OomGroups
 from windlass_runtime.docker.open_files import default_ulimits
 from windlass_runtime.docker.pod_limits import DockerLimits
 from windlass_runtime.docker.processes import Processes
@@ -80,6 +81,7 @@ class DockerDriver:
         self._inventory = Inventory(engine, place.node_name)
         self._processes = Processes(engine)
         self._stats = StatsReader(engine, clock)
+        self._oom_groups = OomGroups()
         self._scratch = Scratch(engine, place.node_name)
         self._users = Users(engine, self._scratch)
         self._image_dir = ""
@@ -280,6 +282,10 @@ class DockerDriver:
         """Start a container. Docker ignores the request if it is running."""
         async with self._slots.take():
             await self._start(container_id, "RunContainerError")
+        if self._info.get("CgroupVersion") == "2":
+            with suppress(RuntimeDriverError):  # the container has started, and `container_stats` tries again
+                attrs = await self._inventory.inspect(container_id)
+                await asyncio.to_thread(self._oom_groups.apply, [attrs] if attrs else [])
 
     async def update_container_resources(self, container_id: str, resources: ContainerResources) -> None:
         """Change a container's limits."""
@@ -396,8 +402,11 @@ class DockerDriver:
         return int(attrs["State"].get("ExitCode") or 0) if attrs else 137
 
     async def container_stats(self) -> Sequence[ContainerStats]:
-        """Measure every running container."""
-        return await self._stats.read(await self._inventory.containers())
+        """Measure every running container, and restore its `memory.oom.group`."""
+        containers = await self._inventory.containers()
+        if self._info.get("CgroupVersion") == "2":
+            await asyncio.to_thread(self._oom_groups.apply, containers)
+        return await self._stats.read(containers)
 
     async def pull_image(self, image: str, auth: RegistryAuth | None = None) -> str:
         """Pull from the image's registry."""

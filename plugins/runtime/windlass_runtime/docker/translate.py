@@ -31,7 +31,8 @@ SHARED_PID = "windlass.dev/shared-pid"
 USER, GROUPS = "windlass.dev/user", "windlass.dev/groups"
 """The numeric IDs of a container's process. Docker resolves them at each start, and does not report them."""
 IMAGE_REF = "windlass.dev/image-ref"
-OURS = (TYPE, SANDBOX_ID, NAME, ATTEMPT, SHARED_PID, USER, GROUPS, IMAGE_REF)
+OOM_GROUP = "windlass.dev/oom-group"
+OURS = (TYPE, SANDBOX_ID, NAME, ATTEMPT, SHARED_PID, USER, GROUPS, IMAGE_REF, OOM_GROUP)
 
 CPU_PERIOD_MICROS = 100_000
 MIN_CPU_QUOTA = 1_000
@@ -143,12 +144,15 @@ def placement_in(attrs: Mapping[str, Any], place: Place) -> Place:
     )
 
 
-def _mount(mount: Mount) -> dict[str, Any]:
+def _mount(mount: Mount, config: ContainerConfig) -> dict[str, Any]:
     # Private is Docker's default, except for sources that contain its data directory. There it uses rslave and rejects private.
     options: dict[str, Any] = {} if mount.propagation == "private" else {"Propagation": mount.propagation}
     if mount.recursive_readonly:
         # Docker makes submounts read-only if the kernel supports that. This option makes it fail otherwise.
         options["ReadOnlyForceRecursive"] = True
+    elif mount.readonly and not config.allows_readonly_submounts:
+        # Recursion is the default since Docker 25. An older daemon ignores the option.
+        options["ReadOnlyNonRecursive"] = True
     return {
         "Type": "bind",
         "Source": mount.host_path,
@@ -202,7 +206,7 @@ def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
         "Privileged": config.privileged,
         "ReadonlyRootfs": config.readonly_rootfs,
         **capability_options(config, place.withheld),
-        "Mounts": [_mount(mount) for mount in visible.values()],
+        "Mounts": [_mount(mount, config) for mount in visible.values()],
         "CgroupParent": place.cgroup_parent,
         "SecurityOpt": security_options(config, place.seccomp),
         **DAEMON_OVERRIDES,
@@ -279,6 +283,8 @@ def container_body(config: ContainerConfig, place: Place) -> dict[str, Any]:
         ATTEMPT: str(config.attempt),
         NODE: place.node_name,
     }
+    if config.oom_group:
+        labels[OOM_GROUP] = "true"
     body: dict[str, Any] = {
         "Image": config.image,
         "Env": [f"{key}={value}" for key, value in config.env.items()],

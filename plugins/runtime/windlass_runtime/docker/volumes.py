@@ -41,7 +41,9 @@ async def mount_as_volumes(engine: DockerEngine, mounts: list[dict[str, Any]]) -
     roots = {point.path: point.root for point in await asyncio.to_thread(mount_points, containing="/_data ")}
     for mount in mounts if roots else ():
         root = roots.get(await asyncio.to_thread(os.path.realpath, mount["Source"]))
-        if root is None or mount["BindOptions"] or not (name := PurePath(root).parent.name):
+        name = PurePath(root).parent.name if root else ""
+        # The agent's bind mount of a volume has no submounts, so their mode does not matter.
+        if not name or mount["BindOptions"].keys() - {"ReadOnlyNonRecursive"}:
             continue
         with suppress(NotFound, OSError):
             volume = await engine.request("GET", f"/volumes/{quote(name)}")

@@ -171,6 +171,8 @@ def _create_v2(group: str, resources: Mapping[str, int], devices: Sequence[str] 
         directory = _make_tree(directory / part)
     _require(values, available, hint)
     _write_values(directory, {file: value for file, value in values.items() if file.partition(".")[0] in available})
+    if resources.get("oom_group") and "memory" in available:
+        _write_values(directory, {"memory.oom.group": "1"})
     if devices is not None:
         device_filter.confine(directory, [*DEVICES, *devices])
 

@@ -110,6 +110,8 @@ def _image_volumes(config: ContainerConfig, defaults: Mapping[str, Any]) -> list
 def _limits(config: ContainerConfig, settings: Settings) -> dict[str, int]:
     limits = asdict(config.resources)
     limits["pids_limit"] = limits["pids_limit"] or settings.pids_limit
+    if config.oom_group:
+        limits["oom_group"] = 1
     return limits
 
 

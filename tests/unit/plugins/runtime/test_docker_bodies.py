@@ -181,3 +181,16 @@ def test_pod_limits_are_written_and_removed(tmp_path):
 def test_a_sandbox_stops_with_its_containers_unless_that_kills_them(is_shared, signal):
     config = SandboxConfig("p", "d", "u", share_process_namespace=is_shared)
     assert translate.sandbox_body(config, Place("n", 0)).get("StopSignal") == signal
+
+
+@pytest.mark.parametrize(
+    ("mount", "is_allowed", "options"),
+    [
+        (Mount("/a", "/b"), False, {}),
+        (Mount("/a", "/b", readonly=True), False, {"ReadOnlyNonRecursive": True}),
+        (Mount("/a", "/b", readonly=True), True, {}),
+        (Mount("/a", "/b", readonly=True, recursive_readonly=True), False, {"ReadOnlyForceRecursive": True}),
+    ],
+)
+def test_a_read_only_mount_is_recursive_only_on_request(mount, is_allowed, options):
+    assert host(mounts=[mount], allows_readonly_submounts=is_allowed)["Mounts"][0]["BindOptions"] == options

@@ -296,6 +296,7 @@ def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
         max_pids=config.pod_max_pids,
         cgroup_root=f"{config.cgroup_root}/kubepods".lstrip("/"),
         apparmor=read_or_empty("/sys/module/apparmor/parameters/enabled").startswith("Y"),
+        selinux=Path("/sys/fs/selinux/enforce").exists(),
         log_root=Path(logs).absolute() if logs else None,
         oom_group=has_memory_v2 and not config.single_process_oom_kill,
     )

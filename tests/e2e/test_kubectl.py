@@ -333,9 +333,9 @@ def test_strict_validation_names_the_field(kubectl, manifest):
 
 def test_a_field_that_nothing_obeys_yet_is_named(hollow_cluster, namespace, manifest):
     result = hollow_cluster.run(
-        "kubectl", "-n", namespace, "apply", "-f", manifest(securityContext={"seLinuxOptions": {"user": "u"}})
+        "kubectl", "-n", namespace, "apply", "-f", manifest(securityContext={"windowsOptions": {"runAsUserName": "u"}})
     )
-    assert "seLinuxOptions" in result.stderr
+    assert "windowsOptions" in result.stderr
     assert "Warning" in result.stderr
 
 

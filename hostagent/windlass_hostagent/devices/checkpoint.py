@@ -80,6 +80,10 @@ class Checkpoint:
 
 def _details(assignment: Assignment) -> dict[str, Any]:
     allocations = {name: asdict(allocation) for name, allocation in assignment.allocations.items()}
+    for allocation in allocations.values():
+        for mount in allocation["mounts"]:
+            if not mount["selinux_relabel"]:
+                del mount["selinux_relabel"]  # after a rollback, 0.4.0 would reject the key
     return {"driver": assignment.driver, "allocations": allocations, "share": assignment.share}
 
 

@@ -30,3 +30,4 @@ class PodOptions:
     log_root: Path | None = None
     complete_jobs: bool = False
     oom_group: bool = False
+    selinux: bool = False

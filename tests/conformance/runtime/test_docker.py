@@ -83,6 +83,27 @@ class TestDocker(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
             assert await self.read_all(stream) == {"stdout": b"\xffinput", "stderr": b"error\n"}
             await stream.close()
 
+    async def test_a_submount_of_a_read_only_mount_stays_writable(self, driver, tmp_path):
+        below = tmp_path / "below"
+        below.mkdir()
+        mounts.mount_tmpfs(str(below))
+        try:
+            script = "for file in /data/file /data/below/file; do busybox touch $file 2>/dev/null; echo $?; done"
+            text = await self.printed(driver, script, mounts=[Mount(str(tmp_path), "/data", readonly=True)])
+        finally:
+            mounts.unmount(str(below))
+        assert text.split() == ["1", "0"]
+
+    async def test_the_daemon_receives_the_selinux_labels(self, driver, dockerd, tmp_path):
+        driver._features = replace(driver._features, selinux=True)
+        wanted = [Mount(str(tmp_path), f"/mnt-{mode}", selinux_relabel=mode) for mode in ("", "private", "shared")]
+        async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+            config = self.container(mounts=wanted, selinux_options={"level": "s0:c1,c2"})
+            [attrs] = json.loads(dockerd.docker("inspect", await self.run(driver, sandbox_id, config)))
+        modes = {mount["Destination"]: mount["Mode"] for mount in attrs["Mounts"]}
+        assert modes == {"/mnt-": "", "/mnt-private": "rw,Z", "/mnt-shared": "rw,z"}
+        assert "label=level:s0:c1,c2" in attrs["HostConfig"]["SecurityOpt"]
+
     async def test_a_bound_docker_volume_is_in_use_and_outlasts_its_container(self, driver, dockerd, tmp_path):
         name = dockerd.docker("volume", "create").strip()  # anonymous, like those that are removed with a container
         directory = Path(dockerd.docker("volume", "inspect", "--format={{.Mountpoint}}", name).strip())

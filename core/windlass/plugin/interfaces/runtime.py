@@ -59,6 +59,7 @@ class SandboxConfig:
     - `resources`: the limits of that cgroup, which apply to all containers together.
     - `privileged`: one of the pod's containers is privileged.
     - `first_host_id`: if it is not 0, the pod has a user namespace, whose user and group 0 have this ID on the node.
+    - `selinux_options`: those of `user`, `role`, `type` and `level` that the pod sets in its SELinux label.
     """
 
     name: str
@@ -79,6 +80,7 @@ class SandboxConfig:
     resources: ContainerResources = field(default_factory=ContainerResources)
     privileged: bool = False
     first_host_id: int = 0
+    selinux_options: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +105,9 @@ class Mount:
 
     With `recursive_readonly`, the mounts below the source are read-only too. With `fill_from_image`, a source that
     is an empty directory first gets the image's files at `container_path`, with their owners and modes.
+
+    A runtime that uses SELinux obeys `selinux_relabel`: `private` gives the source the container's label, and `shared`
+    one that all containers may use. If it is empty, the source's label must not change.
     """
 
     host_path: str
@@ -111,6 +116,7 @@ class Mount:
     propagation: str = "private"
     recursive_readonly: bool = False
     fill_from_image: bool = False
+    selinux_relabel: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,6 +146,7 @@ class ContainerConfig:
     - `annotations`: the pod's. `device_annotations` are those of device drivers, for the OCI runtime.
     - `oom_group`: set `memory.oom.group`, so that an OOM kill stops all processes. It is true only on cgroup v2.
     - `allows_readonly_submounts`: a runtime that makes all read-only mounts recursive by default, as Docker does, may do so.
+    - `selinux_options`: as for the sandbox. If it is empty, the container has the sandbox's label.
     """
 
     name: str
@@ -177,6 +184,7 @@ class ContainerConfig:
     ulimits: Mapping[str, tuple[int, int]] = field(default_factory=dict)
     oom_group: bool = False
     allows_readonly_submounts: bool = False
+    selinux_options: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,6 +31,8 @@ class RuntimeFeatures:
       this feature, a pod starts with a warning.
     - `cdi_tmpfs`: `CdiEdits.tmpfs`.
     - `oci_runtimes`: the names or programs of the installed OCI runtimes by handler, if they are known.
+    - `selinux`: `selinux_options` and `Mount.selinux_relabel`. Without this feature, a pod that has such options starts
+      with a warning on a node with SELinux.
     """
 
     user_namespaces: bool = False
@@ -43,6 +45,7 @@ class RuntimeFeatures:
     ulimits: bool = False
     cdi_tmpfs: bool = False
     oci_runtimes: Mapping[str, str] = field(default_factory=dict, hash=False)
+    selinux: bool = False
 
 
 @runtime_checkable

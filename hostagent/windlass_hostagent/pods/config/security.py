@@ -1,8 +1,8 @@
 """Merges the security contexts of a pod and its container, as the kubelet does. Pure."""
 
 import re
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -38,6 +38,7 @@ class ContainerSecurity:
     apparmor_profile: str = ""
     unmasked_proc: bool = False
     strict_groups: bool = False
+    selinux_options: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,6 +131,11 @@ def apparmor_of(context: ObjView) -> str:
     return {"RuntimeDefault": RUNTIME_DEFAULT, "Unconfined": UNCONFINED}.get(str(profile.get("type")), "")
 
 
+def selinux_of(context: ObjView) -> dict[str, str]:
+    """Return the parts of the SELinux label that a security context sets."""
+    return {key: value for key, value in (context.get("seLinuxOptions") or {}).items() if value}
+
+
 def container_security(
     pod: ObjView, container: ObjView, image_user: str = "", defaults: SecurityDefaults | None = None
 ) -> ContainerSecurity:
@@ -154,6 +160,7 @@ def container_security(
         apparmor_profile=apparmor_of(context),
         unmasked_proc=context.get("procMount") == "Unmasked",
         strict_groups=has_strict_groups(pod),
+        selinux_options=selinux_of(context),
     )
 
 

@@ -23,6 +23,7 @@ from windlass_hostagent.pods.steps.devices import guarded_env, with_cdi_devices,
 from windlass_hostagent.pods.steps.images import ensure_image
 from windlass_hostagent.pods.steps.node_files import node_files
 from windlass_hostagent.pods.steps.sandbox import pod_labels, runtime_handler_of
+from windlass_hostagent.pods.steps.selinux import report_ignored_options
 from windlass_hostagent.pods.steps.termination import pod_grace
 from windlass_hostagent.pods.steps.termination_message import prepare_message_log
 from windlass_hostagent.pods.steps.ulimits import with_ulimits
@@ -165,6 +166,7 @@ async def create_container(
             config = replace(config, devices=devices)
         config = await with_cdi_devices(context, pod, config, given, image_user)
         config = await with_ulimits(context, pod, config)
+        await report_ignored_options(context, pod, config)
         if log_path := context.log_files.prepare(pod, name, start.attempt):
             config = replace(config, log_path=log_path)
         container_id = await shielded(context.runtime.create_container(sandbox_id, config))

@@ -73,7 +73,7 @@ def node_files(context: AgentContext, pod: Obj, container: Obj, ips: Sequence[st
         if not _is_current(path, texts[name]):
             path.write_text(texts[name], encoding="utf-8")
             path.chmod(0o644)
-        mounts.append(Mount(str(path), mount_path, readonly=readonly and name != HOSTS))
+        mounts.append(Mount(str(path), mount_path, readonly=readonly and name != HOSTS, selinux_relabel="private"))
     return mounts
 
 

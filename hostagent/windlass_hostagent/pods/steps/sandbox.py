@@ -10,6 +10,7 @@ from windlass.plugin.interfaces.runtime import EarlyAttaching, SandboxConfig, Sa
 from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.pods.config.hostname import HostnameError, kernel_name
 from windlass_hostagent.pods.config.resources import cgroup_parent, pod_resources
+from windlass_hostagent.pods.config.security import selinux_of
 from windlass_hostagent.pods.config.sysctls import sysctls_of
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_NODE, LABEL_UID
@@ -54,6 +55,7 @@ def sandbox_config(
         host_ipc=bool(spec.get("hostIPC")),
         share_process_namespace=bool(spec.get("shareProcessNamespace")),
         sysctls=sysctls_of(pod),
+        selinux_options=selinux_of(spec.get("securityContext") or {}),
         runtime_handler=runtime_handler,
         cgroup_parent=cgroup_parent(pod, options.cgroup_root),
         resources=pod_resources(pod, options.max_pids),

@@ -49,7 +49,8 @@ def prepare_message_log(context: AgentContext, pod: Obj, container: Obj, attempt
         os.fchmod(descriptor, 0o666)
     finally:
         os.close(descriptor)
-    return [Mount(path, posixpath.join("/", container.get("terminationMessagePath") or DEFAULT_PATH))]
+    target = posixpath.join("/", container.get("terminationMessagePath") or DEFAULT_PATH)
+    return [Mount(path, target, selinux_relabel="private")]
 
 
 def _read_file(path: Path) -> bytes:

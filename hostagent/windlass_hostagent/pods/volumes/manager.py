@@ -24,6 +24,7 @@ from windlass_hostagent.pods.volumes.attachments import NodeAttachments
 from windlass_hostagent.pods.volumes.claims import ClaimError, check_claim, check_node, check_volume
 from windlass_hostagent.pods.volumes.objects import WatchedObjects
 from windlass_hostagent.pods.volumes.records import PodVolume, PodVolumes
+from windlass_hostagent.pods.volumes.selinux import relabel_mode
 from windlass_hostagent.pods.volumes.subpaths import bind_subpath
 from windlass_hostagent.pods.volumes.tokens import PodTokens
 from windlass_hostagent.pods.volumes.translate import (
@@ -131,7 +132,8 @@ class VolumeManager:
         for volume, path in nested_mount_points(pod, plan):
             self._create_mount_point(volume, path)
         for index, planned in enumerate(plan):
-            mount = planned.mount
+            mode = await relabel_mode(pod, entry.volumes[planned.volume], planned.mount.host_path)
+            mount = replace(planned.mount, selinux_relabel=mode)
             if planned.subpath:
                 where = (
                     self._pod_dir(pod["metadata"]["uid"]) / SUBPATHS / planned.volume / container["name"] / str(index)
@@ -322,6 +324,7 @@ class VolumeManager:
         claim = claim_of(pod, volume.spec)
         persistent_volume, staging = await self._stage_claim(pod, volume, claim, fetch) if claim else (None, "")
         volume.is_provisioned = persistent_volume is not None and PROVISIONED_BY in annotations_of(persistent_volume)
+        volume.backing = persistent_volume["spec"] if persistent_volume else volume.spec
         if volume.driver is None:
             raise VolumeDriverError(
                 f"no volume plugin matched: no driver on this node supports {volume.source} volumes"

@@ -33,6 +33,8 @@ class PodVolume:
     target: Path
     published: Published | None = None
     is_provisioned: bool = False
+    backing: Obj = field(default_factory=dict)
+    """What describes the storage: the spec of a claim's PersistentVolume, and otherwise `spec`."""
     stale: bool = True
     refresh_at: float | None = None
     retry_at: float = 0.0

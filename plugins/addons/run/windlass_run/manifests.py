@@ -190,7 +190,15 @@ def _pod(name: str, package: Package, command: Sequence[str], options: Options, 
     )
     spec = _without_empty(spec) | {"automountServiceAccountToken": False, "enableServiceLinks": False}
     accounts = {names.ACCOUNTS: f"root:x:0:0::/root:/bin/sh\nrun:x:{options.user}:{options.user}::{HOME}:/bin/sh\n"}
-    return {"metadata": {"labels": {names.LABEL: name}, "annotations": accounts | share}, "spec": spec}
+    annotations = accounts | share | shared_claims(spec)
+    return {"metadata": {"labels": {names.LABEL: name}, "annotations": annotations}, "spec": spec}
+
+
+def shared_claims(spec: Obj) -> dict[str, str]:
+    """Return the annotation without which, under SELinux, each new pod would lock the others out of a claim."""
+    claims = [volume for volume in spec["volumes"] if volume.keys() & {"persistentVolumeClaim", "ephemeral"}]
+    entries = " ".join(f"{volume['name']}=shared" for volume in claims)
+    return {names.SELINUX_RELABEL: entries} if entries else {}
 
 
 def _without_empty(fields: Obj) -> Obj:

@@ -22,7 +22,7 @@ from windlass.objects import annotations_of
 from windlass_cli.public import run_in_container
 from windlass_run import names, states
 from windlass_run.extraction import Extraction
-from windlass_run.manifests import KEEP_OUTPUT_SECONDS, new_name
+from windlass_run.manifests import KEEP_OUTPUT_SECONDS, new_name, shared_claims
 from windlass_run.programs import Report
 from windlass_run.submission import owned_by
 
@@ -138,7 +138,8 @@ def _reader(scope: Scope, job: Obj, claims: Sequence[str], command: Sequence[str
         "automountServiceAccountToken": False,
     }
     name = new_name(f"fetch-{job['metadata']['name']}")
-    pod = owned_by(job, {"metadata": {"name": name, "namespace": scope.namespace}, "spec": spec})
+    metadata = {"name": name, "namespace": scope.namespace, "annotations": shared_claims(spec)}
+    pod = owned_by(job, {"metadata": metadata, "spec": spec})
     try:
         yield scope.run(lambda client: _start(client, pod, report))
     finally:

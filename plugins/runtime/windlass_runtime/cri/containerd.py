@@ -58,7 +58,9 @@ def program_of(handler: str) -> str:
     return "-".join(["containerd-shim", *handler.split(".")[-2:]]) if is_shim(handler) else handler
 
 
-def daemon(state_dir: Path, run_dir: Path, handlers: Mapping[str, str], registries: RegistrySettings) -> Daemon:
+def daemon(
+    state_dir: Path, run_dir: Path, handlers: Mapping[str, str], registries: RegistrySettings, *, selinux: bool = False
+) -> Daemon:
     """Return a node's containerd. `handlers` are in addition to HANDLERS."""
     socket, config_file = run_dir / "containerd.sock", run_dir / CONFIG_FILE
     bin_dir, conf_dir = state_dir / "cni" / "bin", state_dir / "cni" / "net.d"  # /run is often mounted noexec
@@ -75,6 +77,8 @@ def daemon(state_dir: Path, run_dir: Path, handlers: Mapping[str, str], registri
         "registry": {"config_path": str(run_dir / REGISTRIES)},
         "containerd": {"default_runtime_name": "runc", "runtimes": runtimes},
     }
+    if selinux:
+        cri["enable_selinux"] = True
     config = {
         "version": 2,
         "root": str(state_dir / "root"),

@@ -35,7 +35,7 @@ from windlass_hostlib.hostnet.namespaces import entered
 from windlass_hostlib.workers import LogFiles, PodUsage
 from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime import pod_cgroups
-from windlass_runtime.cri import cdi, cni, containerd, messages, translate
+from windlass_runtime.cri import cdi, cni, containerd, messages, selinux, translate
 from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient, CriError
 from windlass_runtime.cri.filling import fill_volumes
 from windlass_runtime.cri.images import Images
@@ -180,7 +180,13 @@ class CriDriver:
         status = await self._client.call("Status", verbose=True)
         is_containerd, installed = self._identity.name == "containerd", containerd.oci_runtimes(status.info)
         return {
-            name: replace(features, cdi=is_containerd, cdi_tmpfs=is_containerd, oci_runtimes=installed)
+            name: replace(
+                features,
+                cdi=is_containerd,
+                cdi_tmpfs=is_containerd,
+                oci_runtimes=installed,
+                selinux=selinux.is_enabled(status.info),
+            )
             for name, features in translate.features_of(status, has_cgroups=self._limits.is_permitted).items()
         }
 
@@ -297,6 +303,7 @@ class CriDriver:
         # containerd joins the directory and the log's path. An ephemeral container may be a pod's first privileged one.
         sandbox = replace(sandbox, log_directory="/", privileged=sandbox.privileged or config.privileged)
         await fill_volumes(self._client, sandbox_id, sandbox, config, self._settings.state_dir)
+        await selinux.share_mounts(self._client, sandbox_id, sandbox, config)
         return {
             "pod_sandbox_id": sandbox_id,
             "config": translate.container_fields(config, sandbox, self._settings.node_name),

@@ -15,11 +15,11 @@ from windlass_runtime import pause
 from windlass_runtime.cri import translate
 from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient
 from windlass_runtime.cri.processes import belongs_to
+from windlass_runtime.cri.scratch import OWNER, scratch_container
+from windlass_runtime.cri.selinux import SHARED_LEVEL
 from windlass_runtime.linux.filling import fill, is_unfilled, opened
 
 PROGRAM = "/.windlass-pause"
-OWNER = "filling"
-"""Takes the place of the node's name in the label, so that the agent does not see the container."""
 
 
 async def fill_volumes(
@@ -32,23 +32,13 @@ async def fill_volumes(
         return
     program = await asyncio.to_thread(_write_program, state_dir)
     helper = ContainerConfig(f"{config.name}.{OWNER}", 0, config.image, [PROGRAM], user=pause.USER, working_dir="/")
-    helper = replace(helper, mounts=[Mount(str(program), PROGRAM, readonly=True)], drop_capabilities=["ALL"])
-    own = {"pod_sandbox_id": sandbox_id, "label_selector": {translate.NODE: OWNER}}
-    for left in (await client.call("ListContainers", filter=own)).containers:
-        await client.call_if_exists("RemoveContainer", CHANGE_SECONDS, id=left.id)
-    created = await client.call(
-        "CreateContainer",
-        CHANGE_SECONDS,
-        pod_sandbox_id=sandbox_id,
-        config=translate.container_fields(helper, sandbox, OWNER),
-        sandbox_config=translate.sandbox_fields(sandbox, OWNER),
-    )
-    try:
-        await client.call("StartContainer", CHANGE_SECONDS, id=created.id)
-        status = await client.call("ContainerStatus", id=created.id, verbose=True)
-        await in_own_thread(_copy, translate.details_of(status).get("pid") or 0, created.id, tuple(empty))
-    finally:
-        await client.call_if_exists("RemoveContainer", CHANGE_SECONDS, id=created.id)
+    program_mount = Mount(str(program), PROGRAM, readonly=True, selinux_relabel="private")
+    helper = replace(helper, mounts=[program_mount], drop_capabilities=["ALL"])
+    helper = replace(helper, selinux_options={"level": SHARED_LEVEL})  # all pods mount the same program
+    async with scratch_container(client, sandbox_id, sandbox, helper) as container_id:
+        await client.call("StartContainer", CHANGE_SECONDS, id=container_id)
+        status = await client.call("ContainerStatus", id=container_id, verbose=True)
+        await in_own_thread(_copy, translate.details_of(status).get("pid") or 0, container_id, tuple(empty))
 
 
 def _write_program(state_dir: Path) -> Path:

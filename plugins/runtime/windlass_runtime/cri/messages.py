@@ -107,6 +107,13 @@ class SecurityProfile(Message):
     localhost_ref = Field(STRING, number=2)
 
 
+class SELinuxOption(Message):
+    user = Field(STRING, number=1)
+    role = Field(STRING, number=2)
+    type = Field(STRING, number=3)
+    level = Field(STRING, number=4)
+
+
 class LinuxContainerResources(Message):
     cpu_period = Field(INT64, number=1)
     cpu_quota = Field(INT64, number=2)
@@ -119,6 +126,7 @@ class LinuxContainerResources(Message):
 
 class LinuxSandboxSecurityContext(Message):
     namespace_options = Field(NamespaceOption, number=1)
+    selinux_options = Field(SELinuxOption, number=2)
     privileged = Field(BOOL, number=6)
     seccomp = Field(SecurityProfile, number=9)
 
@@ -206,6 +214,7 @@ class Mount(Message):
     container_path = Field(STRING, number=1)
     host_path = Field(STRING, number=2)
     readonly = Field(BOOL, number=3)
+    selinux_relabel = Field(BOOL, number=4)
     propagation = Field(INT32, number=5)
     uid_mappings = RepeatedField(IDMapping, number=6)
     gid_mappings = RepeatedField(IDMapping, number=7)
@@ -227,6 +236,7 @@ class LinuxContainerSecurityContext(Message):
     capabilities = Field(Capability, number=1)
     privileged = Field(BOOL, number=2)
     namespace_options = Field(NamespaceOption, number=3)
+    selinux_options = Field(SELinuxOption, number=4)
     run_as_user = Field(Integer, number=5)
     run_as_username = Field(STRING, number=6)
     readonly_rootfs = Field(BOOL, number=7)

@@ -25,6 +25,12 @@ class CriSchema(Schema):
             "default": "none besides `runc`, `crun`, `runsc`, `kata` and `nvidia`",
         },
     )
+    selinux = fields.Boolean(
+        metadata={
+            "description": "`containerd` only. Confine containers with SELinux. The node needs the policy `container-selinux`.",
+            "default": "`false`",
+        },
+    )
     endpoint = fields.String(
         validate=validate.Regexp(r"^unix:///", error="Must be unix:// and an absolute path."),
         metadata={

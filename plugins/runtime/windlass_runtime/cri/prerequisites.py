@@ -34,7 +34,13 @@ def endpoint_of(settings: Mapping[str, Any]) -> str:
 def of_containerd(context: PrerequisitesContext) -> Prerequisites:
     """Return the prerequisites of a node with its own containerd."""
     registries = RegistrySettings.from_config(context, os.environ)
-    daemon = containerd.daemon(context.state_dir, context.run_dir, context.config.get("handlers", {}), registries)
+    daemon = containerd.daemon(
+        context.state_dir,
+        context.run_dir,
+        context.config.get("handlers", {}),
+        registries,
+        selinux=context.config.get("selinux", False),
+    )
     return Prerequisites(partial(_check_containerd, context, registries), daemon=daemon)
 
 

@@ -116,6 +116,7 @@ def sandbox_fields(config: SandboxConfig, node_name: str) -> Fields:
             ),  # the size of a virtual machine, for a handler that starts one
             "security_context": {
                 "namespace_options": _namespaces(config),
+                "selinux_options": dict(config.selinux_options) or None,
                 "privileged": config.privileged,
                 "seccomp": _profile("runtime/default" if is_visible else "unconfined"),
             },
@@ -168,6 +169,7 @@ def _security_context(config: ContainerConfig, sandbox: SandboxConfig) -> Fields
         "readonly_paths": () if config.unmasked_proc else rootfs.READONLY,
         "seccomp": _profile(config.seccomp_profile),
         "apparmor": _profile(config.apparmor_profile),
+        "selinux_options": dict(config.selinux_options) or None,
         "namespace_options": _namespaces(sandbox, config.target_container_id),
     }
 
@@ -190,6 +192,7 @@ def container_fields(config: ContainerConfig, sandbox: SandboxConfig, node_name:
                 "container_path": mount.container_path,
                 "readonly": mount.readonly,
                 "recursive_read_only": mount.recursive_readonly,
+                "selinux_relabel": mount.selinux_relabel == "private",  # `selinux.py` labels the shared ones
                 "propagation": _PROPAGATIONS[mount.propagation],
                 "uid_mappings": _id_mappings(sandbox),
                 "gid_mappings": _id_mappings(sandbox),

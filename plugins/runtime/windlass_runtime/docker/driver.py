@@ -35,7 +35,7 @@ from windlass.plugin.interfaces.runtime import (
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_hostlib.workers import LogFiles, PodUsage
 from windlass_runtime import pod_cgroups
-from windlass_runtime.docker import cdi, mount_check, signals, translate
+from windlass_runtime.docker import cdi, mount_check, selinux, signals, translate
 from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, DockerApiError, DockerEngine, NotFound
 from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
@@ -267,6 +267,8 @@ class DockerDriver:
         await fill_volumes(self._scratch, config)
         body = translate.container_body(await self._users.resolve(config), place)
         await mount_as_volumes(self._engine, body["HostConfig"]["Mounts"])
+        if self._features.selinux:
+            body["HostConfig"] = selinux.with_labelled_mounts(body["HostConfig"], config)
         async with self._slots.take():
             try:
                 container_id = await self._create(name, body, "CreateContainerError")

@@ -18,7 +18,7 @@ from windlass.plugin.interfaces.runtime import (
 )
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_runtime import pause
-from windlass_runtime.docker import cdi
+from windlass_runtime.docker import cdi, selinux
 from windlass_runtime.linux import capabilities, rootfs
 from windlass_runtime.linux.cgroups import cpu_shares
 
@@ -78,6 +78,7 @@ class Place:
     ulimits: Mapping[str, str] = field(default_factory=dict)
     seccomp: str = ""
     withheld: frozenset[str] = frozenset()
+    selinux_level: str = ""
 
 
 def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
@@ -102,6 +103,7 @@ def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
         # No container can see or trace the sandbox's process, and it runs nothing but pause. Compiling a seccomp filter
         # and masking paths would be a quarter of its start.
         host |= {"SecurityOpt": ["no-new-privileges", "seccomp=unconfined"], "MaskedPaths": [], "ReadonlyPaths": []}
+    host["SecurityOpt"] += selinux.label_options(config.selinux_options)
     if config.sysctls:
         host["Sysctls"] = dict(config.sysctls)
     if config.runtime_handler:
@@ -141,6 +143,7 @@ def placement_in(attrs: Mapping[str, Any], place: Place) -> Place:
         runtime=str(host.get("Runtime") or ""),
         host_ipc=host.get("IpcMode") == "host",
         shared_pid=shared,
+        selinux_level=selinux.level_of(attrs),
     )
 
 
@@ -212,6 +215,7 @@ def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
         **DAEMON_OVERRIDES,
         **limits(config.resources),
     }
+    host["SecurityOpt"] += selinux.label_options(config.selinux_options, place.selinux_level)
     pid_mode = f"container:{config.target_container_id}" if config.target_container_id else place.shared_pid
     if pid_mode:
         host["PidMode"] = pid_mode
@@ -255,6 +259,7 @@ def features_of(info: Mapping[str, Any], *, has_cgroups: bool) -> RuntimeFeature
         freezing=has_cgroups,
         ulimits=True,
         cdi_tmpfs=True,
+        selinux="name=selinux" in (info.get("SecurityOptions") or ()),
         oci_runtimes={"": info.get("DefaultRuntime", ""), **{name: name for name in info.get("Runtimes") or ()}},
     )
 

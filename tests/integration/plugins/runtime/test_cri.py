@@ -251,3 +251,26 @@ def test_doctor_names_the_runtime_at_a_socket(containerd, monkeypatch):
     monkeypatch.setenv(prerequisites.VARIABLE, containerd.endpoint)
     (finding,) = prerequisites.of_socket(PrerequisitesContext.of({"thorough": True})).check()
     assert (finding.level, finding.detail.split()[0]) == (Level.OK, "containerd")
+
+
+async def test_containerd_receives_the_selinux_labels(driver, monkeypatch, tmp_path):
+    assert not (await driver.runtime_features())[""].selinux
+    monkeypatch.setattr("windlass_runtime.cri.selinux.is_enabled", lambda _: True)
+    call = driver._client.call
+    received = []
+
+    async def recording(method, *arguments, **fields):
+        response = await call(method, *arguments, **fields)
+        if method == "CreateContainer":
+            config = json.loads((await call("ContainerStatus", id=response.id, verbose=True)).info["info"])["config"]
+            relabelled = [mount["container_path"] for mount in config["mounts"] if mount.get("selinux_relabel")]
+            received.append((config["linux"]["security_context"]["selinux_options"], relabelled))
+        return response
+
+    monkeypatch.setattr(driver._client, "call", recording)
+    options = {"user": "u", "role": "r", "type": "t", "level": "s0:c1,c2"}
+    mounts = [Mount(str(tmp_path), f"/mnt-{mode}", selinux_relabel=mode) for mode in ("", "private", "shared")]
+    sandbox_id = await driver.run_pod_sandbox(replace(pods.sandbox(), selinux_options=options))
+    await pods.run(driver, sandbox_id, pods.container(mounts=mounts, selinux_options=options))
+    assert received == [({"level": "s0"}, ["/mnt-shared"]), (options, ["/mnt-private"])]
+    assert len((await call("ListContainers", filter={"pod_sandbox_id": sandbox_id})).containers) == 1

@@ -62,7 +62,7 @@ def test_identity_and_devices():
     assert found["MaskedPaths"] == found["ReadonlyPaths"] == []
     assert found["Devices"] == [{"PathOnHost": "/dev/a", "PathInContainer": "/dev/b", "CgroupPermissions": "r"}]
     assert (found["CapAdd"], found["CapDrop"]) == (["NET_ADMIN"], ["ALL"])
-    assert found["Mounts"][0]["BindOptions"] == {"Propagation": "rshared"}
+    assert found["Mounts"][0]["BindOptions"] == {"Propagation": "rshared", "ReadOnlyNonRecursive": True}
 
 
 def test_the_last_mount_at_a_path_wins():

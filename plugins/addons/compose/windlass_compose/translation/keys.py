@@ -74,7 +74,7 @@ KEYS: dict[str, Rule] = {
     "services.group_add": _obeyed("by number"),
     "services.network_mode": _obeyed("`container:` only within the project"),
     "services.runtime": _obeyed("names a RuntimeClass"),
-    "services.security_opt": _obeyed("`no-new-privileges`, `apparmor` and `seccomp=unconfined`"),
+    "services.security_opt": _obeyed("`no-new-privileges`, `apparmor`, `label` and `seccomp=unconfined`"),
     "services.sysctls": OBEYED,
     **_each("services", "pid ipc", _obeyed("`host`, or a service, which then shares its network too")),
     **_each(
@@ -119,9 +119,11 @@ KEYS: dict[str, Rule] = {
     "services.volumes.x-windlass.storage": _obeyed("`node`, `claim`, `copy` or `writable-copy`"),
     "services.volumes.type": _obeyed("`volume`, `bind` or `tmpfs`"),
     **_each(
-        "services.volumes", "bind.propagation bind.create_host_path volume.nocopy volume.subpath tmpfs.size", OBEYED
+        "services.volumes",
+        "bind.propagation bind.selinux bind.create_host_path volume.nocopy volume.subpath tmpfs.size",
+        OBEYED,
     ),
-    **_each("services.volumes", "consistency bind.recursive bind.selinux volume.labels tmpfs.mode", REMOVE),
+    **_each("services.volumes", "consistency bind.recursive volume.labels tmpfs.mode", REMOVE),
     "services.volumes.image": _rejected("copy the files into the service's image"),
     **_each("services.secrets", "source target mode", OBEYED),
     **_each("services.configs", "source target mode", OBEYED),

@@ -6,6 +6,7 @@ import re
 from windlass import Obj
 from windlass_compose.markers import HOST_DEVICES, NAMESPACED_SYSCTLS, USERS
 from windlass_compose.translation.drafts import SHARING, Draft
+from windlass_compose.translation.selinux import add_label_option
 from windlass_kinds.objects.pods import validate_user
 
 SAFE_SYSCTLS = re.compile(
@@ -66,6 +67,8 @@ def _add_option(draft: Draft, context: Obj, option: str) -> None:
             context["appArmorProfile"] = {"type": "Unconfined"}
         case ["apparmor", profile]:
             context["appArmorProfile"] = {"type": "Localhost", "localhostProfile": profile}
+        case ["label", label]:
+            add_label_option(draft, context, label)
         case _:
             draft.warn("security_opt", f"{option} has no effect")
 

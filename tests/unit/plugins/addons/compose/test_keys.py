@@ -76,7 +76,7 @@ services:
       - {type: volume, source: data, target: /data, volume: {nocopy: true}}
       - {type: volume, source: outside, target: /outside, read_only: true, volume: {subpath: a}}
       - {type: volume, source: nfs, target: /nfs}
-      - {type: bind, source: ./own, target: /own, x-windlass: {host_path: true}, bind: {propagation: rslave}}
+      - {type: bind, source: ./own, target: /own, x-windlass: {host_path: true}, bind: {propagation: rslave, selinux: z}}
       - {type: bind, source: ./kept, target: /kept, x-windlass: {storage: writable-copy}}
       - {type: tmpfs, target: /tmp, tmpfs: {size: 1m}}
   backup: {image: "backup:1", volumes_from: ["db:ro"], network_mode: none, scale: 2, restart: always}

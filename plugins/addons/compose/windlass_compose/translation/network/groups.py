@@ -12,6 +12,7 @@ from windlass import Obj
 from windlass_compose.markers import (
     FILL_VOLUMES,
     GUEST_PREFIX,
+    SELINUX_RELABEL,
     SERVICE_LABEL,
     START_AFTER,
     STOP_SIGNAL,
@@ -120,7 +121,7 @@ def _move_volumes(guest: Draft, host: Draft) -> None:
     }
     for mount in guest.container.get("volumeMounts", ()):
         mount["name"] = renamed[mount["name"]]
-    for key in guest.annotations.keys() & {FILL_VOLUMES, UNPACK_VOLUMES}:
+    for key in guest.annotations.keys() & {FILL_VOLUMES, SELINUX_RELABEL, UNPACK_VOLUMES}:
         guest.annotations[key] = re.sub(r"[\w-]+", lambda name: renamed.get(name[0], name[0]), guest.annotations[key])
     if guest.node:
         host.pin(guest.node, "volumes")

@@ -6,6 +6,7 @@ from windlass import Obj
 from windlass_compose.markers import FILES
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.inputs import Contents, Kind, Storage
+from windlass_compose.translation.selinux import request_label
 from windlass_compose.translation.storage.copies import fill_claim, mount_copy
 from windlass_compose.translation.storage.files import NEEDS_CLI, mode_of, mount_value
 from windlass_compose.translation.storage.sources import (
@@ -105,6 +106,7 @@ def _mount_claim(source: Source, storage: Storage) -> None:
 def _mount_host_path(draft: Draft, use: Obj, path: str) -> None:
     read_only = bool(use.get("read_only"))
     mount = draft.mount({"hostPath": {"path": path}}, use["target"], read_only=read_only)
+    request_label(draft, use, mount)
     draft.writes |= not (read_only or is_system_path(path))
     if path.endswith(("docker.sock", "podman.sock")):
         draft.warn("volumes", f"{path} is that of the node, and does not show this project's containers as Compose's")

@@ -9,6 +9,7 @@ from windlass.objects import from_bytes, int_value
 from windlass_compose.markers import FILL_VOLUMES, VOLUME_LABEL
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.names import SUBDOMAIN, digest_of, object_name
+from windlass_compose.translation.selinux import request_label
 
 DEFAULT_SIZE = "1Gi"
 """The default StorageClass reserves this much, but does not limit a volume to it."""
@@ -40,6 +41,8 @@ def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
     options = use.get("volume") or {}
     read_only = bool(use.get("read_only"))
     mount = draft.mount(source, use["target"], read_only=read_only, sub_path=options.get("subpath", ""))
+    if "hostPath" in source or (use.get("bind") or {}).get("selinux") == "Z":  # a claim is shared by default
+        request_label(draft, use, mount)
     draft.writes |= not (read_only or "emptyDir" in source)
     if "persistentVolumeClaim" in source and not options.get("nocopy"):
         filled = {*draft.annotations.get(FILL_VOLUMES, "").split(), mount["name"]}

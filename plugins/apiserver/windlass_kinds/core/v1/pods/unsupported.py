@@ -26,16 +26,9 @@ class IgnoredField(NamedTuple):
 
 POD = tuple(IgnoredField(f"volumes[*].{source}") for source in Volume.wire_fields() if source not in SERVED_VOLUMES)
 
-POD_SECURITY = tuple(
-    IgnoredField(f"securityContext.{field}")
-    for field in (
-        "seLinuxChangePolicy",
-        "seLinuxOptions",
-        "windowsOptions",
-    )
-)
+POD_SECURITY = (IgnoredField("securityContext.windowsOptions"),)
 
-CONTAINER = tuple(IgnoredField(f"securityContext.{field}") for field in ("seLinuxOptions", "windowsOptions"))
+CONTAINER = (IgnoredField("securityContext.windowsOptions"),)
 
 IN_CONTAINERS = tuple(
     IgnoredField(f"{group}[*].{field.path}", field.part, field.harmless)

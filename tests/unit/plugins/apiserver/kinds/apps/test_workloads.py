@@ -147,8 +147,8 @@ def test_an_update_keeps_the_status(workload):
 
 
 def test_fields_that_nothing_obeys_are_warned_of(workload):
-    made = workload.create(spec=with_template(securityContext={"seLinuxOptions": {"level": "s0"}}))
-    assert any("spec.template.spec.securityContext.seLinuxOptions" in text for text in workload.strategy.warnings(made))
+    made = workload.create(spec=with_template(securityContext={"windowsOptions": {"runAsUserName": "u"}}))
+    assert any("spec.template.spec.securityContext.windowsOptions" in text for text in workload.strategy.warnings(made))
 
 
 def test_a_replicaset_of_a_deployment_does_not_repeat_the_warnings(served):

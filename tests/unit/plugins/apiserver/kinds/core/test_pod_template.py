@@ -8,7 +8,7 @@ KIND = KINDS[0]
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 CONTAINERS = [
     {"name": "a", "image": "x:1"},
-    {"name": "b", "image": "y:2", "securityContext": {"seLinuxOptions": {"level": "s0"}}},
+    {"name": "b", "image": "y:2", "securityContext": {"windowsOptions": {"runAsUserName": "u"}}},
 ]
 
 
@@ -28,7 +28,7 @@ def test_columns():
 def test_paths_start_at_the_template():
     found = KIND.strategy.validate(make({"activeDeadlineSeconds": 0}))
     assert [error.field for error in found] == ["template.spec.activeDeadlineSeconds"]
-    assert KIND.strategy.warnings(make())[0].startswith("template.spec.containers[1].securityContext.seLinuxOptions: ")
+    assert KIND.strategy.warnings(make())[0].startswith("template.spec.containers[1].securityContext.windowsOptions: ")
 
 
 def test_templates_may_not_have_ephemeral_containers():

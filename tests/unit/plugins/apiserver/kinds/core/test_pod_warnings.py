@@ -60,15 +60,19 @@ def test_supported_fields_cause_no_warning(make_pod):
     [
         (
             {},
-            {"securityContext": {"seLinuxOptions": {"level": "s0"}}},
-            "spec.containers[0].securityContext.seLinuxOptions",
+            {"securityContext": {"windowsOptions": {"runAsUserName": "u"}}},
+            "spec.containers[0].securityContext.windowsOptions",
             "host agent",
         ),
         ({"volumes": [{"name": "v", "flocker": {"datasetName": "d"}}]}, {}, "spec.volumes[0].flocker", "host agent"),
         (
-            {"initContainers": [{"name": "i", "image": "x", "securityContext": {"seLinuxOptions": {"user": "u"}}}]},
+            {
+                "initContainers": [
+                    {"name": "i", "image": "x", "securityContext": {"windowsOptions": {"runAsUserName": "u"}}}
+                ]
+            },
             {},
-            "spec.initContainers[0].securityContext.seLinuxOptions",
+            "spec.initContainers[0].securityContext.windowsOptions",
             "host agent",
         ),
     ],

@@ -17,7 +17,6 @@ nav:
       - index.md
       - getting_started.md
       - installation.md
-      - distributions.md
       - concepts.md
   - Run applications:
       - web_application.md
@@ -98,6 +97,7 @@ nav:
       - plugin_types.md
       - supporting_names.md
       - compatibility.md
+      - distributions.md
       - limitations.md
       - benchmarks.md
   - Project:

@@ -8,7 +8,6 @@ import pytest
 import yaml
 
 from tests.support.command_line import run_windlass
-from tests.support.pods import pod_manifest
 from tests.support.terminal import CTRL_C, on_terminal
 from tests.unit.plugins.cli.commands.conftest import user  # noqa: F401
 

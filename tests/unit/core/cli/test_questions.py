@@ -3,6 +3,7 @@
 import asyncio
 import os
 import signal
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import Mock
 
@@ -57,3 +58,11 @@ def test_a_script_replies_on_standard_input(command, reply, exit_code):
     result = run_windlass(command(lambda: confirm("Well", details="printed before")), stdin=reply)
     assert result.stderr.startswith("Well [y/N]")
     assert result.exit_code == exit_code
+
+
+def test_closed_input_is_no_consent(command):
+    def work():
+        sys.stdin = None  # as the interpreter sets it after `<&-`
+        confirm("Well")
+
+    assert on_terminal(command(work)).screen == "Aborted!\n"

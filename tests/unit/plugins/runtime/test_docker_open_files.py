@@ -34,3 +34,9 @@ def test_only_the_sandboxs_own_process_counts(tmp_path):
     assert default_ulimits(SANDBOX, tmp_path) == {}
     write_process(tmp_path, "other", 1024, 4096)
     assert default_ulimits(SANDBOX, tmp_path) == {}
+
+
+def test_a_sandbox_may_exit_while_it_is_read(tmp_path):
+    write_process(tmp_path, "abc123", 1024, 4096)
+    (tmp_path / "7/limits").unlink()
+    assert default_ulimits(SANDBOX, tmp_path) == {}

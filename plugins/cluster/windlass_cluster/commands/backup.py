@@ -16,8 +16,8 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.ready import NotReadyError
 from windlass.cli.options import FILE, config_option, data_dir_option
+from windlass.cli.questions import is_interactive, prompt_secret
 from windlass.clock import SystemClock
-from windlass.commands import is_interactive, prompt_secret
 from windlass.errors import BackupError, CorruptStoreError
 from windlass.store import identity
 from windlass.store.backup import transfer

@@ -10,7 +10,7 @@ from windlass.cli.local.output import warn
 from windlass.cli.local.purge import purge_data_dir
 from windlass.cli.options import data_dir_option
 from windlass.cli.overview import compose_advice
-from windlass.commands import confirm, is_interactive
+from windlass.cli.questions import confirm, is_interactive
 from windlass.errors import ConfigError, WindlassError
 from windlass.store.marker import has_used_own_ensemble
 from windlass_cluster.cluster import Cluster

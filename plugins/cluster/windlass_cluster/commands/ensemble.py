@@ -12,7 +12,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.processes.environment import inherit_settings
 from windlass.cli.options import data_dir_option
-from windlass.commands import confirm
+from windlass.cli.questions import confirm
 from windlass.errors import ConfigError, WindlassError
 from windlass_cluster.api import Api, error_message
 from windlass_cluster.cluster import Cluster

@@ -12,8 +12,8 @@ from windlass.auth.pki import CertificateAuthority, certificate_key_hash
 from windlass.cli.connection import kubeconfig_variable
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
+from windlass.cli.questions import confirm, is_interactive
 from windlass.cli.sudo import home_directory
-from windlass.commands import confirm, is_interactive
 from windlass_cluster.commands.ensemble import load_control_plane
 from windlass_cluster.commands.token import with_admin_client
 from windlass_cluster.rotation import api_objects

@@ -58,6 +58,7 @@ class InProcessCluster:
         self._parts: ClusterParts | ChildCluster | None = None
         self._stop: Callable[[], None] = lambda: None
         self._ready: Future[None] = Future()
+        self._failure: BaseException | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
         self._thread = threading.Thread(target=self._run, name="windlass-cluster", daemon=True)
 
@@ -99,8 +100,10 @@ class InProcessCluster:
             tuning = nullcontext() if self.options.out_of_process else seldom_collecting()
             with tuning, asyncio.Runner(loop_factory=new_event_loop) as runner:
                 runner.run(self._serve())
-        except BaseException as error:  # noqa: BLE001 - raised again by `start`
-            if not self._ready.done():
+        except BaseException as error:  # noqa: BLE001 - raised again by `start` or `_running`
+            if self._ready.done():
+                self._failure = error
+            else:
                 self._ready.set_exception(error)
 
     async def _serve(self) -> None:
@@ -149,6 +152,8 @@ class InProcessCluster:
         return asyncio.run_coroutine_threadsafe(call_work(), self._loop).result()
 
     def _running(self) -> ClusterParts | ChildCluster:
+        if self._failure is not None:
+            raise WindlassError(f"the cluster is not running: it failed with {self._failure!r}") from self._failure
         if self._parts is None or not self._thread.is_alive():
             raise WindlassError("the cluster is not running: call start(), or use it as a context manager")
         return self._parts

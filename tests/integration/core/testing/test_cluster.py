@@ -99,36 +99,21 @@ def test_a_kopf_operator(collected, windlass_cluster):
     def make_site(name, **_):
         windlass_cluster.apply(deployment(f"site-{name}", 1))
 
-    stop = asyncio.Event()
+    site = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "blog", "labels": {"site": "yes"}}}
 
     async def operate():
-        ready = asyncio.Event()
+        stop = asyncio.Event()
         operator = asyncio.create_task(
             kopf.operator(
-                registry=registry,
-                namespaces=["default"],
-                standalone=True,
-                stop_flag=stop,
-                ready_flag=ready,
-                settings=quick_settings(),
+                registry=registry, namespaces=["default"], standalone=True, stop_flag=stop, settings=quick_settings()
             )
         )
-        async with asyncio.timeout(60):
-            await ready.wait()
-            await asyncio.to_thread(
-                windlass_cluster.apply,
-                {
-                    "apiVersion": "v1",
-                    "kind": "ConfigMap",
-                    "metadata": {"name": "blog", "labels": {"site": "yes"}},
-                    "data": {},
-                },
-            )
-            await asyncio.to_thread(
-                windlass_cluster.wait_for, "deployments", "site-blog", lambda it: it["status"]["readyReplicas"] == 1
-            )
-        stop.set()
-        await operator
+        try:
+            await asyncio.to_thread(windlass_cluster.apply, site)
+            await asyncio.to_thread(windlass_cluster.wait_for, "deployments", "site-blog", ready(1))
+        finally:
+            stop.set()
+            await operator  # if it has failed, its error explains the timeout
 
     asyncio.run(operate())
 
@@ -323,3 +308,16 @@ def test_pods_of_different_nodes_have_different_addresses(windlass_cluster):
 @pytest.mark.windlass(nodes=1, controllers=(), scheduler=False)
 def test_nodes_are_usable_without_controllers(windlass_cluster):
     assert "taints" not in windlass_cluster.get("nodes", "node1")["spec"]
+
+
+def test_a_failure_after_the_start_is_reported_by_the_next_call(tmp_path, monkeypatch):
+    async def fail(_parts, ready, stop):
+        ready()
+        await stop.wait()
+        raise OSError("a component failed")
+
+    monkeypatch.setattr("windlass.testing.cluster.parts.ClusterParts.run", fail)
+    with InProcessCluster(tmp_path, ClusterOptions(nodes=0)) as cluster:
+        cluster.stop()
+        with pytest.raises(WindlassError, match="a component failed"):
+            cluster.list("pods")

@@ -1,6 +1,6 @@
 """Start a cluster's process by forking, for tests that restart it many times: imports are most of a start's cost.
 
-    python -m tests.support.fork_server DATA_DIR PROCESS MODULE...
+    python -m tests.support.preloading.restarts DATA_DIR PROCESS MODULE...
 
 Imports the modules. Then, for each line of input, a JSON object with environment variables, it runs the process's
 recorded command in a child, updates the record and prints the child's id. It exits at the end of its input.

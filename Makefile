@@ -9,11 +9,19 @@ unexport PYTHONDONTWRITEBYTECODE
 CORES := $(shell getconf _NPROCESSORS_ONLN)
 JOBS ?= $(shell echo $$(( $(CORES) < 8 ? $(CORES) + 1 : 8 )))
 # A fixed order of sets gives the randomized tests the same examples in every run.
-PYTEST := PYTHONHASHSEED=0 $(BIN)/pytest --dist=loadgroup --no-loadscope-reorder --durations=10
-SLOW_TESTS := tests/e2e tests/integration tests/conformance
-FAST_TESTS := $(PYTEST) --numprocesses=$(JOBS) tests/unit tests/meta
+PYTEST := PYTHONHASHSEED=0 $(BIN)/pytest --dist=loadgroup --no-loadscope-reorder --continue-on-collection-errors --durations=10
+PARALLEL_PYTEST := $(PYTEST) --numprocesses=$(JOBS)
+# The tests' clusters and images do not fit into a /tmp that is in memory.
+ifeq ($(TMPDIR)$(shell stat --file-system --format=%T /tmp 2>/dev/null),tmpfs)
+test test-% run-tests: export TMPDIR := /var/tmp
+endif
 
-.PHONY: up down setup check check-style check-types run-tests test test-long test-fast test-integration test-e2e test-apps test-reference test-reference-node test-vm bench docs
+REFERENCE_PARTS := $(addprefix test-reference-,api suites cel compose compose-behaviour nodes csi devices claims)
+PARTS ?= test-repetitions test-upgrades test-apps $(REFERENCE_PARTS) test-vm
+
+.PHONY: up down setup setup-venv setup-long setup-reference check check-style check-lint check-format check-imports check-types
+.PHONY: run-tests test test-long test-release test-fast test-integration test-e2e test-costs test-repetitions test-upgrades
+.PHONY: test-apps test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
 up:
 	@.ci/setup up
 	@$(BIN)/windlass up --allow-unisolated $(if $(STORE),--store '$(STORE)')
@@ -25,72 +33,100 @@ down:
 setup:
 	@.ci/setup test
 
+setup-venv setup-long setup-reference:
+	@.ci/setup $(@:setup-%=%)
+
 check: check-style check-types
 
-check-style: setup
+check-style: check-lint check-format check-imports
+
+check-lint: setup-venv
 	$(BIN)/ruff check .
+
+check-format: setup-venv
 	$(BIN)/ruff format --check .
+
+check-imports: setup-venv
 	PYTHONPATH=tests/extensions $(BIN)/lint-imports
 
-check-types: setup
-	nice $(BIN)/mypy
+check-types: setup-venv
+	$(BIN)/mypy
 
 # The first run compiles the tests, which every worker would otherwise do at the same time.
 run-tests: setup
-	@$(BIN)/pytest --collect-only >/dev/null || true  # the next runs report any error
-	$(FAST_TESTS) -m 'not long'
-	$(PYTEST) --numprocesses=$(JOBS) -m 'not long' $(SLOW_TESTS)
+	@$(BIN)/pytest --collect-only -m quick >/dev/null || true  # the next run reports any error
+	$(PARALLEL_PYTEST) -m quick
 
-# mypy uses only one core, so the tests run beside it.
-test: check-style
-	@$(MAKE) --no-print-directory --jobs=2 --assume-old=setup check-types run-tests
+# The checks use only one core, so the tests run beside them.
+test: setup
+	@$(MAKE) --no-print-directory --keep-going --jobs=2 --assume-old=setup --assume-old=setup-venv run-tests check
 
-test-long: setup
-	$(PYTEST) --numprocesses=$(JOBS) -m long $(SLOW_TESTS) tests/unit tests/meta
+test-long: setup-long
+	$(PARALLEL_PYTEST) -m 'long and not release'
 
-test-fast:
-	@.ci/setup venv
-	$(FAST_TESTS)
+test-release:
+	@.ci/parts $(PARTS)
 
-test-integration: setup
-	$(PYTEST) --numprocesses=$(JOBS) tests/integration tests/conformance
+test-fast: setup-venv
+	$(PARALLEL_PYTEST) tests/unit tests/meta
 
-test-e2e: setup
-	$(PYTEST) --numprocesses=$(JOBS) tests/e2e
+test-integration: setup-long
+	$(PARALLEL_PYTEST) tests/integration tests/conformance
 
-test-apps: setup build/apps/root.tar build/apps/kubespawner/installed build/apps/torch
+test-e2e: setup-long
+	$(PARALLEL_PYTEST) tests/e2e
+
+test-costs: setup-long
+	$(PARALLEL_PYTEST) -p tests.levels.measure tests/unit tests/meta
+
+# Here, each command starts its own interpreter, as it does for users.
+test-repetitions: setup-long
+	WINDLASS_FORK_SERVER=0 $(PARALLEL_PYTEST) -m release $(ARGS)
+
+test-upgrades: setup-long setup-reference
+	$(BIN)/pytest tests/reference/upgrade $(ARGS)
+
+test-apps: setup-long build/apps/root.tar build/apps/kubespawner/installed build/apps/torch
 	@.ci/setup apps
-	$(BIN)/pytest --tb=short --verbosity=1 --maxfail=3 tests/apps $(ARGS)
+	$(BIN)/pytest --tb=short --verbosity=1 tests/apps $(ARGS)
 
-build/apps/root.tar: tests/apps/build-root.sh tests/apps/start-postgres examples/webapp/app/requirements.txt | setup
+build/apps/root.tar: tests/apps/build-root.sh tests/apps/start-postgres examples/webapp/app/requirements.txt | setup-long
 	@mkdir -p $(@D)
 	tests/apps/build-root.sh $(BIN)/python examples/webapp/app/requirements.txt $@
 
-build/apps/kubespawner/installed: tests/apps/kubespawner-requirements.txt | setup
+build/apps/kubespawner/installed: tests/apps/kubespawner-requirements.txt | setup-long
 	$(BIN)/python -m venv $(@D)
 	$(@D)/bin/pip install --quiet --quiet --disable-pip-version-check --requirement $<
 	@touch $@
 
-build/apps/torch: | setup
+build/apps/torch: | setup-long
 	$(BIN)/pip download --quiet --quiet --disable-pip-version-check --only-binary=:all: --dest $@.new torch==2.13.0 numpy
 	@mv $@.new $@
 
 test-reference:
-	@.ci/setup reference
-	$(BIN)/python -m tests.reference $(ARGS)
-	$(if $(ARGS),,$(BIN)/pytest tests/reference)
-	$(if $(ARGS),,$(BIN)/python -m tests.reference.cel)
-	$(if $(ARGS),,$(BIN)/python -m tests.reference.compose)
-	$(if $(ARGS),,$(BIN)/python -m tests.reference.compose_behaviour --side compose --side docker --side process)
-	$(if $(COMPOSE_FOLDERS),$(BIN)/python -m tests.reference.compose $(COMPOSE_FOLDERS))
-	$(if $(ARGS),,$(BIN)/python -m tests.reference.node --node kubernetes --node docker --node containerd --node process)
-	$(if $(ARGS),,$(BIN)/python -m tests.reference.csi)
-	$(if $(ARGS),,$(BIN)/python -m tests.reference.devices)
-	$(if $(ARGS),,$(BIN)/python -m tests.reference.claims --kubernetes)
+	@.ci/parts $(if $(ARGS),test-reference-api,$(REFERENCE_PARTS) test-upgrades)
 
-test-reference-node:
-	@.ci/setup reference
-	$(BIN)/python -m tests.reference.node $(ARGS)
+test-reference-api: setup-reference
+	$(BIN)/python -m tests.reference $(ARGS)
+
+test-reference-suites: setup-long setup-reference
+	$(BIN)/pytest tests/reference --ignore=tests/reference/upgrade $(ARGS)
+
+test-reference-cel test-reference-csi test-reference-devices test-reference-node: setup-reference
+	$(BIN)/python -m tests.reference.$(@:test-reference-%=%) $(ARGS)
+
+test-reference-compose: setup-reference
+	$(BIN)/python -m tests.reference.compose
+	$(if $(COMPOSE_FOLDERS),$(BIN)/python -m tests.reference.compose $(COMPOSE_FOLDERS))
+
+test-reference-compose-behaviour: setup-long setup-reference
+	$(BIN)/python -m tests.reference.compose_behaviour --side compose --side docker --side process
+
+test-reference-nodes: setup-reference
+	$(BIN)/python -m tests.reference.node --node kubernetes --node docker --node containerd --node process
+
+test-reference-claims: setup-reference
+	$(BIN)/python -m tests.reference.claims --kubernetes
 
 test-vm:
 	@.ci/setup vm
@@ -101,8 +137,7 @@ docs:
 	$(BIN)/python -m tests.meta.reference
 	$(BIN)/mkdocs build
 
-bench: setup
-	@.ci/setup reference
+bench: setup-long setup-reference
 	$(BIN)/python bench/run.py
 
 # Keeps the versions that still fit. ARGS=--upgrade or ARGS='--upgrade-package NAME' moves them.

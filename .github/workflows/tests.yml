@@ -16,6 +16,18 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
+  check:
+    name: ruff, mypy and import contracts
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+          cache: pip
+      - run: make --keep-going check PYTHON=python
+
   fast:
     name: fast tests on Python ${{ matrix.python }}
     runs-on: ubuntu-24.04
@@ -33,7 +45,7 @@ jobs:
       - run: make test-fast PYTHON=python
 
   nightly:
-    name: all tests
+    name: quick and long tests
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 90

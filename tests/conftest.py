@@ -1,11 +1,11 @@
-"""What all tests share: the markers for what a machine must have, an isolated network, and the order of the tests."""
+"""What all tests share: the markers for what a machine must have, an isolated network, and the levels and order of the tests."""
 
 import gc
 import os
 import subprocess
 from collections import defaultdict
 from collections.abc import Iterator
-from contextlib import nullcontext
+from contextlib import ExitStack, nullcontext
 from pathlib import Path
 from unittest.mock import patch
 
@@ -18,8 +18,10 @@ from windlass.testing.netns import private_network
 
 pytest.register_assert_rewrite("tests.support")
 
-from tests.support.machine_state import neutral_settings  # noqa: E402 - after its package is registered
-from tests.support.needs import KERNEL, NEEDS, lacks_pidfd, lacks_private_network  # noqa: E402
+from tests import levels  # noqa: E402 - after tests.support is registered
+from tests.support.machine_state import neutral_settings  # noqa: E402
+from tests.support.needs import KERNEL, NEEDS, lacks_for, lacks_pidfd, lacks_private_network  # noqa: E402
+from tests.support.preloading import fork_server  # noqa: E402
 from tests.support.sizes import examples  # noqa: E402
 
 # How long an example takes says how busy the machine is, not whether the code is right.
@@ -56,8 +58,28 @@ def user_settings(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempP
         yield
 
 
+FORK_SERVER = pytest.StashKey[dict[str, str]]()
+
+
 @pytest.fixture(scope="session", autouse=True)
-def isolated_network(user_settings: None) -> Iterator[None]:
+def forked_commands(request: pytest.FixtureRequest, user_settings: None) -> Iterator[None]:
+    """Send `windlass` commands to this worker's fork server, which outlasts the groups of tests."""
+    if _folder(request.session.items[0]) in DOWNLOADING_FOLDERS:
+        yield
+        return
+    config = request.config
+    if FORK_SERVER not in config.stash:
+        stack = ExitStack()
+        config.add_cleanup(stack.close)
+        config.stash[FORK_SERVER] = stack.enter_context(fork_server(os.environ))
+    with pytest.MonkeyPatch.context() as patch:
+        for name, value in config.stash[FORK_SERVER].items():
+            patch.setenv(name, value)
+        yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def isolated_network(forked_commands: None) -> Iterator[None]:
     """If permitted, run the tests in a network namespace of their own, with a link that leads nowhere.
 
     Ports, links and firewall rules then belong to one group of tests, and the machine's own stay untouched.
@@ -120,11 +142,26 @@ def _group(item: pytest.Item) -> str:
     return marker.args[0] if marker else str(item.path)
 
 
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Spare `make test` the import of files that have no quick test."""
+    if config.option.markexpr != "quick" or not collection_path.match("test_*.py"):
+        return None
+    return None if levels.can_have_quick_tests(str(collection_path.relative_to(config.rootpath))) else True
+
+
+def _mark_level(item: pytest.Item) -> None:
+    markers = {marker.name for marker in item.iter_markers()}
+    level = levels.level_of(item.nodeid, markers, markers & NEEDS.keys())
+    item.add_marker(getattr(pytest.mark, level)(derived=True))
+
+
 @pytest.hookimpl(wrapper=True)
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> Iterator[None]:
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Iterator[None]:
     """Keep each group together. Sorts last, after pytest has ordered the tests by their fixtures' parameters."""
     for item in items:
         item.add_marker(pytest.mark.xdist_group(_group(item)))
+        _mark_level(item)
+    config.stash[levels.COLLECTED] = [item.nodeid for item in items]
     result = yield
     order = {name: place for place, name in enumerate(LONGEST_GROUPS)}
     items.sort(key=lambda item: (_rank(item), order.get(_group(item), len(order)), _group(item)))
@@ -152,14 +189,17 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Skip a test that needs what the machine lacks. With CI=true, a missing package is a failure."""
-    for marker, lacks in KERNEL.items():
-        if item.get_closest_marker(marker) is not None and (reason := lacks()):
+    """Skip a test that needs what the machine lacks. With CI=true, a missing privilege or package is a failure."""
+    markers = {marker.name for marker in item.iter_markers()}
+    for marker in sorted(markers & KERNEL.keys()):
+        reason = KERNEL[marker]()
+        if reason:
             pytest.skip(f"{marker}: {reason}")
-    for marker, lacks in NEEDS.items():
-        if item.get_closest_marker(marker) is not None and (reason := lacks()):
-            if os.environ.get("CI") == "true":
-                pytest.fail(f"{marker}: {reason}; CI must not skip", pytrace=False)
+    for marker in sorted(markers & NEEDS.keys()):
+        reason = lacks_for(marker)
+        if reason and os.environ.get("CI") == "true":
+            pytest.fail(f"{marker}: {reason}. With CI=true nothing is skipped; CI=false allows it", pytrace=False)
+        if reason:
             pytest.skip(f"{marker}: {reason}")
 
 

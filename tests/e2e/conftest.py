@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 import tomli_w
 
+from tests import levels
 from tests.support.cluster import Cluster
 from tests.support.containers import RUN, import_busybox
 from windlass.cli.local.datadir import DataDir
@@ -258,5 +259,6 @@ def _cluster_group(item: pytest.Function) -> str:
 
 
 def pytest_itemcollected(item: pytest.Function) -> None:
-    item.add_marker(pytest.mark.kubectl)
+    if not levels.is_listed("quick", item.nodeid):
+        item.add_marker(pytest.mark.kubectl)
     item.add_marker(pytest.mark.xdist_group(_cluster_group(item)))

@@ -20,8 +20,9 @@ def test_every_hook_names_who_uses_it(hook):
     assert re.search(r"(Built-in|Example):\s", getattr(hookspecs, hook).__doc__)
 
 
-@pytest.mark.parametrize("hook", HOOKS)
-def test_hook_is_implemented_by_a_builtin_or_an_example(hook):
+def test_each_hook_is_implemented_by_a_builtin_or_an_example():
     sources = [p for part in ("core", "hostagent", "plugins", "examples") for p in (ROOT / part).rglob("*.py")]
-    pattern = re.compile(rf"@(?:windlass\.)?hookimpl\s+def {hook}\(|^{hook} = hook\(", re.MULTILINE)
-    assert any(pattern.search(path.read_text()) for path in sources)
+    text = "\n".join(path.read_text() for path in sources)
+    decorated = re.findall(r"@(?:windlass\.)?hookimpl\s+def (\w+)\(", text)
+    assigned = re.findall(r"\n(\w+) = hook\(", text)
+    assert set(HOOKS) - {*decorated, *assigned} == set()

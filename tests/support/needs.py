@@ -136,6 +136,12 @@ NEEDS: dict[str, Callable[[], str]] = {
 """What a package brings to a machine, by marker."""
 
 
+def lacks_for(marker: str) -> str:
+    """Name missing privileges first, because installing the marker's package would not help."""
+    privileges = lacks_root() if marker in PRIVILEGED_MARKERS else ""
+    return privileges or NEEDS[marker]()
+
+
 def _lacks_loop() -> str:
     return lacks_root() or ("" if Path("/dev/loop-control").exists() else "the kernel has no loop devices here")
 
@@ -152,7 +158,6 @@ def lacks_pidfd() -> str:
 
 
 KERNEL: dict[str, Callable[[], str]] = {
-    **dict.fromkeys(PRIVILEGED_MARKERS, lacks_root),
     "loop": _lacks_loop,
     "nfs": _lacks_nfs,
     "pidfd": lacks_pidfd,

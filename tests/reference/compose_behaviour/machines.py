@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.reference.compose.verdicts import PREFIX
-from tests.reference.compose_behaviour import images, preloaded
+from tests.reference.compose_behaviour import images
 from tests.support.cluster import SHORT_LIVED_GO, Cluster
+from tests.support.preloading import fork_server
 from tests.support.processes import kill
 from tests.support.registries import DockerRegistry, docker_registry
-from tests.support.repository import ROOT
 from tests.support.saved_images import docker_archive
 from windlass.testing.dockerd import PrivateDockerd
 from windlass.testing.netns import private_network
@@ -106,21 +106,18 @@ def _docker_compose():
 @contextmanager
 def _windlass(machine):
     """Run a cluster, and yield the command line of `windlass compose`."""
-    socket = str(machine.root / "commands.sock")
-    server = [sys.executable, "-m", preloaded.__name__, socket]
-    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     (config := machine.root / "windlass.toml").write_text("[hostagent]\nmax_pods = 250\n")
     options = {"runtime": machine.side, "extra": ["--config", str(config)]}
     machine.cluster = Cluster(machine.root / "data", 6443, machine.environment, **options)
     try:
-        with subprocess.Popen(server, cwd=ROOT, env=machine.environment, **pipes) as process:
+        with fork_server(machine.environment) as variables:
+            machine.environment.update(variables)
             machine.cluster.up()
             if machine.side == PROCESS:
                 archive = machine.root / "busybox.tar"
                 archive.write_bytes(docker_archive(images.image(images.BUSYBOX, {})))
                 machine.cluster.windlass("images", "import", str(archive))
             machine.cluster.wait_untainted()
-            assert process.stdout.readline()
-            yield [sys.executable, "-IS", preloaded.__file__, socket, "compose"]
+            yield [sys.executable, "-P", "-m", "windlass.cli", "compose"]
     finally:
         machine.cluster.down("--purge")

@@ -10,6 +10,7 @@ import importlib
 import marshal
 import os
 import pkgutil
+import resource
 import select
 import signal
 import socket
@@ -74,6 +75,7 @@ def monitor(connection, state):
     streams = descriptors[: len(STREAMS)]
     enter(descriptors[len(STREAMS) :])
     os.chdir(request["directory"])
+    resource.setrlimit(resource.RLIMIT_NOFILE, request["open files"])
     connection.send(ACCEPTED)
     pid = os.fork()
     if pid == 0:

@@ -106,7 +106,14 @@ class Machine:
     @contextmanager
     def agent_starter(self) -> Iterator[Callable[[str], None]]:
         """Yield a function that starts the agent with these failpoints. It does not wait until the agent is ready."""
-        command = [sys.executable, "-m", "tests.support.preloading.restarts", self.data_dir, "hostagent", *AGENT_MODULES]
+        command = [
+            sys.executable,
+            "-m",
+            "tests.support.preloading.restarts",
+            self.data_dir,
+            "hostagent",
+            *AGENT_MODULES,
+        ]
         environment = clean_environment(self.environment)
         with subprocess.Popen(command, stdin=PIPE, stdout=PIPE, text=True, env=environment, cwd=ROOT) as server:
 

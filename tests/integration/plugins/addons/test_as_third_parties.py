@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from tests import levels
 from tests.support.addons import build_wheel, environment_without_addons
 from tests.support.repository import ROOT
 
@@ -70,10 +71,11 @@ def checkout_without_metadata(folder):
     return folder
 
 
-def test_the_named_tests_exist():
+def test_the_named_tests_exist_and_are_quick():
     for test in (test for job in MAIN_JOBS for test in job.values[1]):
         path, name = test.split("::")
         assert f"def {name}(" in (ROOT / path).read_text()
+        assert levels.is_listed("quick", test)
 
 
 @pytest.mark.long

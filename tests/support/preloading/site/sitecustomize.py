@@ -21,7 +21,7 @@ def fixed_state():
         return {
             "prefix": sys.prefix,
             "privileges": [line for line in status if line.startswith(PRIVILEGES)],
-            "limits": limits.read(),
+            "limits": [line for line in limits if not line.startswith(b"Max open files")],
             "user namespace": os.readlink("/proc/self/ns/user"),
             "variables": {name: value for name, value in os.environ.items() if name.startswith(READ_AT_START)},
         }
@@ -46,6 +46,7 @@ def _has_only_plain_streams():
 def _submit(connection, arguments):
     """Return whether the server has started the command."""
     import _socket
+    import resource
 
     umask = os.umask(0)
     os.umask(umask)
@@ -56,6 +57,7 @@ def _submit(connection, arguments):
         "directory": os.getcwd(),
         "variables": dict(os.environ),
         "umask": umask,
+        "open files": resource.getrlimit(resource.RLIMIT_NOFILE),  # a test's cluster raises it
         "ignored": [number for number in FORWARDED_SIGNALS if _signal.getsignal(number) == _signal.SIG_IGN],
     }
     connection.connect(os.environ["TEST_FORK_SERVER"])

@@ -13,6 +13,7 @@ from packaging.tags import platform_tags
 from packaging.utils import canonicalize_name
 
 from windlass.cli.installing import write_placeholder
+from windlass.cli.local.output import warn
 from windlass.errors import PluginError
 from windlass.plugin.hostfs.files import staging_directory
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
@@ -97,8 +98,10 @@ class Resolver:
         problem = Problem([request], environment, {}, (), replaceable=replaceable)
         problem.locked = wheel.locked_libraries()
         if problem.locked:
-            with suppress(PluginError):
+            try:
                 return self._resolve(problem)[0]
+            except PluginError as error:
+                warn(f"the tested library versions cannot be installed, so the newest allowed ones are tried: {error}")
         return self.resolve_all([request], environment, replaceable=replaceable)[0]
 
     def resolve_all(

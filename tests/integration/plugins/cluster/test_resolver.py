@@ -156,7 +156,7 @@ def test_replaceable_libraries_change_only_if_necessary(resolver, index, tmp_pat
 
 @pytest.mark.long
 @pytest.mark.parametrize(("locked", "chosen"), [("9", "9"), ("9.5", "10")], ids=["available", "unavailable"])
-def test_new_and_replaced_libraries_get_their_locked_versions(resolver, index, tmp_path, locked, chosen):
+def test_new_and_replaced_libraries_get_their_locked_versions(resolver, index, tmp_path, capsys, locked, chosen):
     for name in ("click", "added", "yarl"):
         write_wheel(index, name, "9")
         write_wheel(index, name, "10")
@@ -167,6 +167,7 @@ def test_new_and_replaced_libraries_get_their_locked_versions(resolver, index, t
         )
     resolution = resolver.resolve(Wheel.read(path), linux(click="8", yarl="1"), replaceable=True)
     assert {wheel.name: wheel.version for wheel in resolution.wheels[1:]} == {"click": chosen, "added": chosen}
+    assert ("the tested library versions cannot be installed" in capsys.readouterr().err) == (chosen != locked)
 
 
 @pytest.mark.long

@@ -193,9 +193,8 @@ def cli() -> None:
 def main(run: Callable[..., Any] = cli.main) -> None:
     """Run the command line. An expected error is reported as one line on stderr, with exit code 1."""
     atexit.register(gc.freeze)  # the interpreter's last collections take a fifth of a short command's time
-    sys.excepthook = filtered_output()(
-        sys.excepthook
-    )  # a traceback quotes users' text, and is printed after this block
+    # A traceback quotes users' text, and is printed after the block below has ended.
+    sys.excepthook = filtered_output()(sys.excepthook)
     with filtered_output():
         try:
             run(prog_name="windlass")

@@ -1,5 +1,6 @@
 """`windlass down`: stop what `up` started and clean up the host, optionally keeping the pods."""
 
+import sys
 from contextlib import suppress
 
 import click
@@ -11,6 +12,7 @@ from windlass.cli.local.purge import purge_data_dir
 from windlass.cli.options import data_dir_option
 from windlass.cli.overview import compose_advice
 from windlass.cli.questions import confirm, is_interactive
+from windlass.cli.terminal import is_terminal
 from windlass.errors import ConfigError, WindlassError
 from windlass.store.marker import has_used_own_ensemble
 from windlass_cluster.cluster import Cluster
@@ -77,10 +79,10 @@ def down(  # noqa: PLR0913 - one per option
     if purge and cluster is not None:
         _announce_loss(data_dir, yes=yes)
     elif cluster is not None and not (keep_pods or yes) and (advice := compose_advice("down")):
-        warning = f"this stops every project on the machine; {advice}"
-        warn(warning)
-        if is_interactive():
-            confirm("Stop the cluster?", details=warning)
+        warn(f"this stops every project on the machine; {advice}")
+        # No data is lost, so a script that captures the output is not held up.
+        if is_interactive() and is_terminal(sys.stderr):
+            confirm("Stop the cluster?")
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)
     if keep_pods:

@@ -109,6 +109,7 @@ def test_down_asks_in_the_directory_of_a_compose_project(data_dir, tmp_path, mon
     assert declined.screen.endswith(f"`windlass compose down`\n{question}n\nAborted!\n")
     assert "Windlass is down" in on_terminal(line, (question, "y\n")).screen
     assert "Windlass is down" in on_terminal(f"{line} --yes").screen
+    assert "Windlass is down" in on_terminal(line, redirect=("stderr",)).screen
     assert "Windlass is down" in run_windlass(line).stdout
 
 

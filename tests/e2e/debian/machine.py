@@ -26,7 +26,17 @@ HERE = Path(__file__).parent
 SUITE = "trixie"
 PYTHON = "3.13"
 CLONE = "root/windlass"
-SOURCES = ("core", "hostagent", "plugins", "examples", "pyproject.toml", "setup.py", "README.md", "LICENSE")
+SOURCES = (
+    "core",
+    "hostagent",
+    "plugins",
+    "examples",
+    "pyproject.toml",
+    "setup.py",
+    "constraints.txt",
+    "README.md",
+    "LICENSE",
+)
 TMP_BYTES = 1 << 20
 COMMAND_SECONDS = 400
 LIMITED = ("prlimit", "--nofile=1024:")

@@ -50,7 +50,7 @@ def parse_arguments():
     add("--sample", type=int, default=1, metavar="N", help="run one case in N")
     add("--full", action="store_true", help="also run the cases that are only sampled by default")
     add("--known", action="store_true", help="print the documented differences too")
-    add("--record", action="store_true", help="update the verdicts that `make test` checks")
+    add("--record", action="store_true", help="update the verdicts that CI checks")
     add("--kubeconfig", help="use this reference instead of starting one")
     cache = os.environ.get("WINDLASS_REFERENCE_CACHE", "build/reference/answers.sqlite")
     add(

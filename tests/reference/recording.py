@@ -1,4 +1,4 @@
-"""A sample of the reference's verdicts, kept in the repository so that `make test` can check them without the reference.
+"""A sample of the reference's verdicts, kept in the repository so that CI can check them without the reference.
 
 `--record` keeps the cases that are recorded already. It adds one case of each kind and category, the examples of the
 seeds, and one case of each difference that the run finds: record before a fix, and the fault has a test.

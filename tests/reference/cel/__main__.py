@@ -13,7 +13,7 @@ from tests.reference.cel.verdicts import differences, without_remark
 
 def _arguments():
     parser = argparse.ArgumentParser(prog="python -m tests.reference.cel", description=__doc__)
-    parser.add_argument("--record", action="store_true", help="update the recording, which `make test` checks")
+    parser.add_argument("--record", action="store_true", help="update the recording, which CI checks")
     parser.add_argument("--new", action="store_true", help="run only the expressions that are not recorded")
     parser.add_argument("--kubeconfig", help="use this server instead of starting one")
     return parser.parse_args()

@@ -1,4 +1,4 @@
-"""The reference's verdicts on the project's own cases, so that `make test` can check them without the reference."""
+"""The reference's verdicts on the project's own cases, so that CI can check them without the reference."""
 
 import hashlib
 import lzma

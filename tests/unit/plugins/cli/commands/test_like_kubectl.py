@@ -144,7 +144,7 @@ create secret generic s --dry-run=client
 
 
 def cases(common, more):
-    """Return the lines as parameters. `make test` runs one for each option."""
+    """Return the lines as parameters. CI runs one for each option."""
     slow = [pytest.param(line, marks=pytest.mark.long) for line in more.strip().splitlines()]
     return [*common.strip().splitlines(), *slow]
 

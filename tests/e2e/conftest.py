@@ -240,7 +240,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         runtimes = [docker] if marked("docker") else [process, docker] if marked("every_runtime") else [process]
         metafunc.parametrize("cluster", runtimes, indirect=True, scope="session")
     if "store" in metafunc.fixturenames:
-        others = [pytest.param("zookeeper", marks=pytest.mark.zookeeper)] if marked("every_store") else []
+        zookeeper = pytest.param("zookeeper", marks=[pytest.mark.zookeeper, pytest.mark.release])
+        others = [zookeeper] if marked("every_store") else []
         metafunc.parametrize("store", ["sqlite", *others], indirect=True, scope="session")
 
 

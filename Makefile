@@ -26,6 +26,7 @@ up:
 	@.ci/setup up
 	@$(BIN)/windlass up --allow-unisolated $(if $(STORE),--store '$(STORE)')
 	@status=0; $(BIN)/windlass hello || status=$$?; $(BIN)/windlass doctor && exit $$status
+	@printf '\nTo use the command: export PATH="%s:$$PATH"\nTo stop everything: make down\n' "$$(cd $(BIN) && pwd)"
 
 down:
 	@status=0; $(BIN)/windlass down || status=$$?; .ci/setup down; exit $$status

@@ -51,6 +51,7 @@ from windlass_hostagent.node.network import (
 from windlass_hostagent.node.peers import NodePeers, pod_cidrs, previous_pod_cidrs, remember_pod_cidrs
 from windlass_hostagent.node.registration import node_object, register_node
 from windlass_hostagent.node.reserved import allocatable
+from windlass_hostagent.node.stale_conditions import withdraw_unprivileged_conditions
 from windlass_hostagent.node.status import NodeHealth, NodeStatusReporter, static_status
 from windlass_hostagent.node.volume_broker import run_volume_drivers
 from windlass_hostagent.pausing.pauses import resume_from_journal
@@ -260,6 +261,7 @@ class HostAgent:
             node = self.registered = self.context.node = await register_node(self._client, wanted, self._clock)
             log.info("node_registered", node=self.settings.node_name, pod_cidr=pod_cidrs(node))
             if (node.get("status") or {}).get("conditions"):  # an earlier agent has reported
+                await withdraw_unprivileged_conditions(self._client, node)
                 await withdraw_stale_readiness(self.context)  # before the Lease, whose renewal ends `windlass up`
             await self._run_parts(node, static, listener)
         finally:

@@ -6,6 +6,8 @@ from windlass.plugin.hostfs.privileges import Ability, can, lacking, remedy
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass_runtime.linux import waiter
 
+PLAIN_PROCESSES = "To run plain processes instead, set `isolated = false` for the plugin windlass-runtime-process"
+
 
 def is_default(state_dir: Path) -> bool:
     """Return whether to isolate if the configuration does not choose.
@@ -33,9 +35,6 @@ def degradations(*, isolated: bool) -> list[Degradation]:
         )
         return [Degradation(DegradedCondition.RUNTIME, "NotIsolated", message)]
     if missing:
-        message = (
-            f"Containers cannot start without {missing}: {remedy()}. "
-            "To run plain processes instead, set `isolated = false` for the plugin windlass-runtime-process."
-        )
+        message = f"Containers cannot start without {missing}: {remedy()}. {PLAIN_PROCESSES}."
         return [Degradation(DegradedCondition.RUNTIME, "MissingPrivileges", message)]
     return []

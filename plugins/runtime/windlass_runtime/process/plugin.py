@@ -7,8 +7,8 @@ from typing import Any
 from marshmallow import Schema, fields, validate
 
 from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
-from windlass.plugin.hostfs.privileges import Ability, can
-from windlass.plugin.interfaces.prerequisites import Finding, Prerequisites
+from windlass.plugin.hostfs.privileges import Ability, can, lacking, remedy
+from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
 
 windlass_hookspec_versions = (1,)
 
@@ -63,6 +63,12 @@ def register_runtimes() -> Sequence[DriverRegistration]:
 
 
 def _check(context: PrerequisitesContext) -> Iterable[Finding]:
+    from windlass_runtime.process import isolation  # noqa: PLC0415 - only where it runs
+
+    driver_state = context.data_dir / "agent" / context.node_name / "process"
+    if context.config.get("isolated", isolation.is_default(driver_state)) and not can(Ability.CONTAINERS):
+        detail = f"this node isolates its containers, which needs {lacking(Ability.CONTAINERS)}"
+        return [Finding(Level.FAILED, "process", detail, f"{remedy()}. {isolation.PLAIN_PROCESSES}")]
     if not (context.thorough or context.image_registries):
         return ()
     from windlass_runtime.process.images.checks import check_pulls  # noqa: PLC0415 - most starts have nothing to check

@@ -10,6 +10,7 @@ from windlass import Obj, RuntimeDriverError
 from windlass.objects import annotations_of
 from windlass.plugin.hostfs.mounts import mount_points
 from windlass.plugin.hostfs.threads import in_own_thread
+from windlass.procfs import has_procfs
 from windlass_hostagent.pods.config.docker_defaults import has_docker_defaults
 from windlass_hostagent.pods.volumes.records import PodVolume
 from windlass_hostagent.pods.volumes.translate import CONFIG_ERROR, PROJECTED
@@ -49,6 +50,8 @@ def requested_modes(pod: Obj) -> dict[str, str]:
 
 def _stores_labels(path: str) -> bool:
     """Return whether a path is a writable mount of a file system that has a label for each file. Blocks."""
+    if not has_procfs():
+        return False
     labelled = {point.path for point in mount_points(containing=",seclabel")}
     if not labelled or os.path.realpath(path) not in labelled:
         return False

@@ -37,10 +37,12 @@ def collected(tmp_path_factory):
     return {one: files for one, files in found.items() if one not in in_sample}, in_sample
 
 
+@pytest.mark.long
 def test_the_listed_behaviours_are_exactly_the_cited_ones(collected):
     assert sorted(one["id"] for one in BEHAVIOURS) == sorted(collected[0])
 
 
+@pytest.mark.long
 def test_a_named_file_cites_the_behaviour(collected):
     for one in BEHAVIOURS:
         for path in one["files"].split():
@@ -66,5 +68,6 @@ def test_the_page_lists_the_versions_that_discovery_lists(windlass_cluster_facto
     assert sorted(listed) == sorted(one["groupVersion"] for group in groups for one in group["versions"])
 
 
+@pytest.mark.long
 def test_only_docstrings_of_running_tests_count(collected):
     assert collected[1] == ["C903"]

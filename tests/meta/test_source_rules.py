@@ -27,6 +27,7 @@ def test_files_are_well_named():
     assert [path for path in SOURCE if FORBIDDEN_NAMES & {path.stem, path.parent.name}] == []
 
 
+@pytest.mark.long
 def test_no_error_is_swallowed_without_a_word(nodes):
     silent = [
         f"{path.relative_to(ROOT)}:{node.lineno}"

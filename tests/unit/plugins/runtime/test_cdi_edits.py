@@ -72,7 +72,7 @@ def test_auto_prefers_the_process_runtime_to_a_docker_without_gpus(tmp_path, mon
     (tmp_path / "nvidia.yaml").write_text("hookName: createContainer")
     monkeypatch.setattr(prerequisites, "_connection_error", lambda _: None)
     monkeypatch.setattr(prerequisites, "_read_info", lambda _: {"CDISpecDirs": [str(tmp_path)] * has_cdi})
-    context = SimpleNamespace(config={}, simulated=False, cdi_directories=[str(tmp_path)])
+    context = SimpleNamespace(config={}, simulated=False, has_pod_network=False, cdi_directories=[str(tmp_path)])
     assert prerequisites.build(context).auto_priority() == (30 if has_cdi else 15)
     assert ("CDI is not enabled" in capsys.readouterr().err) is not has_cdi
 

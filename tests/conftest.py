@@ -58,6 +58,17 @@ def user_settings(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempP
         yield
 
 
+@pytest.fixture(scope="module", autouse=True)
+def plugin_variables() -> Iterator[None]:
+    """Undo what a command in this process sets for its children. The tests of later files would load those plugins."""
+    before = {name: os.environ.get(name) for name in ("WINDLASS_PLUGINS_DIR", "WINDLASS_INHERITED_CONFIG")}
+    yield
+    for name, value in before.items():
+        os.environ.pop(name, None)
+        if value is not None:
+            os.environ[name] = value
+
+
 FORK_SERVER = pytest.StashKey[dict[str, str]]()
 
 

@@ -16,6 +16,7 @@ INSPECTION_LABEL = "compose.windlass.dev/inspection"
 
 # Read by the next apply, and by the commands.
 UNHEALTHY_AFTER = "compose.windlass.dev/unhealthy-after"
+EDITION = "compose.windlass.dev/edition"
 IMAGE_PREFIX = "image.compose.windlass.dev/"
 
 # Read by this plugin's controller.

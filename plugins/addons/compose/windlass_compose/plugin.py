@@ -24,6 +24,7 @@ OPTIONS = {
     "traefik": "true serves the routers in Traefik's labels with the ingress, until it is set to false",
     "pull": "when to pull images before deploying, instead of `pull_policy`: always, missing or never",
     "renew-anon-volumes": "a service whose anonymous volumes are replaced by empty ones, or * for all; repeatable",
+    "retranslate": "an unchanged service that gets this release's translation, or * for all; repeatable",
 }
 _FILE_NAME = re.compile(r"(docker-)?compose\.ya?ml")
 _BLOCK_KEY = re.compile(rb"""^["']?(services|include)["']? *:""", re.MULTILINE)

@@ -155,6 +155,7 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
         report(f"Project {target.name} is prepared; no service was changed")
         return
     recreated = [name for name in chosen if given["force_recreate" if name in named else "always_recreate_deps"]]
+    target.options.setdefault("retranslate", []).extend(recreated)
     up = Up(target, project, chosen, given["build"], recreated, given["no_recreate"])
     if not (given["detach"] or given["wait"]):
         shown = given["attach"] or (chosen if given["attach_dependencies"] else named)

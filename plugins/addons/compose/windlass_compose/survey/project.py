@@ -17,8 +17,17 @@ async def survey_project(project: Project, request: FormatRequest, namespace: st
     option = request.options.get("traefik", [""])[-1]
     if option not in TRAEFIK_VALUES:
         raise ComposeError(f"the option traefik must be true or false, not {option!r}")
+    retranslated = request.options.get("retranslate", ())
+    for name in retranslated:
+        if name != "*" and name not in project.model["services"]:
+            raise ComposeError(f"retranslate: the project has no service {name}; name one of them, or *")
     if request.client is None:
-        return Survey(is_preliminary=True, traefik=TRAEFIK_VALUES[option])
+        return Survey(
+            is_preliminary=True,
+            traefik=TRAEFIK_VALUES[option],
+            retranslated=retranslated,
+            is_blind=not request.is_local,
+        )
     deployed = await read_deployed(request.client, namespace, project.model["name"])
     used = {storage.node for storage in deployed.storage.values()} | set(map(deployed.node_of, deployed.claims))
     node = await find_node(request.client, namespace, used)
@@ -29,6 +38,7 @@ async def survey_project(project: Project, request: FormatRequest, namespace: st
         is_preliminary=True,
         pruned=orphans if request.apply_set and request.apply_set.prune else (),
         node=node,
+        retranslated=retranslated,
         is_take_over=bool(request.apply_set and request.apply_set.take_over),
         docker=await survey_docker(request.client, project, node),
         traefik=TRAEFIK_VALUES[option],

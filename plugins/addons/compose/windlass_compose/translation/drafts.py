@@ -6,7 +6,16 @@ from functools import cached_property
 
 from windlass import Obj
 from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
-from windlass_compose.translation.inputs import HostPort, ImageFacts, LocalReader, Storage, Survey, TranslationError
+from windlass_compose.translation.inputs import (
+    LATEST_EDITION,
+    Edition,
+    HostPort,
+    ImageFacts,
+    LocalReader,
+    Storage,
+    Survey,
+    TranslationError,
+)
 from windlass_compose.translation.names import object_name
 
 MAX_VALUES = 200_000
@@ -50,7 +59,7 @@ class Project:
     `claimed_by` has the volume's key for the name of each claim, and `secret_bytes` is the size of all Secrets.
     Everything else that is generated or used again is charged to `budget`. `storage` is the record of where the
     project's data is, with the entries of earlier applies. `archives` has the Secrets with copied files by name, and
-    `uploads` the data that their manifests lack.
+    `uploads` the data that their manifests lack. `editions` has those other than the latest, by object name.
     """
 
     model: Obj
@@ -68,6 +77,7 @@ class Project:
     budget: Budget = field(default_factory=Budget)
     warnings: list[str] = field(default_factory=list)
     errors: list[str] = field(default_factory=list)
+    editions: dict[str, Edition] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self.storage.update(self.survey.deployed.storage)
@@ -133,6 +143,11 @@ class Draft:
     def object_name(self) -> str:
         """The name of its Deployment and container, and the start of its other objects' names."""
         return object_name(self.name)
+
+    @property
+    def edition(self) -> Edition:
+        """The rules for its template. An edit raises it, so it must not decide where data is."""
+        return self.project.editions.get(self.object_name, LATEST_EDITION)
 
     @property
     def selector(self) -> dict[str, str]:

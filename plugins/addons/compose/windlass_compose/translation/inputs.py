@@ -4,7 +4,7 @@ import json
 import stat
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
-from enum import Enum, StrEnum, auto
+from enum import Enum, IntEnum, StrEnum, auto
 from typing import Protocol, Self
 
 from windlass import Obj, WindlassError
@@ -15,6 +15,16 @@ HOST_CLAIM = "host--anchor"
 """Keeps the users of host paths on one node, if the project was not applied on a node."""
 
 EVERY_ADDRESS = "0.0.0.0"  # noqa: S104 - what the user publishes
+
+
+class Edition(IntEnum):
+    """The rules of a release. Whatever changes a pod's template applies only from a new edition on; see `editions`."""
+
+    V0_4 = 1
+    V0_5 = 2
+
+
+LATEST_EDITION = max(Edition)
 
 
 class TranslationError(WindlassError):
@@ -174,6 +184,10 @@ class Survey:
     """The claims to the ports that the project publishes, by number and protocol, the oldest first."""
     traefik: bool | None = None
     """The option `traefik`, if the user has given it."""
+    retranslated: Collection[str] = ()
+    """The services that get the latest edition even if they are unchanged, or `*`."""
+    is_blind: bool = False
+    """The manifests will be applied, but what is deployed cannot be read, as in the API server."""
 
     def is_on(self, storage: Storage) -> bool:
         """Return whether this machine is the node of a real path."""

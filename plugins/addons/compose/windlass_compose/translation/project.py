@@ -6,6 +6,7 @@ from graphlib import CycleError, TopologicalSorter
 from windlass import Obj
 from windlass_compose.translation.checking import check_keys
 from windlass_compose.translation.drafts import Draft, Project
+from windlass_compose.translation.editions import changed_services, earlier_editions, record_editions
 from windlass_compose.translation.health import add_readiness
 from windlass_compose.translation.images import apply_images, record_images
 from windlass_compose.translation.inputs import LocalReader, Survey, Translation, TranslationError
@@ -42,21 +43,39 @@ def translate(
     `namespace` replaces the one that is named after the project. `images` has the images of the services that were
     built. Without `local`, a key that needs the user's files or variables is rejected. Raises TranslationError.
     """
-    project = Project(model, namespace or namespace_of(model), local, survey or Survey())
-    services = model.get("services") or {}
-    if len(services) > MAX_SERVICES:
+    survey = survey or Survey()
+    editions = earlier_editions(model.get("services") or (), survey)
+    while True:
+        project = Project(model, namespace or namespace_of(model), local, survey, editions=editions)
+        _check(project, namespace)
+        manifests, workloads = _manifests(project, images or {})
+        changed = changed_services(workloads, survey)
+        if changed.isdisjoint(editions):
+            break
+        editions = {service: edition for service, edition in editions.items() if service not in changed}
+    _raise_errors(project)
+    return Translation([*manifests, *workloads], _summarized(project.warnings, "warnings"), project.uploads)
+
+
+def _check(project: Project, namespace: str) -> None:
+    if len(project.model.get("services") or ()) > MAX_SERVICES:
         project.reject("services", f"a project can have at most {MAX_SERVICES}; split it")
     if not namespace and project.namespace.startswith("kube-"):
         project.reject("name", f"the namespace {project.namespace} is reserved for the cluster; choose another name")
     check_keys(project)
     _raise_errors(project)
+
+
+def _manifests(project: Project, images: Mapping[str, str]) -> tuple[list[Obj], list[Obj]]:
+    """Return the objects that precede the workloads, and the workloads. Errors are left in `project`."""
+    services = project.model.get("services") or {}
     project.drafts.update({name: Draft(project, name, source) for name, source in services.items()})
     add_routers(project)
     choose_storage(project)
     apply_images(project)
     find_groups(project)
     for draft in project.drafts.values():
-        _assemble(draft, (images or {}).get(draft.name, ""))
+        _assemble(draft, images.get(draft.name, ""))
     persistent_volumes = take_over(project)
     shared_names = add_names(project)
     add_waiting(project)
@@ -67,7 +86,7 @@ def translate(
     record_guests(workloads)
     record_images(project, workloads)
     record_option(project, workloads)
-    _raise_errors(project)
+    record_editions(project, workloads)
     manifests = [
         namespace_manifest(project),
         *record_manifests(project),
@@ -76,9 +95,8 @@ def translate(
         *project.archives.values(),
         *shared_names,
         *(manifest for draft in project.drafts.values() for manifest in draft.objects),
-        *workloads,
     ]
-    return Translation(manifests, _summarized(project.warnings, "warnings"), project.uploads)
+    return manifests, workloads
 
 
 def _assemble(draft: Draft, built_image: str) -> None:

@@ -3,8 +3,10 @@
 from windlass import Obj
 from windlass_compose.markers import SELINUX_RELABEL
 from windlass_compose.translation.drafts import Draft
+from windlass_compose.translation.inputs import Edition
 
 MODES = {"z": "shared", "Z": "private"}
+NOT_YET = "has no effect yet, so that the upgrade replaces no container; apply with the option `retranslate=SERVICE`"
 UNCONFINED_TYPE = "spc_t"
 """The type of a container without a label. Kubernetes has no other way to disable labelling."""
 
@@ -12,7 +14,9 @@ UNCONFINED_TYPE = "spc_t"
 def add_label_option(draft: Draft, context: Obj, option: str) -> None:
     """Translate what follows `label=`."""
     key, _, value = option.partition(":")
-    if option == "disable":
+    if draft.edition < Edition.V0_5:
+        draft.warn("security_opt", f"label={option} {NOT_YET}")
+    elif option == "disable":
         context.setdefault("seLinuxOptions", {})["type"] = UNCONFINED_TYPE
     elif key in ("user", "role", "type", "level") and value:
         context.setdefault("seLinuxOptions", {})[key] = value
@@ -23,6 +27,8 @@ def add_label_option(draft: Draft, context: Obj, option: str) -> None:
 def request_label(draft: Draft, use: Obj, mount: Obj) -> None:
     """Have the node relabel a mount's volume, if its entry in `volumes` requests that."""
     option = (use.get("bind") or {}).get("selinux")
-    if option:
+    if option and draft.edition < Edition.V0_5:
+        draft.warn("volumes", f"`{option}` {NOT_YET}")
+    elif option:
         entries = {*draft.annotations.get(SELINUX_RELABEL, "").split(), f"{mount['name']}={MODES[option]}"}
         draft.annotations[SELINUX_RELABEL] = " ".join(sorted(entries))

@@ -24,6 +24,8 @@ Limits:
   Files outside volumes:
     commands/up-after-stop: {3: "app:start\napp:stop\napp:start"}
     restart/files-after-crash: {3: "app:start\napp:exit 1\napp:start\nexit 0"}
+  A failed pull of an image that can be built:
+    tags/pulled-although-buildable: {1: exit 0}
   The exit code of a stopped service:
     process/killed-after-grace-period: {3: "exited 0\nexit 0"}
   Scaling a service that writes:

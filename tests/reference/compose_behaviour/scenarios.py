@@ -57,7 +57,7 @@ class Scenario:
     @property
     def needs_docker(self):
         """Whether it is about Docker's own images or volumes. The others also run on the process runtime."""
-        return self.name.startswith(("images/", "reboot/", "takeover/")) or any(
+        return self.name.startswith(("images/", "reboot/", "tags/", "takeover/")) or any(
             kind == "load" for kind, _ in self.steps
         )
 

@@ -12,17 +12,19 @@ from typing import Any
 from windlass.client import Client
 from windlass.errors import ApiError, NotFoundError, WindlassError
 from windlass_compose.loading import ComposeError, Project
+from windlass_compose.naming.catalog import LATEST, Catalog, Stored
+from windlass_compose.naming.docker_tags import add_tag, docker_node, find_image, remove_tag, restoring_tags
+from windlass_compose.naming.names import builders, built_names, canonical, name_of
 from windlass_compose.survey.inspection import Inspection
 from windlass_images.public import Builder, Image, PushedReference, PythonBuild, archive_path, image_name, push_image
 
 Table = Mapping[str, Any]
 DOCKERFILE = "Dockerfile"
-TAG = "latest"
 EXTENSION = "x-windlass"
 SERVICE_CONTEXT = "service:"
 REMOTE_CONTEXT = re.compile(r"[a-z][a-z0-9+.-]*://|git@|github\.com/")
 COMPOSE_FILES = ("compose*.y*ml", "docker-compose*.y*ml")
-PYTHON_KEYS = ("context", "dockerfile", "platforms", "pull", "no_cache")
+PYTHON_KEYS = ("context", "dockerfile", "platforms", "pull", "no_cache", "tags")
 VALUE_OPTIONS = {"target": "--target", "network": "--network", "shm_size": "--shm-size"}
 LIST_OPTIONS = {
     "cache_from": "--cache-from",
@@ -56,8 +58,10 @@ async def build_images(  # noqa: PLR0913 - most by keyword
     model = project.model
     services = model["services"]
     names = sorted(name for name, service in services.items() if service.get("build"))
-    with Builder.opened(client, report) as builder:
-        builds = _Builds(project, builder, report, namespace if push else "", adopted)
+    node = await docker_node(client) if client else ""
+    previewed = [image for name in names for image in built_names(model, name)] if node and not push else []
+    with Builder.opened(client, report) as builder, restoring_tags(previewed):
+        builds = _Builds(project, builder, report, namespace if push else "", adopted, skipped or ())
         built = {name: await builds.image_of(name) for name in names if name not in (skipped or ())}
         # A repository for each service keeps its reference unchanged when a service with the same build is removed.
         references = dict(skipped or {}) | {
@@ -69,11 +73,37 @@ async def build_images(  # noqa: PLR0913 - most by keyword
         if push:
             assert client is not None
             for name, image in built.items():
-                pushed = await push_image(client, namespace, image_name(name), image, tag=TAG, create_namespace=True)
+                pushed = await push_image(client, namespace, image_name(name), image, tag=LATEST, create_namespace=True)
                 report(f"service {name}: pushed {pushed.reference}, sent {pushed.sent_bytes / 1e6:.2f} MB")
-    by_image = {_tagged(_local_name(model, name)): references[name] for name in names}
-    users = {name: by_image.get(_tagged(service.get("image", ""))) for name, service in services.items()}
-    return {name: reference for name, reference in users.items() if reference} | references
+                stored = Stored(namespace, image_name(name), image.digest)
+                if name in adopted:
+                    await _record_names(client, stored, built_names(model, name)[:1], "", report)
+                else:
+                    lacking = "" if needs_docker(services[name]["build"]) else node
+                    await _record_names(client, stored, built_names(model, name), lacking, report)
+    return {name: references[builder] for name, builder in builders(model).items()}
+
+
+async def _record_names(
+    client: Client, image: Stored, names: Iterable[str], node: str, report: Callable[[str], None]
+) -> None:
+    """Name a pushed image in the cluster, and in the Docker of `node` if there is one."""
+    catalog = await Catalog.read(client, image.namespace)
+    for name in names:
+        await catalog.assign(name, image, image.repository)
+        await catalog.share(name, image)
+        if node:
+            await add_tag(client, node, image, name, report)
+
+
+async def copy_image(
+    catalog: Catalog, name: str, image: Stored, repository: str, report: Callable[[str], None]
+) -> None:
+    """Copy another namespace's image, since a pod can run only those of its own. Raises WindlassError."""
+    with Builder.opened(catalog.client, report) as builder:
+        copy = await builder.from_cluster(image.reference)
+        await push_image(catalog.client, catalog.namespace, repository, copy, create_namespace=True)
+    await catalog.assign(name, Stored(catalog.namespace, repository, copy.digest), repository)
 
 
 def _inspect(image: Image, reference: str) -> Inspection:
@@ -83,33 +113,42 @@ def _inspect(image: Image, reference: str) -> Inspection:
     return Inspection(id=image.blobs[0].digest, description=description)
 
 
-async def last_build(client: Client, namespace: str, service: str) -> str:
-    """Return the reference of a service's latest build, or '' if the cluster has none. Raises ApiError."""
+def repository_of(service: str) -> str:
+    """Return the repository of a service's images."""
+    return image_name(service)
+
+
+async def last_build(client: Client, namespace: str, service: str) -> Stored | None:
+    """Return a service's latest image, or None if the cluster has none. Raises ApiError."""
     try:
         response = await client.raw("HEAD", _tag_path(namespace, service))
     except NotFoundError:
-        return ""
-    return str(PushedReference(namespace, image_name(service), digest=response.headers["docker-content-digest"]))
+        return None
+    return Stored(namespace, image_name(service), response.headers["docker-content-digest"])
 
 
-async def forget_builds(client: Client, namespace: str, services: Iterable[str]) -> None:
-    """Delete the latest builds of services. One that is in use only loses its tag. Raises ApiError."""
+async def forget_builds(
+    client: Client, namespace: str, model: Table, services: Iterable[str], report: Callable[[str], None]
+) -> None:
+    """Delete the images of services. One that is in use only loses its name. Raises ApiError."""
+    catalog = await Catalog.read(client, namespace)
+    node = await docker_node(client)
     for service in services:
-        with suppress(NotFoundError):
-            await client.raw("DELETE", _tag_path(namespace, service))
+        name = built_names(model, service)[0]
+        await catalog.forget(name)
+        await forget_latest(client, namespace, service)
+        if node:
+            remove_tag(name, report)
+
+
+async def forget_latest(client: Client, namespace: str, service: str) -> None:
+    """Keep `up` from returning to a service's latest build, if that has no name. Raises ApiError."""
+    with suppress(NotFoundError):
+        await client.raw("DELETE", _tag_path(namespace, service))
 
 
 def _tag_path(namespace: str, service: str) -> str:
-    return f"/v2/{namespace}/{image_name(service)}/manifests/{TAG}"
-
-
-def _local_name(model: Table, name: str) -> str:
-    """Return the name that Compose gives a service's image, by which other services and Dockerfiles can use it."""
-    return str(model["services"][name].get("image") or f"{model['name']}-{name}".lower())
-
-
-def _tagged(image: str) -> str:
-    return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
+    return f"/v2/{namespace}/{image_name(service)}/manifests/{LATEST}"
 
 
 @dataclass(slots=True)
@@ -121,6 +160,7 @@ class _Builds:
     report: Callable[[str], None]
     namespace: str
     adopted: Collection[str]
+    skipped: Collection[str]
     _images: dict[str, Image] = field(default_factory=dict)
 
     async def image_of(self, name: str, dependents: tuple[str, ...] = ()) -> Image:
@@ -139,7 +179,7 @@ class _Builds:
         return self._images[self._key(name)]
 
     def _key(self, name: str) -> str:
-        if name in self.adopted:
+        if name in self.adopted or name in self.skipped:
             return name
         service = self.project.model["services"][name]
         return json.dumps([service.get("build"), service.get("platform")], sort_keys=True)
@@ -151,21 +191,33 @@ class _Builds:
         for context in services[name]["build"].get("additional_contexts", {}).values():
             if context.startswith(SERVICE_CONTEXT):
                 other = context.removeprefix(SERVICE_CONTEXT)
-                if not _needs_docker(services.get(other, {}).get("build")):
+                if not needs_docker(services.get(other, {}).get("build")):
                     raise ComposeError(f"services.{name}.build.additional_contexts: {other} has no Dockerfile to build")
                 yield other
         # A Dockerfile may start `FROM` the image of a service that it depends on.
         for other in services[name].get("depends_on", ()):
-            if _needs_docker(services.get(other, {}).get("build")):
+            has_dockerfile = needs_docker(services.get(other, {}).get("build"))
+            if has_dockerfile and (other not in self.skipped or self._is_missing_base(other, services[name]["build"])):
                 yield other
+
+    def _is_missing_base(self, other: str, build: Table) -> bool:
+        """Return whether a build mentions a service's image, which Docker lacks. Nothing else may move that tag."""
+        image = name_of(self.project.model, other)
+        text = json.dumps(build)
+        with suppress(OSError):
+            text += Path(build["context"], build.get("dockerfile", DOCKERFILE)).read_text(errors="replace")
+        repository = canonical(image).rpartition("/")[2].partition(":")[0]
+        return repository in text and find_image(image) is None
 
     async def _build(self, name: str) -> Image:
         service = self.project.model["services"][name]
         if name in self.adopted:
-            return await self.builder.from_docker(_local_name(self.project.model, name), service.get("platform") or "")
+            return await self.builder.from_docker(
+                built_names(self.project.model, name)[0], service.get("platform") or ""
+            )
         build = service["build"]
         platform = _platform_of(service)
-        if not _needs_docker(build):
+        if not needs_docker(build):
             return await self.builder.from_python(self._python_build(name, build), platform)
         if EXTENSION in build:
             raise ComposeError(f"{EXTENSION} applies only without a Dockerfile; set the base image with FROM")
@@ -199,10 +251,10 @@ class _Builds:
     def _name_options(self, name: str) -> Iterator[str]:
         for other in self.project.model["services"]:
             if self._key(other) == self._key(name):
-                yield f"--tag={_local_name(self.project.model, other).partition('@')[0]}"
+                yield from (f"--tag={image}" for image in built_names(self.project.model, other))
         for alias, context in self.project.model["services"][name]["build"].get("additional_contexts", {}).items():
             if context.startswith(SERVICE_CONTEXT):
-                image = _local_name(self.project.model, context.removeprefix(SERVICE_CONTEXT))
+                image = name_of(self.project.model, context.removeprefix(SERVICE_CONTEXT))
                 yield f"--build-context={alias}=docker-image://{image}"
             else:
                 yield f"--build-context={alias}={context}"
@@ -243,7 +295,8 @@ def _csv_field(text: str) -> str:
     return '"' + text.replace('"', '""') + '"'
 
 
-def _needs_docker(build: Table | None) -> bool:
+def needs_docker(build: Table | None) -> bool:
+    """Return whether a service's `build` has a Dockerfile."""
     if not build:
         return False
     if build.get("dockerfile_inline") or build.get("dockerfile", DOCKERFILE) != DOCKERFILE:

@@ -14,6 +14,9 @@ from windlass.plugin.formats import Conversion, FormatRequest
 from windlass_compose.loading import ComposeError, Project, Source, find_files, load_project, local_source
 from windlass_compose.local_files import LocalFiles
 from windlass_compose.markers import VOLUME_LABEL
+from windlass_compose.naming.catalog import Catalog
+from windlass_compose.naming.names import builders
+from windlass_compose.naming.shared import shared_images
 from windlass_compose.origin import origin_of
 from windlass_compose.survey.images import pull_images, resolve_images, services_in
 from windlass_compose.survey.inspection import Inspection
@@ -111,6 +114,8 @@ class Converter:
         built: dict[str, Inspection] = {}
         if images:
             images = await self._build(reused, built)
+        images |= await shared_images(self.project.model, self.request, self._namespace)
+        if images:
             translation = self._translate(survey, images)
         survey, unknown = await self._with_images(survey, translation, built)
         translation = self._translate(survey, images)
@@ -126,7 +131,7 @@ class Converter:
         await self._prepare_namespace(self._conversion([namespace]))
         await self._build({}, {})
 
-    async def pull(self) -> None:
+    async def pull(self, policy: str = "always") -> None:
         """Pull the images on their nodes. Services with `build` are skipped. Raises WindlassError."""
         # Docker Compose may go on running the project while its images are pulled.
         survey = replace(await survey_project(self.project, self.request, self._namespace), docker=None)
@@ -135,7 +140,9 @@ class Converter:
         names = [name for name in self.only or self.project.model["services"] if name not in self._unbuilt]
         services = services_in(manifests, names, survey.deployed)
         wanted = [service for service in services if service.container["imagePullPolicy"] != "Never"]
-        await pull_images(self.request, self._namespace, wanted, survey.deployed, "always")
+        await pull_images(self.request, self._namespace, wanted, survey.deployed, policy)
+        assert self.request.client is not None
+        catalog = await Catalog.read(self.request.client, self._namespace)
         for service in wanted:
             for result in service.inspections:
                 if not result.is_pulled:
@@ -143,6 +150,7 @@ class Converter:
                 self.request.report(
                     f"service {service.name}: pulled {service.container['image']} on node {result.node}"
                 )
+            await catalog.forget(service.container["image"])  # the name has moved to the pulled image
 
     @property
     def _namespace(self) -> str:
@@ -204,9 +212,10 @@ class Converter:
         from windlass_compose.builds import build_images  # noqa: PLC0415 - the API server never builds
 
         request = self.request
-        skipped = {name: image for name, image in self._unbuilt.items() if self.only and name not in self.only} | dict(
-            reused
-        )
+        needed = {
+            builder for name, builder in builders(self.project.model).items() if not self.only or name in self.only
+        }
+        skipped = {name: image for name, image in self._unbuilt.items() if name not in needed} | dict(reused)
         return await build_images(
             self.project,
             request.client,

@@ -6,7 +6,6 @@ from collections.abc import Collection, Iterable, Sequence
 from contextlib import redirect_stdout
 from dataclasses import replace
 from importlib.util import find_spec
-from pathlib import Path
 
 from windlass import Obj
 from windlass.client import Client
@@ -18,8 +17,8 @@ from windlass_compose.commands.target import Target, report
 from windlass_compose.conversion import Converter
 from windlass_compose.loading import Project
 from windlass_compose.markers import DOCKER_VOLUME, SERVICE_LABEL, services_of
+from windlass_compose.naming.names import builders, has_only_an_image, name_of
 from windlass_compose.status import WORKLOADS
-from windlass_compose.survey.docker import is_built_by_compose
 from windlass_compose.switches import waiting_only_for
 from windlass_compose.translation.names import object_name
 
@@ -63,38 +62,20 @@ async def _choose_images(
     client: Client, target: Target, project: Project, names: Collection[str], *, build: bool | None
 ) -> tuple[Converter, dict[str, str]]:
     """Return a converter, and the earlier builds that it is to use."""
-    reused: dict[str, str] = {}
-    adopted = []
-    changes: Obj = {}
-    for name, service in project.model["services"].items():
-        if "build" not in service or (name in names and (build or service.get("pull_policy") == "build")):
-            continue
-        tag = service.get("image") or f"{target.name}-{name}".lower()
-        image = await _last_build(client, target, name)
-        if image:
-            reused[name] = image
-        elif name in names and is_built_by_compose(tag):
-            report(f"service {name}: using {tag}, which Docker Compose has built; --build builds it again")
-            adopted.append(name)
-        elif build is False or _has_only_an_image(service):
-            changes[name] = {"build": None, "image": tag}
-    return Converter(changed(project, changes), target.writing(client), names, adopted), reused
+    request = target.writing(client)
+    building = set(builders(project.model).values())
+    if not building or find_spec("windlass_images") is None:
+        services = project.model["services"]
+        pulled = [name for name in building if build is False or has_only_an_image(services[name])]
+        return Converter(_without_builds(project, pulled), request, names), {}
+    from windlass_compose.commands.image_choice import choose_images  # noqa: PLC0415 - few projects build
+
+    choice = await choose_images(project, request, target.scope.namespace, names, build=build)
+    return Converter(_without_builds(project, choice.pulled), request, names, choice.adopted), choice.reused
 
 
-def _has_only_an_image(service: Obj) -> bool:
-    """Return whether a service's source code is missing, as on a server that runs what was built elsewhere."""
-    build = service["build"]
-    sources = (build.get("dockerfile"), "pyproject.toml", "requirements.txt", "pylock.toml")
-    is_local = "dockerfile" in build and Path(build["context"]).is_absolute()
-    return "image" in service and is_local and not any(Path(build["context"], name).exists() for name in sources)
-
-
-async def _last_build(client: Client, target: Target, name: str) -> str:
-    if find_spec("windlass_images") is None:
-        return ""
-    from windlass_compose.builds import last_build  # noqa: PLC0415 - few projects build
-
-    return await last_build(client, target.scope.namespace, name)
+def _without_builds(project: Project, names: Iterable[str]) -> Project:
+    return changed(project, {name: {"build": None, "image": name_of(project.model, name)} for name in names})
 
 
 def select_objects(objects: Sequence[Obj], names: Collection[str]) -> list[Obj]:

@@ -111,7 +111,9 @@ def _delete_builds(target: Target, names: Sequence[str], *, has_named: bool) -> 
     if built and find_spec("windlass_images"):
         from windlass_compose.builds import forget_builds  # noqa: PLC0415 - few projects build
 
-        target.scope.run(lambda client: forget_builds(client, target.scope.namespace, built))
+        target.scope.run(
+            lambda client: forget_builds(client, target.scope.namespace, target.project.model, built, report)
+        )
 
 
 def _is_volume(target: Target, claim: str) -> bool:

@@ -1,37 +1,63 @@
 """`compose pull` and `build`. Neither changes a running service; the next `up` does."""
 
 from collections.abc import Sequence
+from importlib.util import find_spec
 from typing import Any
 
 import click
 
+from windlass.client import Client
 from windlass_compose.commands.deployment import changed, with_dependencies
 from windlass_compose.commands.exec import variables_of
 from windlass_compose.commands.options import flag, ignored, rejected, services_argument, value
 from windlass_compose.commands.target import Target, report
 from windlass_compose.conversion import Converter
 from windlass_compose.loading import ComposeError
+from windlass_compose.naming.names import builders
+from windlass_compose.naming.shared import pull_policy
 
 
 @click.command("pull")
 @flag("--include-deps", "Also pull the images of dependencies.")
 @flag("--ignore-pull-failures", "Pull what can be pulled, and succeed.")
-@ignored("-q --quiet --ignore-buildable --no-parallel --parallel")
+@flag("--ignore-buildable", "Skip the images that can be built.")
+@ignored("-q --quiet --no-parallel --parallel")
 @ignored("--policy", has_value=True)
 @services_argument
 @click.pass_obj
-def pull_command(target: Target, names: Sequence[str], *, include_deps: bool, ignore_pull_failures: bool) -> None:
+def pull_command(
+    target: Target, names: Sequence[str], *, include_deps: bool, ignore_pull_failures: bool, ignore_buildable: bool
+) -> None:
     """Pull the images of services on their nodes."""
     target.named = names
     model = target.project.model
     names = with_dependencies(model, names) if include_deps else names
-    for chosen in [[name] for name in names or model["services"]] if ignore_pull_failures else [names]:
+    names = names or list(model["services"])
+    building = builders(model)
+    if building and not ignore_buildable and find_spec("windlass_images"):
+        buildable = sorted({building[name] for name in names if name in building})
+        target.scope.run(lambda client: _pull_buildable(client, target, buildable))
+    required = [name for name in names if name not in building]
+    if not required:
+        return
+    for chosen in [[name] for name in required] if ignore_pull_failures else [required]:
         try:
             _pull(target, chosen)
         except ComposeError as error:
             if not ignore_pull_failures:
                 raise
             report(f"warning: {error}")
+
+
+async def _pull_buildable(client: Client, target: Target, names: Sequence[str]) -> None:
+    """Pull the images that a registry may have although the project can build them. As in Compose, that may fail."""
+    from windlass_compose.commands import image_choice  # noqa: PLC0415 - few projects build
+
+    request = target.writing(client)
+    for name in names:
+        service = target.project.model["services"][name]
+        if image_choice.may_be_published(service) and pull_policy(service, request) != "never":
+            await image_choice.pull_instead_of_build(target.project, request, name, "always")
 
 
 def _pull(target: Target, names: Sequence[str]) -> None:
@@ -64,5 +90,6 @@ def build_command(target: Target, /, names: Sequence[str], **given: Any) -> None
     if builds.keys().isdisjoint(chosen or builds):
         report("warning: no services to build")
         return
+    chosen = [name for name in chosen if name in builds]
     project = changed(target.project, {name: {"build": build} for name, build in builds.items()})
     target.scope.run(lambda client: Converter(project, target.writing(client), chosen).build())

@@ -66,15 +66,6 @@ def read_docker(project: str, directory: str, volume_names: Collection[str] = ()
     return Docker(volumes=volumes, containers=containers, has_responded=True, doubt=doubt)
 
 
-def is_built_by_compose(image: str) -> bool:
-    """Return whether Docker has an image of this name that Compose has built."""
-    try:
-        (found,) = _inspect("image", [image])
-    except ComposeError:
-        return False
-    return f"{LABEL}project" in ((found.get("Config") or {}).get("Labels") or ())
-
-
 def _read_containers(project: str, directory: str) -> Iterator[Container]:
     """Yield the containers in the order of their replicas' numbers."""
     lines = _run("ps", "--all", f"--filter=label={LABEL}project", f"--format={_ORIGIN_FORMAT}").splitlines()

@@ -14,6 +14,7 @@ from windlass.objects import annotations_of
 from windlass.plugin.formats import FormatRequest
 from windlass_compose.loading import ComposeError
 from windlass_compose.markers import IMAGE_PREFIX, services_of
+from windlass_compose.naming.names import canonical
 from windlass_compose.rollouts.pods import is_live, statuses_of
 from windlass_compose.survey.inspection import Inspection, inspect_images, inspecting_spec
 from windlass_compose.translation.inputs import Deployed, ImageFacts
@@ -205,4 +206,4 @@ def _declared(image: str, config: Obj) -> ImageFacts:
 
 
 def _repository(image: str) -> str:
-    return re.sub(r"(:[^:/@]+)?(@.*)?$", "", image)
+    return re.sub(r"(:[^:/@]+)?(@.*)?$", "", canonical(image))

@@ -101,10 +101,10 @@ KEYS: dict[str, Rule] = {
     **_each(
         "services.build",
         "context dockerfile dockerfile_inline args target labels network no_cache pull cache_from cache_to extra_hosts"
-        " shm_size ulimits ssh secrets additional_contexts entitlements privileged platforms x-windlass",
+        " shm_size ulimits ssh secrets additional_contexts entitlements privileged platforms tags x-windlass",
         BUILT,
     ),
-    **_each("services.build", "tags isolation provenance sbom no_cache_filter", REMOVE),
+    **_each("services.build", "isolation provenance sbom no_cache_filter", REMOVE),
     **_each("services.x-windlass", "host port pull_secret", OBEYED),
     "x-windlass": OBEYED,
     **_each("", "x-windlass.traefik services.x-windlass.traefik", _obeyed("serves Traefik's routers")),

@@ -96,6 +96,13 @@ class Builder:
             raise BuildError(f"Docker's image {name} is for {platforms.describe(config)}; build it again for {wanted}")
         return image
 
+    async def from_cluster(self, reference: str) -> Image:
+        """Return an image of the cluster's registry. Raises WindlassError."""
+        machine = await self._machine("")
+        with _as_build_errors():
+            entry = await self._bases.fetch(reference, machine, pull=False)
+            return Image.of(entry.blobs[0], entry.blobs[1:])
+
     def _copy_from_docker(self, name: str, machine: str) -> Image:
         entry = self._bases.from_docker(name, machine)
         return Image.of(entry.blobs[0], entry.blobs[1:])

@@ -16,7 +16,7 @@ ifeq ($(TMPDIR)$(shell stat --file-system --format=%T /tmp 2>/dev/null),tmpfs)
 test test-% run-tests: export TMPDIR := /var/tmp
 endif
 
-REFERENCE_PARTS := $(addprefix test-reference-,api suites cel compose compose-behaviour nodes csi devices claims)
+REFERENCE_PARTS := $(addprefix test-reference-,api suites cel compose compose-behaviour compose-sequences nodes csi devices claims)
 PARTS ?= test-repetitions test-upgrades test-apps $(REFERENCE_PARTS) test-vm
 
 .PHONY: up down setup setup-venv setup-long setup-reference check check-style check-lint check-format check-imports check-types
@@ -122,6 +122,9 @@ test-reference-compose: setup-reference
 
 test-reference-compose-behaviour: setup-long setup-reference
 	$(BIN)/python -m tests.reference.compose_behaviour --side compose --side docker --side process
+
+test-reference-compose-sequences: setup-long setup-reference
+	$(BIN)/python -m tests.reference.compose_behaviour.sequences $(ARGS)
 
 test-reference-nodes: setup-reference
 	$(BIN)/python -m tests.reference.node --node kubernetes --node docker --node containerd --node process

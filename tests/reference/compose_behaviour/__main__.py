@@ -8,6 +8,7 @@ import textwrap
 
 from tests.reference.compose_behaviour import known, machines, recording, scenarios, steps
 from tests.reference.compose_behaviour.machines import COMPOSE, DOCKER, PROCESS
+from tests.reference.compose_behaviour.projects import TIMED_OUT
 
 
 def parse_arguments():
@@ -39,8 +40,8 @@ def outcomes(side, selected, expected, options):
 def record(everything, selected, options):
     complete = {}
     for one, outcome in outcomes(COMPOSE, selected, {}, options):
-        if any(result.endswith(steps.TIMED_OUT) for result in outcome.results.values()):
-            print(f"{one.name}: a step {steps.TIMED_OUT}\n{outcome.transcript}", flush=True)
+        if any(result.endswith(TIMED_OUT) for result in outcome.results.values()):
+            print(f"{one.name}: a step {TIMED_OUT}\n{outcome.transcript}", flush=True)
         else:
             complete[one.name] = outcome.results
     recording.save(everything, complete)

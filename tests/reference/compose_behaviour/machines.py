@@ -9,6 +9,7 @@ import tempfile
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from unittest import mock
 
 from tests.reference.compose.verdicts import PREFIX
 from tests.reference.compose_behaviour import images
@@ -74,7 +75,8 @@ def machine(side):
         for command in UPLINK:
             subprocess.run(["ip", *command.split()], check=True)
         root = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="compose-")))
-        dockerd = stack.enter_context(PrivateDockerd.temporary(separate_containerd=True, options=DOCKER_OPTIONS))
+        with mock.patch.dict(os.environ, SHORT_LIVED_GO):  # the daemon starts itself again for each container
+            dockerd = stack.enter_context(PrivateDockerd.temporary(separate_containerd=True, options=DOCKER_OPTIONS))
         public = stack.enter_context(docker_registry(root / "public", needs_password=False))
         private = stack.enter_context(docker_registry(root / "private"))
         (root / "ca.pem").write_text(public.ca_file.read_text() + private.ca_file.read_text())
@@ -82,6 +84,7 @@ def machine(side):
         environment = {
             "PATH": f"{root}/bin:{os.environ['PATH']}",
             "HOME": str(root),
+            "SIDE": side,
             "PYTHON": sys.executable,
             "DOCKER_HOST": dockerd.endpoint,
             "DOCKER_BUILDKIT": "0",  # Debian's Docker comes without buildx

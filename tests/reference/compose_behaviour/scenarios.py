@@ -11,7 +11,7 @@ A service has the image of `images.py`, the variables NAME and V, and the direct
     first     the same, followed by `idle`. A service that is a string has only this key
     plain     true for a service that gets neither the mount nor the variables
 
-Steps run in the project's directory, with the functions of `shell.sh`, and the variables of `steps.Project`:
+Steps run in the project's directory, with the functions of `shell.sh`, and the variables of `projects.Project`:
 
     SCRIPT         run it, and record its exit status. `compose` is `docker-compose` or `windlass compose`
     out: SCRIPT    also record its output

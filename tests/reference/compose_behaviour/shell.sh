@@ -35,3 +35,24 @@ container() {
         "$label.project.working_dir=$PWD" "$label.project.config_files=$PWD/compose.yaml" "$label.container-number=1" \
         "$label.oneoff=False" "$label.config-hash=0" "$label.version=2.29.2" "$@"
 }
+
+# on_volume NAME[:ro] COMMAND...: run a plain container that has a Docker volume at /v, as a backup script does.
+on_volume() {
+    mount=${1%:ro}:/v${1#"${1%:ro}"}
+    shift
+    docker run --rm --network host --volume "$mount" "$BUSYBOX" "$@"
+}
+
+# twice COMMAND...: run a command twice at once. Two runs of Docker Compose would collide, so they take turns.
+twice() {
+    "$@" &
+    [ "$SIDE" != compose ] || wait $! || return
+    "$@" || { wait; return 1; }
+    [ "$SIDE" = compose ] || wait $!
+}
+
+# prune_volumes: remove the project's unused volumes. Before version 23, Docker does that without `--all`, and rejects it.
+prune_volumes() {
+    set -- volume prune --force --filter "label=com.docker.compose.project=$PROJECT"
+    docker "$@" --all 2>/dev/null || docker "$@"
+}

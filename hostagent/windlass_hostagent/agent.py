@@ -21,6 +21,7 @@ from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.devices import DeviceDriver
 from windlass.plugin.interfaces.dns import DnsDriver, NodeDnsConfig
 from windlass.plugin.interfaces.lifecycle import ContainerListener
+from windlass.plugin.interfaces.named_volumes import VolumeNaming
 from windlass.plugin.interfaces.network import NetworkDriver, NodeAddressing, NodeNetworkConfig, PeerRouting
 from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyDriver
@@ -68,6 +69,7 @@ from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.volumes.manager import VolumeManager, VolumeNode
 from windlass_hostagent.pods.watching.watchers import RuntimeNode
 from windlass_hostagent.policies.enforcer import PolicyEnforcer, PolicySources
+from windlass_hostagent.provisioning.docker_volumes import DockerVolumes
 from windlass_hostagent.provisioning.hollow import HollowProvisioner
 from windlass_hostagent.provisioning.provisioner import Provisioner, node_labels, provisioners_of
 from windlass_hostagent.server.access import Access
@@ -177,8 +179,12 @@ class HostAgent:
             else None,
         )
         self._provisioners = self._build_provisioners(runtime_name)
+        self._docker_volumes: DockerVolumes | None = None
         if settings.volumes:
             self.context.volumes = self._volume_manager(settings.volumes)
+            if isinstance(runtime, VolumeNaming):
+                self._docker_volumes = DockerVolumes(self.context, runtime, self.context.volumes.uses.staging_of)
+                self.context.volumes.prepare_claim = self._docker_volumes.attach
         self._protected_ips: Container[str] = ()
         self._nodes: Informer | None = None
         self._proxier: ServiceProxier | None = None
@@ -206,7 +212,7 @@ class HostAgent:
         if self.context.volumes is None:
             return Provisioner(self.context, self._provisioners)
         uses = self.context.volumes.uses
-        provisioner = Provisioner(self.context, self._provisioners, uses.staging_of)
+        provisioner = Provisioner(self.context, self._provisioners, uses.staging_of, self._docker_volumes)
         uses.on_use = provisioner.note_use
         return provisioner
 

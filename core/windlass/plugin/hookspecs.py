@@ -256,7 +256,8 @@ def register_metrics_sources() -> Sequence[DriverRegistration]:
 def register_runtimes() -> Sequence[DriverRegistration]:
     """Return `RuntimeDriver` builders, with the operations of CRI. Runs in the host agent, which uses one.
 
-    `build` receives a `NodeContext`. A runtime may also implement `CpuWeighting`, `EarlyAttaching` and `PullReporting`.
+    `build` receives a `NodeContext`. A runtime may also implement `CpuWeighting`, `EarlyAttaching`, `PullReporting`
+    and `VolumeNaming`.
 
     Built-in: `windlass_runtime.{docker,cri,process,hollow}.plugin`. Example: `examples/plugins/chroot-runtime`.
     """

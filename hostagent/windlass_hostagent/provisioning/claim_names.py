@@ -30,6 +30,10 @@ class ClaimNames:
         except OSError as error:
             log.warning("claim_name_not_recorded", volume=path.name, error=str(error))
 
+    def of(self, volume_name: str) -> str:
+        """Return NAMESPACE/NAME of a volume's last claim, or ''."""
+        return read_or_empty(self._folder / volume_name)
+
     def forget(self, volume_name: str) -> None:
         """Remove the record of a volume whose data was deleted."""
         (self._folder / volume_name).unlink(missing_ok=True)

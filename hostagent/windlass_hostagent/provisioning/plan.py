@@ -160,6 +160,14 @@ def plan_reclaim(volume: Obj) -> Reclaim:
     return Reclaim.RELEASE if is_being_deleted(volume) and PROVISIONER_FINALIZER in finalizers(volume) else Reclaim.KEEP
 
 
+def is_shared(volume: Obj, volumes: Iterable[Obj]) -> bool:
+    """Return whether another claim has a PersistentVolume for the same directory, as Compose projects can."""
+    directory = volume["spec"].get("local")
+    return bool(directory) and any(
+        other["spec"].get("local") == directory and _phase(other) == "Bound" for other in volumes
+    )
+
+
 def finalizers(volume: Obj) -> list[str]:
     """Return a volume's finalizers."""
     return list(volume["metadata"].get("finalizers") or ())

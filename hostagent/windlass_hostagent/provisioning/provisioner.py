@@ -18,6 +18,7 @@ from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest
 from windlass_hostagent.driver_calls import PROVISION_SECONDS, UnknownOutcomeError, call_driver
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.provisioning.claim_names import ClaimNames
+from windlass_hostagent.provisioning.docker_volumes import DockerVolumes
 from windlass_hostagent.provisioning.expansion import VolumeExpansion
 from windlass_hostagent.provisioning.intents import Intents
 from windlass_hostagent.provisioning.plan import (
@@ -25,6 +26,7 @@ from windlass_hostagent.provisioning.plan import (
     can_reschedule,
     finalizers,
     find_content,
+    is_shared,
     persistent_volume,
     plan_reclaim,
     requested_provisioner,
@@ -34,7 +36,7 @@ from windlass_hostagent.provisioning.plan import (
 from windlass_hostagent.provisioning.snapshots import NodeSnapshots
 from windlass_kinds.core.v1.volumes.access_modes import storage_class_of
 from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE
-from windlass_kinds.rules.claimed_volumes import PROVISIONER_FINALIZER, PROVISIONER_NODE
+from windlass_kinds.rules.claimed_volumes import PROVISIONER_FINALIZER, PROVISIONER_NODE, is_claimed_by
 from windlass_kinds.rules.volume_matching import claim_ref
 
 CLAIM, VOLUME, SNAPSHOT = "claim:", "volume:", "snapshot:"
@@ -69,10 +71,12 @@ class Provisioner:
         node: AgentContext,
         provisioners: Mapping[str, VolumeProvisioner],
         staging_of: Callable[[str], str | None] = lambda _name: None,
+        docker_volumes: DockerVolumes | None = None,
     ) -> None:
         self._name, self._client, self._recorder = node.node_name, node.client, node.recorder
         self._provisioners = provisioners
         self._staging_of = staging_of
+        self._docker_volumes = docker_volumes
         self._expansion = VolumeExpansion(node.client, node.recorder, node.clock, staging_of)
         self._intents = Intents(node.data_dir / MAKING)
         self._claim_names = ClaimNames(node.data_dir)
@@ -131,10 +135,16 @@ class Provisioner:
         if volume is not None:
             driver = self._provisioners.get(annotations_of(volume).get(PROVISIONED_BY, ""))
             self._written = await self._expansion.expand(claim, volume, driver) or self._written
+            await self._attach(claim, volume)
             return
         provisioner = self._provisioners.get(requested_provisioner(claim, self._name))
         if provisioner is not None:
             await self._provision(claim, provisioner)
+
+    async def _attach(self, claim: Obj | None, volume: Obj) -> None:
+        """Give Docker a claim's data without waiting for a pod, since a project can be restored while it is down."""
+        if self._docker_volumes is not None and claim is not None and is_claimed_by(volume, claim):
+            await self._docker_volumes.attach(claim, volume)
 
     def note_use(self, volume_name: str) -> None:
         """Note that a pod has started to use a volume, whose file system may need expansion."""
@@ -222,10 +232,14 @@ class Provisioner:
             # A crash can leave the intent. After a restore without the claim, `_finish` would have the data deleted.
             await asyncio.to_thread(self._intents.end, name)
             await asyncio.to_thread(self._claim_names.note, volume)
+            reference = claim_ref(volume)
+            await self._attach(self._claims.get(reference.get("namespace", ""), reference.get("name", "")), volume)
             return None
         if plan is Reclaim.DELETE:
             if await asyncio.to_thread(self._staging_of, name) is not None:
                 return IN_USE_SECONDS  # a force-deleted pod is still terminating
+            if is_shared(volume, self._volumes.list()):
+                return IN_USE_SECONDS
             await self._delete(volume)
             await asyncio.to_thread(self._claim_names.forget, name)
         # The update queues the volume again, and the cache may not have the deletion by then.
@@ -246,6 +260,8 @@ class Provisioner:
         problem = "" if provisioner else f"node {self._name} no longer has the provisioner {name}"
         if provisioner:
             try:
+                if self._docker_volumes is not None:
+                    await self._docker_volumes.release(volume)
                 await call_driver(provisioner.delete_volume(volume), PROVISION_SECONDS)
             except VolumeDriverError as error:
                 problem = str(error)

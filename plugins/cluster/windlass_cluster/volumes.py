@@ -1,6 +1,7 @@
 """Name the data that `windlass down --purge` would delete or leave. It reads only the disk, because the API may be down."""
 
 import os
+from pathlib import Path
 
 from windlass.cli.local.datadir import DataDir
 from windlass.plugin.hostfs.files import read_or_empty
@@ -16,15 +17,26 @@ def describe_volumes(data_dir: DataDir) -> list[str]:
     """Return the claims and snapshots whose data is in a data directory. Releases before 0.3.0 recorded no claims."""
     claims = {path.name: read_or_empty(path) for path in data_dir.root.glob(CLAIM_NAMES)}
     volumes = {path.stem for path in data_dir.root.glob(VOLUMES)} | claims.keys()
+    volumes -= {Path(path).name for path in _retained(data_dir)}
     described = {f"claim {claims[name]}" if claims.get(name) else f"volume {name}" for name in volumes}
     snapshots = {f"snapshot {path.stem}" for path in data_dir.root.glob(SNAPSHOTS)}
     return sorted(described | snapshots)
 
 
 def describe_retained(data_dir: DataDir) -> list[str]:
-    """Return the notes about the volumes that a purge leaves."""
+    """Return the notes about the volumes that a purge leaves. Call it after the nodes' cleanup."""
+    notes = _retained(data_dir)
+    for link in data_dir.root.glob(VOLUMES):
+        if link.is_symlink() and link.readlink().name == "_data":
+            name = link.readlink().parent.name
+            advice = f"to remove it, run `docker volume rm {name}` there"
+            notes[str(link)] = f"the Docker volume {name} stays on its node; {advice}"
+    return sorted({note for path, note in notes.items() if os.path.exists(path)})  # noqa: PTH110 - never raises
+
+
+def _retained(data_dir: DataDir) -> dict[str, str]:
     records = (read_or_empty(path).partition("\n") for path in data_dir.root.glob(RETAINED_NOTES))
-    return sorted({note for path, _, note in records if os.path.lexists(path)})
+    return {path: note for path, _, note in records}
 
 
 def purge_command(data_dir: DataDir) -> str:

@@ -4,12 +4,13 @@ A provisioned volume is a directory in the driver's folder, and a small file tha
 enforced (`windlass.dev/loop` does that). But the driver reserves no more than the disk's free space, so it is available.
 
 A PersistentVolume's path is immutable, but the data directory can be moved or copied. A provisioned volume is therefore
-found by its name, in the driver's present folder.
+found by its name, in the driver's present folder. The agent may replace it by a link to a Docker volume, which reserves nothing.
 """
 
 import asyncio
 import hashlib
 import json
+import os
 import shutil
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
@@ -80,19 +81,22 @@ class LocalDriver(UnstagedDriver):
         if not await in_own_thread(Path.is_dir, Path(path)):
             advice = "" if path == recorded else f"; the volume was created at {recorded}, so move it from there"
             raise VolumeDriverError(f"path {path!r} does not exist or is not a directory{advice}")
-        if path != recorded:
+        if path != recorded and not await asyncio.to_thread(os.path.islink, path):
             with driver_errors():
                 await in_own_thread(moved.check_copy, Path(recorded), Path(path))
-        if note := annotations_of(request.persistent_volume).get(RETAINED):
-            with suppress(OSError):  # the volume works without it, also on a full disk
-                await asyncio.to_thread(self._note_retained, path, note)
-        return await publish(request, path)
+        note = annotations_of(request.persistent_volume).get(RETAINED, "")
+        with suppress(OSError):  # the volume works without it, also on a full disk
+            await asyncio.to_thread(self._note_retained, path, note)
+        return await publish(request, await in_own_thread(_followed, path))
 
     def _note_retained(self, path: str, note: str) -> None:
         """Record data that outlasts the cluster, so that `windlass down --purge` can name it without the API."""
-        make_directories(self._root, mode=0o711)
-        name = hashlib.sha256(path.encode()).hexdigest()
-        write_atomically(self._root / RETAINED_NOTES / name, f"{path}\n{note}", sync=True)
+        record = self._root / RETAINED_NOTES / hashlib.sha256(path.encode()).hexdigest()
+        if note:
+            make_directories(self._root, mode=0o711)
+            write_atomically(record, f"{path}\n{note}", sync=True)
+        elif Path(path).parent == self._root:
+            record.unlink(missing_ok=True)
 
     async def node_unpublish_volume(self, target: str) -> None:
         """Unmount it from the pod."""
@@ -169,7 +173,7 @@ class LocalDriver(UnstagedDriver):
     async def _copy(self, source: str, copy: Path) -> None:
         async with self._locked(str(copy), source):
             if not await asyncio.to_thread(copy.is_dir):
-                size = (await in_own_thread(trees.measure, source)).bytes
+                size = (await in_own_thread(_measure, source)).bytes
                 async with self._reserving(copy, size):
                     await in_own_thread(_fill, copy, source)
             await asyncio.to_thread(sync_directory, copy.parent)  # an earlier agent may have died after the rename
@@ -254,7 +258,16 @@ class LocalDriver(UnstagedDriver):
             **{self._root / reservation.name: self._reserved_bytes(reservation) for reservation in reservations},
             **self._copying,
         }
+        wanted = {directory: size for directory, size in wanted.items() if not directory.is_symlink()}
         return max(0, left - sum(max(0, size - _used(directory)) for directory, size in wanted.items()))
+
+
+def _followed(path: str) -> str:
+    return os.path.realpath(path)
+
+
+def _measure(path: str) -> trees.TreeUsage:
+    return trees.measure(_followed(path))
 
 
 def _used(directory: Path) -> int:
@@ -281,7 +294,7 @@ def _fill(directory: Path, source: str) -> None:
         return
     try:
         if source:
-            copy_tree(source, str(unfinished))
+            copy_tree(_followed(source), str(unfinished))
         else:
             unfinished.mkdir()
             unfinished.chmod(MODE)

@@ -18,6 +18,7 @@ from windlass.plugin.interfaces.devices import (
     NodeLabeling,
     VariableGuarding,
 )
+from windlass.plugin.interfaces.named_volumes import VolumeNaming
 from windlass.plugin.interfaces.network import (
     DamageWatching,
     DnsAddressing,
@@ -79,6 +80,7 @@ KINDS: Mapping[str, DriverKind] = {
             FeatureReporting,
             CdiChecking,
             Resizing,
+            VolumeNaming,
             DegradationReporting,
         ),
         RuntimeDriverError,

@@ -97,6 +97,8 @@ class VolumeManager:
         self._readers: dict[Key, set[tuple[str, str]]] = {}
         self._due = asyncio.Event()
         self.on_claim_published: list[Callable[[], None]] = []
+        self.prepare_claim: Callable[[Obj, Obj, Obj], Awaitable[Obj]] | None = None
+        """Called with a claim, its PersistentVolume and a pod before the mount. Returns the PersistentVolume."""
 
     # -- called by the pod's worker
 
@@ -367,6 +369,8 @@ class VolumeManager:
         check_node(found, self._node.current())
         if not driver:
             raise VolumeDriverError(f"no volume plugin matched: no driver on this node supports {source} volumes")
+        if claim is not None and self.prepare_claim is not None:
+            found = await self.prepare_claim(claim, found, pod)
         return Use(driver, found)
 
     async def _fetch(self, uid: str, volume: str, kind: str, namespace: str, name: str) -> Obj | None:

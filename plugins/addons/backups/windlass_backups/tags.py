@@ -30,6 +30,7 @@ def tags_of(backup: ObjView) -> dict[str, str]:
     kept = {field: status[field] for field in STATUS_FIELDS if field in status}
     if len(json.dumps(kept)) > MAX_STATUS_CHARACTERS:
         kept["claim"] = {**kept["claim"], "labels": {}}
+        kept["claim"].pop("dockerVolume", None)
     return {
         CLUSTER: status["clusterID"],
         NAMESPACE: backup["metadata"]["namespace"],

@@ -16,6 +16,7 @@ from windlass.logs import get_logger
 from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass_admission.pod_security.levels import LEVELS, MODES, VERSION
 from windlass_admission.pod_security.standards import LATEST, containers, violations
+from windlass_kinds.objects.docker_volumes import REQUEST
 
 PREFIX = "pod-security.kubernetes.io/"
 HOST_ADDRESS = "windlass.dev/host-address"
@@ -68,12 +69,38 @@ class PodSecurity:
     exemptions: Exemptions = Exemptions()
     name: ClassVar[str] = "PodSecurity"
     keeps_schema: ClassVar[bool] = True
-    admits: ClassVar[Sequence[str]] = ("services", "services/status")
+    admits: ClassVar[Sequence[str]] = (
+        "services",
+        "services/status",
+        "persistentvolumeclaims",
+        "persistentvolumeclaims/status",
+    )
     validates: ClassVar[Sequence[str]] = (
         "namespaces", "pods", "pods/ephemeralcontainers", *(f"{plural}.{group}".rstrip(".") for group, plural in TEMPLATES),
     )  # fmt: skip
 
     def admit(self, request: AdmissionRequest) -> None:
+        """Remove the annotations that would give a namespace more of the nodes than its pods can have."""
+        if (request.group, request.resource) == ("", "persistentvolumeclaims"):
+            self._admit_claim(request)
+        else:
+            self._admit_service(request)
+
+    def _admit_claim(self, request: AdmissionRequest) -> None:
+        """Keep a claim away from the nodes' Docker volumes where a pod could not have a `hostPath`."""
+        claim = request.obj
+        if claim is None or self._exempt(request, {}):
+            return
+        if annotations_of(claim).get(REQUEST) in (None, annotations_of(request.old or {}).get(REQUEST)):
+            return
+        enforced = self.policy(_namespace_labels(request), "enforce")
+        if enforced.level == "privileged":
+            return
+        del claim["metadata"]["annotations"][REQUEST]
+        if request.old is None and not (claim.get("spec") or {}).get("volumeName") and _has_docker_nodes(request):
+            request.warnings.append(f'the claim gets no Docker volume: PodSecurity "{enforced}" forbids host paths')
+
+    def _admit_service(self, request: AdmissionRequest) -> None:
         """Keep a Service off the nodes' own ports where a pod could not have a `hostPort`."""
         service = request.obj
         if (request.group, request.resource) != ("", "services") or service is None:
@@ -160,6 +187,11 @@ class PodSecurity:
         violated = [pod for pod in request.reader.list("pods", request.name) if enforced.violations_of(pod)]
         if violated:
             request.warnings += _warnings_of(request.name, enforced, violated)
+
+
+def _has_docker_nodes(request: AdmissionRequest) -> bool:
+    infos = ((node.get("status") or {}).get("nodeInfo") or {} for node in request.reader.list("nodes", ""))
+    return any(info.get("containerRuntimeVersion", "").startswith("docker:") for info in infos)
 
 
 def _warnings_of(namespace: str, enforced: Policy, pods: Sequence[Mapping[str, Any]]) -> list[str]:

@@ -41,6 +41,7 @@ from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
 from windlass_runtime.docker.inventory import LISTING_SECONDS, Inventory
 from windlass_runtime.docker.logs import ContainerLog
+from windlass_runtime.docker.named_volumes import NamedVolumes
 from windlass_runtime.docker.oom_group import OomGroups
 from windlass_runtime.docker.open_files import default_ulimits
 from windlass_runtime.docker.pod_limits import DockerLimits
@@ -67,7 +68,7 @@ EVENTS = {"start": "started", "die": "stopped", "destroy": "removed", "oom": "oo
 log = get_logger(__name__)
 
 
-class DockerDriver:
+class DockerDriver(NamedVolumes):
     """Runs pods on a Docker daemon. `state_dir` is a directory on the file system of the pods' volumes."""
 
     def __init__(

@@ -8,6 +8,7 @@ from windlass import Obj, ObjView
 from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.objects import annotations_of, int_value, is_being_deleted
 from windlass_backups.builtin_objects import is_short_lived
+from windlass_backups.docker_volumes import moving_in, request_of
 from windlass_backups.last_good import LastGood, last_good
 from windlass_backups.moves.model import locked_claims
 from windlass_backups.names import (
@@ -159,6 +160,7 @@ def _restore_from(objects: Objects, claim: Obj, backup: Obj, *, is_used: bool) -
     objects.put(BACKUPS, {**backup, "metadata": {**objects.new_identity(), **backup["metadata"]}})
     annotations = {key: value for key, value in annotations_of(claim).items() if key not in BINDING_ANNOTATIONS}
     annotations[RESTORED] = backup["status"]["pointInTime"]
+    annotations |= moving_in(request_of(claim) or backup["status"]["claim"].get("dockerVolume", ""))
     annotations.pop(RESTORE_NOW, None)
     if not is_used:  # otherwise its pod chooses the node
         annotations[RESTORE_NOW] = "true"

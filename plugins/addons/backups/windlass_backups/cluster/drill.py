@@ -10,13 +10,21 @@ from collections.abc import Iterator
 import tomli_w
 
 from windlass import Obj
-from windlass.apis.resources import CRONJOBS, JOBS, PERSISTENTVOLUMES, SERVICES, VOLUMESNAPSHOTCONTENTS
+from windlass.apis.resources import (
+    CRONJOBS,
+    JOBS,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    SERVICES,
+    VOLUMESNAPSHOTCONTENTS,
+)
 from windlass.errors import BackupError
 from windlass.objects import annotations_of, is_condition_true
 from windlass.plugin.hostfs.files import read_or_empty
 from windlass.plugin.interfaces.proxy import BALANCER_RECORDS
 from windlass_backups.cluster.claims import LOST, SHARED, mark_lost
 from windlass_cluster.backup_contents import CONFIG_FILE, INHERITED_FILE, Objects
+from windlass_kinds.objects.docker_volumes import MOVE_IN, REQUEST
 from windlass_kinds.objects.volumes import claim_ref
 
 OUTWARD_SECTIONS = ("windlass-network-acme", "windlass-network-loadbalancer")
@@ -66,6 +74,9 @@ def _drop_outward_sections(sections: Obj) -> None:
 
 def _detach_storage(objects: Objects) -> Iterator[str]:
     """Keep the drill from mounting or deleting the volumes and snapshots that the original still uses."""
+    for stored in objects.of(PERSISTENTVOLUMECLAIMS):
+        for key in (REQUEST, MOVE_IN):
+            stored["metadata"].get("annotations", {}).pop(key, None)
     for content in objects.of(VOLUMESNAPSHOTCONTENTS):
         content["spec"]["deletionPolicy"] = "Retain"
     for volume in objects.of(PERSISTENTVOLUMES):

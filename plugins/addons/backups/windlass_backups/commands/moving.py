@@ -12,6 +12,7 @@ from windlass.apis.resources import DEPLOYMENTS, NODES, PERSISTENTVOLUMECLAIMS, 
 from windlass.client import Client
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_backups.commands import session
+from windlass_backups.commands.docker_volumes import wait_for_docker
 from windlass_backups.lookups import by_name, items
 from windlass_backups.moves.groups import Inventory
 from windlass_backups.moves.model import MovePhase, claim_names, phase_of, volumes_of
@@ -85,6 +86,7 @@ async def _failure_of(client: Client, request: Obj, timeout_seconds: float | Non
         for entry in volumes_of(move):
             click.echo(f"persistentvolumeclaim/{entry['claimName']} has a new volume on node {move['status']['node']}")
             click.echo(f"  its old copy is kept until you run `windlass volumes discard {entry['oldVolume']}`")
+            await wait_for_docker(client, move["metadata"]["namespace"], entry["claimName"])
         await _wait_for_pods(client, move)
     except WindlassError as error:
         if not (isinstance(error, ApiError) and error.namespace_is_going):

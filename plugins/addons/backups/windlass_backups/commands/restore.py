@@ -9,7 +9,9 @@ from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.client import Client
 from windlass.commands import Connection
 from windlass_backups.commands import session
+from windlass_backups.commands.docker_volumes import wait_for_docker
 from windlass_backups.commands.moving import move_request, run_moves
+from windlass_backups.docker_volumes import moving_in
 from windlass_backups.last_good import last_good
 from windlass_backups.lookups import find, items
 from windlass_backups.names import BACKUPS, GROUP, RESTORE_NOW, RESTORES, Phase, phase_of
@@ -69,6 +71,7 @@ async def restore(  # noqa: PLR0913 - one per option
         click.echo(f"persistentvolumeclaim/{target} created")
         return
     await _wait_until_restored(client, created, timeout_seconds)
+    await wait_for_docker(client, namespace, target)
     click.echo(f"persistentvolumeclaim/{target} restored")
 
 
@@ -99,8 +102,9 @@ def _new_claim(backup: Obj, name: str, storage_class: str, size: str, *, lazy: b
     metadata: Obj = {"name": name, "namespace": backup["metadata"]["namespace"]}
     if name == backup["spec"]["claimName"]:  # under another name, the labels could make it pass for the original
         metadata["labels"] = former.get("labels") or {}
+        metadata["annotations"] = moving_in(former.get("dockerVolume", ""))
     if not lazy:
-        metadata["annotations"] = {RESTORE_NOW: "true"}
+        metadata.setdefault("annotations", {})[RESTORE_NOW] = "true"
     spec = {
         "accessModes": former["accessModes"],
         "resources": {"requests": {"storage": size or former["storage"]}},

@@ -10,9 +10,11 @@ from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.client import Client
 from windlass.objects import annotations_of
 from windlass_backups.cluster.claims import LOST, RESTORED, SHARED
+from windlass_backups.commands.docker_volumes import wait_for_docker
 from windlass_backups.lookups import items
 from windlass_backups.names import ON_NODE, RESTORES, phase_of
 from windlass_backups.wording import describe_task
+from windlass_kinds.objects.docker_volumes import REQUEST
 from windlass_kinds.objects.volumes import is_bound
 
 POLL_SECONDS = 1.0
@@ -24,6 +26,9 @@ async def follow_claims(client: Client, idle_seconds: float) -> tuple[list[str],
     Return the claims that still wait, and those that get no data.
     """
     waiting = await _wait(client, idle_seconds)
+    for claim in await items(client, PERSISTENTVOLUMECLAIMS):
+        if {RESTORED, REQUEST} <= annotations_of(claim).keys() and is_bound(claim):
+            await wait_for_docker(client, claim["metadata"]["namespace"], claim["metadata"]["name"])
     lost = await _lost_claims(client)
     for name in lost:
         click.echo(f"claim {name} has no backup, so its pods do not start. To start empty, delete it and its pods")

@@ -13,6 +13,7 @@ from windlass_backups.controllers.catalog import had_concurrent_writer
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, claim_key, status_of
 from windlass_backups.controllers.obstacles import FailedError, NotYetError, ObstacleError
 from windlass_backups.controllers.tasks import RECHECK_SECONDS, TEMPORARY_RESOURCES, TaskLoop, check_ready
+from windlass_backups.docker_volumes import request_of
 from windlass_backups.names import (
     BACKUPS,
     FINISHED,
@@ -276,10 +277,13 @@ async def _wait_for_turn(_backup: Obj) -> None:
 
 
 def _describe(claim: Obj) -> Obj:
-    return {
+    described = {
         "uid": claim["metadata"]["uid"],
         "labels": dict(labels_of(claim)),
         "storageClassName": storage_class_of(claim),
         "accessModes": claim["spec"]["accessModes"],
         "storage": from_bytes(storage_of(claim["status"].get("capacity"))),
     }
+    if request_of(claim):
+        described["dockerVolume"] = request_of(claim)
+    return described

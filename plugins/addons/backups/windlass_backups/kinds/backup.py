@@ -36,6 +36,7 @@ class BackedUpClaim(ObjectSchema):
     storage_class_name = Str("Its StorageClass.")
     access_modes = ListOf("Its access modes.", Str(""))
     storage = Quantity("Its capacity.")
+    docker_volume = Str("Its request for a Docker volume.")
 
 
 class VolumeBackupStatus(tasks.TaskStatus):

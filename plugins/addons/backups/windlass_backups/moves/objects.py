@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from windlass import Obj, ObjView
 from windlass.objects import annotations_of, from_label_selector, is_being_deleted, labels_of, new_controller_ref
 from windlass.plugin.node_workers import holder_pod_spec
+from windlass_backups.docker_volumes import moving_in, request_of
 from windlass_backups.moves.groups import Inventory
 from windlass_backups.moves.model import volumes_of
 from windlass_backups.names import BACKUPS, GROUP, MOVED_FROM, TEMPORARY, own_selector
@@ -101,6 +102,7 @@ def new_claim(claim: ObjView, volume_name: str, node: str) -> Obj:
     kept = ("name", "namespace", "labels", "ownerReferences", "finalizers", "managedFields")
     metadata = {key: value for key, value in claim["metadata"].items() if key in kept}
     annotations = {**annotations_of(claim), SELECTED_NODE: node, MOVED_FROM: claim["spec"]["volumeName"]}
+    annotations |= moving_in(request_of(claim))
     metadata["annotations"] = {
         key: value for key, value in annotations.items() if key not in (BIND_COMPLETED, BOUND_BY_CONTROLLER)
     }

@@ -9,11 +9,11 @@ Files that are replaced go into another Docker volume. Only a volume with the la
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from weakref import WeakValueDictionary
 
-from windlass import Obj, RuntimeDriverError, VolumeDriverError
+from windlass import ConflictError, Obj, RuntimeDriverError, VolumeDriverError
 from windlass.apimachinery.meta import annotations_of, key_of
 from windlass.apis.resources import PERSISTENTVOLUMES
 from windlass.plugin.hostfs.threads import in_own_thread
@@ -23,6 +23,7 @@ from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.provisioning import links
 from windlass_hostagent.provisioning.claim_names import ClaimNames
 from windlass_kinds.objects.docker_volumes import (
+    DOCKER_PATH,
     DOCKER_VOLUME,
     MOVE_IN,
     MOVING,
@@ -68,14 +69,15 @@ class DockerVolumes:
     async def release(self, volume: Obj) -> None:
         """Delete the Docker volume of a PersistentVolume that is being deleted. Raises VolumeDriverError."""
         directory = self._folder / volume["metadata"]["name"]
-        for _ in range(REMOVAL_ATTEMPTS):
-            target = await asyncio.to_thread(links.target_of, directory)
-            if target is None:
-                return
-            async with self._locked(target.parent.name):
+        target = await asyncio.to_thread(links.target_of, directory)
+        if target is None:
+            return
+        async with self._locked(target.parent.name):
+            for _ in range(REMOVAL_ATTEMPTS):
                 if await _release(self._docker, directory):
                     return
-            await self._node.clock.sleep(1)
+                await self._node.clock.sleep(1)
+            await asyncio.to_thread(directory.unlink)
         self._node.recorder.event(volume, "Warning", "DockerVolumeKept", "a container still uses the Docker volume")
 
     @asynccontextmanager
@@ -154,6 +156,8 @@ class DockerVolumes:
         return created
 
     async def _create_again(self, claim: Obj, request: DockerVolumeRequest) -> NamedVolume:
+        if request.is_external:
+            raise VolumeDriverError(f'external volume "{request.name}" not found; create it with Docker on this node')
         text = f"the Docker volume {request.name} was removed, so it starts empty"
         self._node.recorder.event(claim, "Warning", "DockerVolumeCreated", text)
         return await self._create(claim, request)
@@ -207,9 +211,15 @@ class DockerVolumes:
         return await self._patch(volume, annotations)
 
     async def _patch(self, volume: Obj, annotations: dict[str, str | None]) -> Obj:
-        patch = {"metadata": {"annotations": annotations, "labels": {VOLUME_LABEL: "true"}}}
-        patched: Obj = await self._node.client.patch(PERSISTENTVOLUMES, volume["metadata"]["name"], patch)
-        return patched
+        """Set annotations, and remove those that are None. A node may not send a PATCH."""
+        while True:
+            current = await self._node.client.get(PERSISTENTVOLUMES, volume["metadata"]["name"])
+            merged = {**annotations_of(current), **annotations}
+            current["metadata"]["annotations"] = {key: text for key, text in merged.items() if text is not None}
+            current["metadata"].setdefault("labels", {})[VOLUME_LABEL] = "true"
+            with suppress(ConflictError):
+                updated: Obj = await self._node.client.update(PERSISTENTVOLUMES, current)
+                return updated
 
 
 async def purge_docker_volumes(docker: VolumeNaming, data_dir: Path) -> None:
@@ -250,7 +260,12 @@ def _is_used_by_creator(found: NamedVolume, own_folder: Path) -> bool:
 
 def _annotations_for(found: NamedVolume) -> dict[str, str | None]:
     note = f"the Docker volume {found.name} stays on its node; to remove it, run `docker volume rm {found.name}` there"
-    return {DOCKER_VOLUME: found.name, NOT_IN_DOCKER: None, RETAINED: None if CREATED_IN in found.labels else note}
+    return {
+        DOCKER_VOLUME: found.name,
+        DOCKER_PATH: found.path,
+        NOT_IN_DOCKER: None,
+        RETAINED: None if CREATED_IN in found.labels else note,
+    }
 
 
 def _path_of(found: NamedVolume) -> Path:

@@ -143,7 +143,9 @@ class Provisioner:
 
     async def _attach(self, claim: Obj | None, volume: Obj) -> None:
         """Give Docker a claim's data without waiting for a pod, since a project can be restored while it is down."""
-        if self._docker_volumes is not None and claim is not None and is_claimed_by(volume, claim):
+        if self._docker_volumes is None or claim is None:
+            return
+        if is_claimed_by(volume, claim) and claim["spec"].get("volumeName") == volume["metadata"]["name"]:
             await self._docker_volumes.attach(claim, volume)
 
     def note_use(self, volume_name: str) -> None:

@@ -17,6 +17,7 @@ from windlass_compose.markers import VOLUME_LABEL
 from windlass_compose.naming.catalog import Catalog
 from windlass_compose.naming.names import builders
 from windlass_compose.naming.shared import shared_images
+from windlass_compose.option_volumes import create_option_volumes
 from windlass_compose.origin import origin_of
 from windlass_compose.survey.images import pull_images, resolve_images, services_in
 from windlass_compose.survey.inspection import Inspection
@@ -90,6 +91,9 @@ class Converter:
             if advice and self.request.may_write:
                 raise ComposeError(f"{error}\n{advice}") from error
             raise
+        if self.request.may_write:
+            warnings = create_option_volumes(self.project.model, self._namespace, survey.docker)
+            conversion = replace(conversion, warnings=[*conversion.warnings, *warnings])
         return await self._upload(conversion, translation) if translation.uploads else conversion
 
     async def prepare(self, reused: Mapping[str, str]) -> Sequence[str]:

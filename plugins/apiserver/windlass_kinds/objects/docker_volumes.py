@@ -15,6 +15,8 @@ MOVE_IN = "windlass.dev/move-into-docker"
 """A claim's annotation. With `true`, its files replace those of the Docker volume, which are set aside."""
 DOCKER_VOLUME = "compose.windlass.dev/docker-volume"
 """A PersistentVolume's annotation: the Docker volume that has its data."""
+DOCKER_PATH = "windlass.dev/docker-path"
+"""A provisioned PersistentVolume's annotation: the directory of that Docker volume."""
 NOT_IN_DOCKER = "windlass.dev/not-in-docker"
 """A PersistentVolume's annotation: why the requested Docker volume does not have its data."""
 MOVING = "its files are being moved"
@@ -26,11 +28,15 @@ _NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}")
 
 @dataclass(frozen=True, slots=True)
 class DockerVolumeRequest:
-    """A Docker volume's name, and the labels of a new one. With `adopts`, one that others have created may be used."""
+    """A Docker volume's name, and the labels of a new one.
+
+    With `adopts`, one that others have created may be used. One that `is_external` is not created again if it was removed.
+    """
 
     name: str
     labels: Mapping[str, str] = field(default_factory=dict)
     adopts: bool = False
+    is_external: bool = False
 
     def to_annotation(self) -> str:
         """Return the value of `REQUEST`."""
@@ -46,4 +52,4 @@ class DockerVolumeRequest:
             labels = {key: str(value) for key, value in found.get("labels", {}).items()}
         except (AttributeError, KeyError, RecursionError, TypeError, ValueError):
             return None
-        return cls(found["name"], labels, found.get("adopts") is True)
+        return cls(found["name"], labels, found.get("adopts") is True, found.get("is_external") is True)

@@ -123,5 +123,6 @@ async def apply(
         show_results([result for result in results if result.error or result.warnings])
     created = {result.name for result in results if result.kind == "PersistentVolume" and result.action == "created"}
     for volume in (obj for obj in objects if obj["kind"] == "PersistentVolume" and obj["metadata"]["name"] in created):
-        report(f"Docker volume {annotations_of(volume)[DOCKER_VOLUME]} taken over")
+        if DOCKER_VOLUME in annotations_of(volume):
+            report(f"Docker volume {annotations_of(volume)[DOCKER_VOLUME]} taken over")
     return results

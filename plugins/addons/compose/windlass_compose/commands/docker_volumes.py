@@ -1,19 +1,16 @@
 """What the commands that convert no files do about Docker's volumes and containers."""
 
 from collections.abc import Sequence
-from contextlib import suppress
 
-from windlass import NotFoundError, Obj, WindlassError
-from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
-from windlass.client import Client
-from windlass.errors import ForbiddenError
+from windlass import WindlassError
+from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass_compose.commands.deployment import claims_of
 from windlass_compose.commands.target import Target
 from windlass_compose.status import Service
 from windlass_compose.survey.docker import read_docker
 from windlass_compose.survey.machine import local_nodes
 from windlass_compose.translation.takeover.containers import describe_conflict
-from windlass_compose.translation.takeover.volumes import docker_volume_of, retention_note
+from windlass_compose.translation.takeover.volumes import docker_volume_of
 
 
 def check_start(target: Target, services: Sequence[Service]) -> None:
@@ -28,12 +25,3 @@ def check_start(target: Target, services: Sequence[Service]) -> None:
     pods = [template["spec"] for template in templates]
     if conflict := describe_conflict(containers, set(map(docker_volume_of, claims)), pods, ports):
         raise WindlassError(conflict)
-
-
-async def release(client: Client, claim: Obj) -> str:
-    """Delete the PersistentVolume of a deleted claim if it stands for a Docker volume, and return what is left, or ''."""
-    if not (volume := docker_volume_of(claim)):
-        return ""
-    with suppress(NotFoundError, ForbiddenError):  # a released one is never bound again
-        await client.delete(PERSISTENTVOLUMES, claim["spec"]["volumeName"])
-    return retention_note(volume)

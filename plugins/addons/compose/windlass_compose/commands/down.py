@@ -1,31 +1,29 @@
 """`compose down` and `rm`."""
 
-import re
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import replace
 from importlib.util import find_spec
 
 import click
 
-from windlass import NotFoundError, WindlassError
+from windlass import WindlassError
 from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass.client.manifests import ApplySet, ObjectResult, delete_manifests, raise_for_failures
-from windlass.client.rollout import wait_until_deleted
 from windlass_compose.commands.deployment import claims_of
-from windlass_compose.commands.docker_volumes import release
 from windlass_compose.commands.lifecycle import delete_pods, enabled, stop
 from windlass_compose.commands.options import flag, ignored, services_argument, take_over_option, timeout_option
 from windlass_compose.commands.target import RUN_LABEL, Target, report
+from windlass_compose.commands.volume_removal import (
+    anonymous_claims,
+    delete_volumes,
+    retire_anonymous,
+    warn_of_invisible,
+)
 from windlass_compose.markers import SERVICE_LABEL, services_of
 from windlass_compose.origin import origin_of
-from windlass_compose.status import WORKLOADS, Service
-from windlass_compose.translation.drafts import Project
-from windlass_compose.translation.names import is_anonymous_claim, namespace_of
-from windlass_compose.translation.storage.volumes import claim_name
-
-_OF_BIND_MOUNTS = re.compile(r"(project|host)--(?![0-9a-f]{6}).*")
+from windlass_compose.status import Service
+from windlass_compose.translation.names import namespace_of
 
 
 @click.command("down")
@@ -49,23 +47,28 @@ def down_command(
     if rmi and target.has_files:
         _delete_builds(target, names, has_named=rmi == "all")
     mounted = {claim for service in services for claim in claims_of(service.workload["spec"]["template"])}
-    claims = [claim for claim in claims if _is_volume(target, claim.name) and (not names or claim.name in mounted)]
-    if volumes and claims:
-        used = _claims_in_use(target)
-        for name in used.intersection(claim.name for claim in claims):
-            report(f"warning: volume {name} is still in use, so it is kept")
-        target.scope.run(lambda client: _delete_claims(client, [claim for claim in claims if claim.name not in used]))
+    claims = [claim for claim in claims if not names or claim.name in mounted]
+    if volumes:
+        delete_volumes(target, claims, is_whole=not names)
+    else:
+        warn_of_invisible(target, claims)
+    retire_anonymous(target, services)
 
 
 @click.command("rm")
 @flag("-s --stop stops", "Stop running services first.")
-@ignored("-f --force -v --volumes")
+@flag("-v --volumes", "Also delete their anonymous volumes.")
+@ignored("-f --force")
 @services_argument
 @click.pass_obj
-def rm_command(target: Target, names: Sequence[str], *, stops: bool) -> None:
-    """Remove stopped services. Their volumes are kept."""
+def rm_command(target: Target, names: Sequence[str], *, stops: bool, volumes: bool) -> None:
+    """Remove stopped services. Their named volumes are kept."""
     services = [service for service in enabled(target, names) if stops or service.state == "exited"]
-    _remove(target, services, None, is_whole=False)
+    claims = _remove(target, services, None, is_whole=False)
+    if volumes:
+        anonymous = anonymous_claims(services)
+        delete_volumes(target, [claim for claim in claims if claim.name in anonymous], is_whole=False)
+    retire_anonymous(target, services)
 
 
 def _remove(target: Target, services: Sequence[Service], timeout: int | None, *, is_whole: bool) -> list[ObjectResult]:
@@ -114,33 +117,3 @@ def _delete_builds(target: Target, names: Sequence[str], *, has_named: bool) -> 
         target.scope.run(
             lambda client: forget_builds(client, target.scope.namespace, target.project.model, built, report)
         )
-
-
-def _is_volume(target: Target, claim: str) -> bool:
-    """Return whether a claim is that of an anonymous volume, or of one that the files declare as their own."""
-    if not target.has_files:
-        return not _OF_BIND_MOUNTS.fullmatch(claim)
-    project = Project(target.project.model, "", None)
-    own = [key for key, volume in project.model.get("volumes", {}).items() if not volume.get("external")]
-    return is_anonymous_claim(claim) or any(claim == claim_name(project, key) for key in own)
-
-
-def _claims_in_use(target: Target) -> set[str]:
-    """Return the claims of the namespace's workloads and pods. Those of the project's own pods are leaving with them."""
-    workloads = [obj for resource in WORKLOADS.values() for obj in target.scope.items(resource)]
-    strangers = target.scope.items(PODS, target.selector.replace("=", "!="))
-    users = (*(workload["spec"]["template"] for workload in workloads), *strangers)
-    return {claim for user in users for claim in claims_of(user)}
-
-
-async def _delete_claims(client: Client, claims: Sequence[ObjectResult]) -> None:
-    left = {}
-    for claim in claims:
-        with suppress(NotFoundError):
-            stored = await client.get(claim.resource, claim.name, claim.namespace)
-            await client.delete(claim.resource, claim.name, claim.namespace, uid=claim.uid)
-            left[claim.name] = await release(client, stored)
-    await wait_until_deleted(client, claims)
-    for claim in claims:
-        note = left.get(claim.name)
-        report(f"Volume {claim.name} released: {note}" if note else f"Volume {claim.name} removed")

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 from collections.abc import Collection, Iterator
 from dataclasses import replace
+from datetime import datetime
 from pathlib import Path
 
 from windlass import Obj
@@ -51,10 +52,10 @@ def read_docker(project: str, directory: str, volume_names: Collection[str] = ()
     if shutil.which("docker") is None:
         return Docker(doubt="the command `docker` is not on the PATH" if os.path.lexists(DATA_ROOT) else "")
     try:
-        endpoint = _run("context", "inspect", "--format={{.Endpoints.docker.Host}}").strip()
+        endpoint = run_docker("context", "inspect", "--format={{.Endpoints.docker.Host}}").strip()
         if not endpoint.startswith("unix://"):
             return Docker(doubt=f"`docker` uses the remote daemon {endpoint}")
-        existing = _run("volume", "ls", "--quiet").split()
+        existing = run_docker("volume", "ls", "--quiet").split()
     except ComposeError as error:
         return Docker(doubt=str(error))
     containers = list(_read_containers(project, directory))
@@ -68,7 +69,7 @@ def read_docker(project: str, directory: str, volume_names: Collection[str] = ()
 
 def _read_containers(project: str, directory: str) -> Iterator[Container]:
     """Yield the containers in the order of their replicas' numbers."""
-    lines = _run("ps", "--all", f"--filter=label={LABEL}project", f"--format={_ORIGIN_FORMAT}").splitlines()
+    lines = run_docker("ps", "--all", f"--filter=label={LABEL}project", f"--format={_ORIGIN_FORMAT}").splitlines()
     rows = (line.split(" ", 2) for line in lines)
     ids = [row[0] for row in rows if row[1:2] == [project] or (directory and row[2:] == [directory])]
     for found in sorted(_inspect("container", ids), key=lambda found: (len(found["Name"]), found["Name"])):
@@ -87,11 +88,12 @@ def _read_containers(project: str, directory: str) -> Iterator[Container]:
                 for port, bindings in (host.get("PortBindings") or {}).items()
                 for binding in bindings or ()
             ],
+            started=datetime.fromisoformat(found["State"]["StartedAt"]) if "StartedAt" in found["State"] else None,
         )
 
 
 def _read_volumes(names: Collection[str]) -> Iterator[DockerVolume]:
-    security = _run("info", "--format={{json .SecurityOptions}}") if names else ""
+    security = run_docker("info", "--format={{json .SecurityOptions}}") if names else ""
     for found in _inspect("volume", sorted(names)):
         obstacle = ""
         if found["Driver"] != "local":
@@ -100,7 +102,9 @@ def _read_volumes(names: Collection[str]) -> Iterator[DockerVolume]:
             obstacle = "Docker runs in a user namespace, so the files have other owners"
         elif _is_missing(found["Mountpoint"]):
             obstacle = f"this machine has no directory {found['Mountpoint']}"
-        yield DockerVolume(found["Name"], found["Mountpoint"], found.get("Options") or {}, obstacle)
+        yield DockerVolume(
+            found["Name"], found["Mountpoint"], found.get("Options") or {}, obstacle, found.get("Labels") or {}
+        )
 
 
 def _is_missing(path: str) -> bool:
@@ -112,10 +116,11 @@ def _is_missing(path: str) -> bool:
 
 
 def _inspect(kind: str, names: Collection[str]) -> list[Obj]:
-    return json.loads(_run(kind, "inspect", "--", *names)) if names else []
+    return json.loads(run_docker(kind, "inspect", "--", *names)) if names else []
 
 
-def _run(*arguments: str) -> str:
+def run_docker(*arguments: str) -> str:
+    """Return the output of a `docker` command. Raises ComposeError."""
     command = ["docker", *arguments]
     try:
         done = subprocess.run(command, capture_output=True, timeout=DOCKER_SECONDS, check=False)  # noqa: S603

@@ -6,6 +6,7 @@ from windlass_compose.markers import services_of
 from windlass_compose.survey.deployed import read_deployed
 from windlass_compose.survey.docker import survey_docker
 from windlass_compose.survey.machine import find_node
+from windlass_compose.survey.volumes import with_cluster_volumes
 from windlass_compose.translation.inputs import Survey
 from windlass_compose.translation.names import object_name
 
@@ -33,6 +34,7 @@ async def survey_project(project: Project, request: FormatRequest, namespace: st
     node = await find_node(request.client, namespace, used)
     kept = set(map(object_name, (*project.model["services"], *project.disabled_services)))
     orphans = {service for workload in deployed.workloads for service in services_of(workload)} - kept
+    docker = await survey_docker(request.client, project, node)
     return Survey(
         deployed,
         is_preliminary=True,
@@ -40,6 +42,6 @@ async def survey_project(project: Project, request: FormatRequest, namespace: st
         node=node,
         retranslated=retranslated,
         is_take_over=bool(request.apply_set and request.apply_set.take_over),
-        docker=await survey_docker(request.client, project, node),
+        docker=await with_cluster_volumes(request.client, docker, project.model, namespace),
         traefik=TRAEFIK_VALUES[option],
     )

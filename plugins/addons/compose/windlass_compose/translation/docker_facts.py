@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime
 
 from windlass import Obj
 
@@ -14,6 +15,16 @@ class DockerVolume:
     path: str
     options: Mapping[str, str] = field(default_factory=dict)
     obstacle: str = ""
+    labels: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class Namesake:
+    """A claim of another namespace that stands for one of the project's volumes, and its PersistentVolume."""
+
+    name: str
+    claim: Obj
+    volume: Obj | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +43,7 @@ class Container:
     """The names of the volumes and the host's paths that it may write to."""
     ports: Sequence[str] = ()
     """The host's ports, as in `8080/tcp`."""
+    started: datetime | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,3 +57,12 @@ class Docker:
     doubt: str = ""
     persistent_volumes: Mapping[str, Obj] = field(default_factory=dict)
     """The PersistentVolumes that stand for Docker volumes, of all projects."""
+    namesakes: Sequence[Namesake] = ()
+    docker_nodes: Sequence[str] = ()
+    """The cluster's nodes that run their pods with Docker."""
+
+
+def runs_docker(node: Obj | None) -> bool:
+    """Return whether a node runs its pods with Docker."""
+    info = ((node or {}).get("status") or {}).get("nodeInfo") or {}
+    return str(info.get("containerRuntimeVersion", "")).startswith("docker:")

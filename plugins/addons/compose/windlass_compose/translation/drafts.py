@@ -56,7 +56,7 @@ class Budget:
 class Project:
     """A model, and what its services share. Errors are collected, so that one attempt reports all of them.
 
-    `claimed_by` has the volume's key for the name of each claim, and `secret_bytes` is the size of all Secrets.
+    `volume_claims` has the claim's name for each volume's key, and `secret_bytes` is the size of all Secrets.
     Everything else that is generated or used again is charged to `budget`. `storage` is the record of where the
     project's data is, with the entries of earlier applies. `archives` has the Secrets with copied files by name, and
     `uploads` the data that their manifests lack. `editions` has those other than the latest, by object name.
@@ -68,7 +68,7 @@ class Project:
     survey: Survey = field(default_factory=Survey)
     drafts: dict[str, "Draft"] = field(default_factory=dict)
     claims: dict[str, Obj] = field(default_factory=dict)
-    claimed_by: dict[str, str] = field(default_factory=dict)
+    volume_claims: dict[str, str] = field(default_factory=dict)
     host_ports: dict[tuple[int, str], list[HostPort]] = field(default_factory=dict)
     storage: dict[str, Storage] = field(default_factory=dict)
     archives: dict[str, Obj] = field(default_factory=dict)

@@ -7,7 +7,7 @@ from windlass import Obj
 from windlass.objects import annotations_of
 from windlass_compose.markers import IMAGE_IDS, IMAGE_PREFIX, REVISION, services_of
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.storage.volumes import anonymous_claim_name
+from windlass_compose.translation.storage.identity import anonymous_claim_name
 
 
 def apply_images(project: Project) -> None:

@@ -171,7 +171,7 @@ KEYS: dict[str, Rule] = {
     **_each("volumes", "name external x-windlass x-windlass.size x-windlass.storage_class", OBEYED),
     "volumes.driver": _rejected("name a StorageClass in `x-windlass.storage_class`", "local"),
     "volumes.driver_opts": _obeyed("bind, nfs or tmpfs"),
-    "volumes.labels": REMOVE,
+    "volumes.labels": _obeyed("on a Docker node"),
     **_each("secrets", "name file environment external", OBEYED),
     **_each("configs", "name file environment content external", OBEYED),
     **_each("", "secrets.labels configs.labels", REMOVE),

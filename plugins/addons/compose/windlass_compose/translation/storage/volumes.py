@@ -8,8 +8,15 @@ from windlass import Obj
 from windlass.objects import from_bytes, int_value
 from windlass_compose.markers import FILL_VOLUMES, VOLUME_LABEL
 from windlass_compose.translation.drafts import Draft, Project
-from windlass_compose.translation.names import SUBDOMAIN, digest_of, object_name
 from windlass_compose.translation.selinux import request_label
+from windlass_compose.translation.storage.identity import (
+    anonymous_claim_name,
+    claim_name,
+    is_own,
+    recorded_name,
+    volume_name,
+)
+from windlass_compose.translation.storage.requests import request_anonymous, request_named
 
 DEFAULT_SIZE = "1Gi"
 """The default StorageClass reserves this much, but does not limit a volume to it."""
@@ -36,8 +43,7 @@ def claim(project: Project, name: str, settings: Obj | None = None) -> Obj:
 def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
     """Mount a named or anonymous volume. `owner` is the service that lists it, which differs with `volumes_from`."""
     key = use.get("source")
-    # Compose keeps an anonymous volume when it recreates a container.
-    source = _named(draft, key) if key else claim(draft.project, anonymous_claim_name(owner, use["target"]))
+    source = _named(draft, key) if key else _anonymous(owner, use["target"])
     options = use.get("volume") or {}
     read_only = bool(use.get("read_only"))
     mount = draft.mount(source, use["target"], read_only=read_only, sub_path=options.get("subpath", ""))
@@ -49,40 +55,46 @@ def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
         draft.annotations[FILL_VOLUMES] = " ".join(sorted(filled))
 
 
-def anonymous_claim_name(owner: Draft, target: str) -> str:
-    """Return the claim of an anonymous volume. Each renewal adds a claim with a higher number, and keeps the earlier one."""
-    survey, first = owner.project.survey, f"{owner.object_name}--{digest_of(posixpath.normpath(target))}"
-    matches = (re.fullmatch(rf"{first}(?:-(\d+))?", name) for name in survey.deployed.claims)
-    number = max((int(match[1] or 0) for match in matches if match), default=0) + (owner.name in survey.renewed)
-    return f"{first}-{number}" if number else first
+def _anonymous(owner: Draft, target: str) -> Obj:
+    if re.match(r"[^\W\d_]:", target):
+        advice = (
+            f"give the volume a longer name, or write `{{type: volume, source: {target[0]}, target: {target[2:]}}}`"
+        )
+        owner.reject("volumes", f"Compose reads {target} as a path on a Windows drive; {advice}")
+    # Compose keeps an anonymous volume when it recreates a container.
+    name = anonymous_claim_name(owner, target)
+    source = claim(owner.project, name)
+    request_anonymous(owner.project, name)
+    return source
 
 
 def _named(draft: Draft, key: str) -> Obj:
     project = draft.project
     definition = project.definition("volumes", key)
-    if options := definition.get("driver_opts"):
-        return _with_options(draft, key, options)
     name = claim_name(project, key)
-    if definition.get("external"):
+    existing = project.survey.deployed.claims.get(name)
+    if options := definition.get("driver_opts"):
+        if existing is not None:
+            project.warn(f"volumes.{key}.driver_opts", f"the volume's earlier data stays unused in the claim {name}")
+        return _with_options(draft, key, options)
+    if definition.get("external") or is_borrowed(project, key):
         return {"persistentVolumeClaim": {"claimName": name}}
-    other = project.claimed_by.setdefault(name, key)
-    if project.definition("volumes", other).get("name") != definition.get("name"):
-        project.reject(f"volumes.{key}.name", f"it would share the claim {name} with volume {other}; rename one")
     settings = definition.get("x-windlass") or {}
     try:
         int_value(settings.get("size", DEFAULT_SIZE))
     except ValueError:
         project.reject(f"volumes.{key}.x-windlass.size", "use a quantity such as 10Gi")
-    return claim(project, name, settings)
+    source = claim(project, name, settings)
+    request_named(project, name, key)
+    return source
 
 
-def claim_name(project: Project, key: str) -> str:
-    """Return the name of the claim for a top-level volume."""
-    definition = project.definition("volumes", key)
-    name: str = definition.get("name") or key
-    if definition.get("external"):
-        return name if SUBDOMAIN.fullmatch(name) else object_name(name)
-    return object_name(key if name == f"{project.model['name']}_{key}" else name)
+def is_borrowed(project: Project, key: str) -> bool:
+    """Return whether another project in the namespace has created the claim of a volume that both declare."""
+    existing = project.survey.deployed.claims.get(claim_name(project, key))
+    if existing is None or is_own(project, existing) or project.survey.is_take_over:
+        return False
+    return recorded_name(existing) == volume_name(project, key)
 
 
 def source_of_options(options: Mapping[str, str]) -> Obj | None:

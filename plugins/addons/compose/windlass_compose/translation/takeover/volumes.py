@@ -1,28 +1,39 @@
 """Puts Docker's volumes behind a project's claims.
 
 A new claim whose Docker volume exists is bound to a static PersistentVolume for that directory. No provisioner has created
-it, so nothing deletes its files, and a missing directory fails the mount. The claim is the record: once it exists, it keeps
-its volume, whatever Docker has and wherever the project is applied.
+it, so nothing deletes its files. The same goes for a volume that a project in another namespace already has. Any other
+claim is provisioned, and its node creates or finds the Docker volume that the claim requests.
 """
 
 import posixpath
 import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime
 from itertools import count
 
 from windlass import Obj
-from windlass.objects import annotations_of, is_being_deleted, labels_of
-from windlass_compose.markers import DOCKER_VOLUME, PROJECT_LABEL, RETAINED
-from windlass_compose.translation.docker_facts import Docker, DockerVolume
-from windlass_compose.translation.drafts import Project
-from windlass_compose.translation.names import MAX_LENGTH, digest_of
+from windlass.objects import annotations_of, is_being_deleted
+from windlass_compose.markers import DOCKER_VOLUME, RETAINED, SHARED_WITH
+from windlass_compose.translation.docker_facts import Container, Docker, DockerVolume, Namesake
+from windlass_compose.translation.drafts import Draft, Project
+from windlass_compose.translation.names import MAX_LENGTH, digest_of, namespace_of
 from windlass_compose.translation.placement import HOSTNAME
-from windlass_compose.translation.storage.volumes import anonymous_claim_name, claim, claim_name, source_of_options
+from windlass_compose.translation.storage.identity import (
+    anonymous_claim_name,
+    claim_name,
+    is_own,
+    recorded_name,
+    retired_at,
+)
+from windlass_compose.translation.storage.requests import request_named, set_adoption
+from windlass_compose.translation.storage.volumes import claim, source_of_options
 from windlass_compose.translation.takeover.containers import check_containers
-from windlass_kinds.objects.volumes import claim_ref, fits_node
+from windlass_kinds.objects.docker_volumes import DOCKER_PATH, MOVE_IN, NOT_IN_DOCKER, REQUEST
+from windlass_kinds.objects.volumes import MADE_BY_NODE, PROVISIONED_BY, claim_ref, fits_node
 
 PREFIX = "docker-"
+SHARED_PREFIX = "shared-"
 LOCATION_FIELDS = ("local", "nfs", "mountOptions", "nodeAffinity")
 _ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 
@@ -35,6 +46,8 @@ class _Use:
     claim: str
     volume: str
     is_external: bool = False
+    source: str = ""
+    """The key of a top-level volume."""
 
 
 def take_over(project: Project) -> list[Obj]:
@@ -42,14 +55,18 @@ def take_over(project: Project) -> list[Obj]:
     docker, existing = project.survey.docker, project.survey.deployed.claims
     if docker is None:
         return []
-    uses = list({use.claim: use for use in _uses(project, docker)}.values())
+    # Of two keys for one volume, the one that creates it counts.
+    listed = sorted(_uses(project, docker), key=lambda use: not use.is_external)
+    uses = list({use.claim: use for use in listed}.values())
     binder = _Binder(project, docker)
     for use in uses:
         if use.claim in existing:
             binder.keep(use, existing[use.claim])
         else:
             binder.take(use)
-    _warn_of_doubt(project, docker, [use for use in uses if use.claim not in existing])
+    _warn_of_doubt(
+        project, docker, [use for use in uses if use.claim not in existing and use.claim not in binder.bound]
+    )
     _warn_of_others(project, docker, {use.volume for use in uses})
     definitions = (project.model.get("volumes") or {}).values()
     with_options = {definition.get("name") for definition in definitions if definition.get("driver_opts")}
@@ -58,7 +75,7 @@ def take_over(project: Project) -> list[Obj]:
 
 
 def docker_volume_of(existing: Obj) -> str:
-    """Return the Docker volume behind a claim, or ''. One that was restored or moved has only kept its annotation."""
+    """Return the Docker volume that a claim took over, or ''. One that was restored or moved has only kept its annotation."""
     is_bound_to_it = existing["spec"].get("volumeName", "").startswith(PREFIX)
     return annotations_of(existing).get(DOCKER_VOLUME, "") if is_bound_to_it else ""
 
@@ -72,20 +89,30 @@ def _uses(project: Project, docker: Docker) -> Iterator[_Use]:
     for draft in project.drafts.values():
         for use in (use for use in draft.source.get("volumes") or () if use["type"] == "volume"):
             if not (key := use.get("source")):
-                volume = _inherited(project, docker, draft.name, posixpath.normpath(use["target"]))
+                volume = _inherited(draft, docker, posixpath.normpath(use["target"]))
                 yield _Use(f"services.{draft.name}.volumes", anonymous_claim_name(draft, use["target"]), volume)
             elif not (definition := project.definition("volumes", key)).get("driver_opts"):
                 name, is_external = definition.get("name") or key, bool(definition.get("external"))
-                yield _Use(f"volumes.{key}", claim_name(project, key), name, is_external)
+                yield _Use(f"volumes.{key}", claim_name(project, key), name, is_external, key)
 
 
-def _inherited(project: Project, docker: Docker, service: str, target: str) -> str:
+def _inherited(draft: Draft, docker: Docker, target: str) -> str:
     """Return the volume that Compose would pass on from the service's first container."""
-    if service in project.survey.renewed:
+    if draft.name in draft.project.survey.renewed:
         return ""
-    owner = (project.model["name"], service)
+    owner = (draft.project.model["name"], draft.name)
     own = (found for found in docker.containers if (found.project, found.service) == owner and not found.is_one_off)
-    return next((found.volumes[target] for found in own if target in found.volumes), "")
+    retired = retired_at(draft, target)
+    current = (found for found in own if not retired or _has_run_since(found, retired))
+    return next((found.volumes[target] for found in current if target in found.volumes), "")
+
+
+def _has_run_since(container: Container, time: str) -> bool:
+    """Return whether the user has gone back to Compose after a `down`, which would have removed an older container."""
+    try:
+        return container.started is not None and container.started > datetime.fromisoformat(time)
+    except (TypeError, ValueError):
+        return False
 
 
 @dataclass(slots=True)
@@ -95,26 +122,26 @@ class _Binder:
     project: Project
     docker: Docker
     used: set[str] = field(default_factory=set)
+    bound: set[str] = field(default_factory=set)
     manifests: list[Obj] = field(default_factory=list)
 
     def take(self, use: _Use) -> None:
         """Bind a new claim to its Docker volume, if there is one."""
         project, node, volume = self.project, self.docker.node, self.docker.volumes.get(use.volume)
+        if not use.is_external and not self._may_adopt(use):
+            return
         if volume is None or node is None:
-            if use.is_external:
+            if not self._share(use) and use.is_external:
                 advice = (
                     f"create the claim {use.claim} in namespace {project.namespace}, or the Docker volume on a node"
                 )
                 doubt = self.docker.doubt and f" (Docker's volumes were not searched: {self.docker.doubt})"
                 project.reject(use.key, f'external volume "{use.volume}" not found{doubt}; {advice}')
             return
-        if not use.is_external and (reason := self._why_separate(use)):
-            project.warn(use.key, f"the claim starts empty, without the Docker volume {use.volume}: {reason}")
+        if not use.is_external and self._is_of_deleted_claim(use):
             return
         location = self._location(use, volume, node)
-        stem = PREFIX + use.claim[:MAX_LENGTH].rstrip(".-")
-        names = (f"{stem}-{digest_of([project.namespace, use.claim, location, number])}" for number in count())
-        self._bind(use, use.volume, next(filter(self._can_be_bound, names)), location)
+        self._bind(use, use.volume, self._new_name(PREFIX, use, location), location)
         self.used.add(use.volume)
         if not node["status"]["nodeInfo"]["containerRuntimeVersion"].startswith("docker:"):
             risk = "`docker volume prune` and `docker compose down -v` can delete it"
@@ -122,35 +149,146 @@ class _Binder:
 
     def keep(self, use: _Use, existing: Obj) -> None:
         """Repeat the binding of an existing claim."""
-        project, docker = self.project, self.docker
-        recorded, name = annotations_of(existing).get(DOCKER_VOLUME, ""), existing["spec"].get("volumeName", "")
-        used = docker_volume_of(existing)
+        docker = self.docker
+        name = existing["spec"].get("volumeName", "")
+        stored = docker.persistent_volumes.get(name, {})
+        used = docker_volume_of(existing) or annotations_of(stored).get(DOCKER_VOLUME, "")
         self.used.add(used)
-        if use.volume in docker.volumes and use.volume != used:
-            advice = f"to use it instead, delete the claim {use.claim} and its data"
-            project.warn(use.key, f"the Docker volume {use.volume} is not used, since there is a claim; {advice}")
-        if not recorded or (use.is_external and not self._is_own(existing)):
-            return
-        location = {}
-        if stored := docker.persistent_volumes.get(name):
-            location = {key: value for key, value in stored["spec"].items() if key in LOCATION_FIELDS}
-            if self._is_here(stored) and docker.has_responded and used not in docker.volumes:
-                restore = f"windlass volumes restore {use.claim} --to {use.claim} --overwrite -n {project.namespace}"
-                advice = f"restore a backup with `{restore}`, or delete the claim {use.claim} to start empty"
-                project.reject(use.key, f"Docker no longer has the volume {used}; {advice}")
-        elif used in docker.volumes and docker.node:  # an interrupted apply has created only the claim
-            location = self._location(use, docker.volumes[used], docker.node)
-        self._bind(use, recorded, name, location)
+        if name:
+            self._warn_of_other_data(use, existing, stored, used)
+        if used and stored and self._is_here(stored) and docker.has_responded:
+            self._check_present(use, stored, used)
+        if use.claim not in self.project.claims:
+            if not self._is_own(existing) or recorded_name(existing) != use.volume:
+                return
+            if not annotations_of(existing).keys() & {DOCKER_VOLUME, SHARED_WITH}:
+                return
+        location = _location_of(stored) if stored and name.startswith((PREFIX, SHARED_PREFIX)) else {}
+        if SHARED_WITH in annotations_of(existing):
+            self._bind_shared(use, annotations_of(existing)[SHARED_WITH], name, location, stored)
+        elif DOCKER_VOLUME in annotations_of(existing):
+            if not stored and used in docker.volumes and docker.node:  # an interrupted apply has created only the claim
+                location = self._location(use, docker.volumes[used], docker.node)
+            self._bind(use, annotations_of(existing)[DOCKER_VOLUME], name, location)
 
-    def _why_separate(self, use: _Use) -> str:
+    def _warn_of_other_data(self, use: _Use, existing: Obj, stored: Obj, used: str) -> None:
+        """Warn if Docker or another project finds other data under the volume's name than the claim has."""
+        project = self.project
+        is_on_docker = project.survey.deployed.node_of(use.claim) in self.docker.docker_nodes
+        is_outside = not used and (NOT_IN_DOCKER in annotations_of(stored) or REQUEST not in annotations_of(existing))
+        can_move_in = is_on_docker and is_outside and REQUEST in annotations_of(project.claims.get(use.claim, {}))
+        command = f"windlass annotate pvc {use.claim} -n {project.namespace} {MOVE_IN}=true"
+        moving_in = f"to give Docker the claim's data, stop its services and run `{command}`"
+        if use.volume in self.docker.volumes and (use.volume != used or (stored and not self._is_here(stored))):
+            advice = f"to use it instead, delete the claim {use.claim} and its data"
+            advice += f"; {moving_in}" if can_move_in and use.source else ""
+            project.warn(use.key, f"the Docker volume {use.volume} is not used, since there is a claim; {advice}")
+        elif can_move_in and use.source:
+            reason = annotations_of(stored).get(NOT_IN_DOCKER, "the claim has a directory of its own")
+            project.warn(use.key, f"Docker cannot see this data as {use.volume}: {reason}; {moving_in}")
+        for other in self._namesakes(use):
+            if other.volume and not _has_same_data(other.volume, stored, existing["spec"]["volumeName"]):
+                namespace = other.claim["metadata"]["namespace"]
+                project.warn(use.key, f"the volume {use.volume} in namespace {namespace} has separate data")
+
+    def _check_present(self, use: _Use, stored: Obj, name: str) -> None:
+        """Check that Docker still has a claim's volume. After `down`, the node creates a removed one again."""
+        project = self.project
+        found = self.docker.volumes.get(name)
+        path = annotations_of(stored).get(DOCKER_PATH) or stored["spec"].get("local", {}).get("path", "")
+        was_directory = path.endswith(f"/{name}/_data")
+        if found is not None:
+            if was_directory and "device" in found.options:
+                advice = f"to use it, delete the claim {use.claim}"
+                project.reject(use.key, f"the Docker volume {name} was created again with options; {advice}")
+            return
+        restore = f"windlass volumes restore {use.claim} --to {use.claim} --overwrite -n {project.namespace}"
+        problem = f"Docker no longer has the volume {name}"
+        if use.is_external:
+            project.reject(
+                use.key, f'external volume "{name}" not found; create it, or restore a backup with `{restore}`'
+            )
+        elif was_directory and not _is_mounted(project, use.claim):
+            project.warn(use.key, f"{problem}, so it starts empty; `{restore}` restores a backup")
+        else:
+            reset = "run `windlass compose down` first" if was_directory else f"delete the claim {use.claim}"
+            project.reject(use.key, f"{problem}; restore a backup with `{restore}`, or {reset} to start empty")
+
+    def _may_adopt(self, use: _Use) -> bool:
+        """Return whether a new claim may get existing data. If not, keep its node from finding the Docker volume."""
         if "storageClassName" in self.project.claims[use.claim]["spec"]:
-            return "it has a `storage_class`"
-        for stored in self.docker.persistent_volumes.values():
-            is_same = annotations_of(stored).get(DOCKER_VOLUME) == use.volume and self._is_here(stored)
-            is_taken = is_same and self._is_own(stored) and stored["status"].get("phase") != "Released"
-            if is_taken and (namespace := claim_ref(stored).get("namespace")) != self.project.namespace:
-                return f"the project of this name in namespace {namespace} uses that"
+            if use.volume in self.docker.volumes:
+                self._warn_of_separation(use, "it has a `storage_class`")
+            return False
+        namespace = self._other_instance(use)
+        if namespace:
+            self._warn_of_separation(use, f"the project of this name in namespace {namespace} uses that")
+            if use.source:
+                set_adoption(self.project, use.claim, use.volume, adopts=False)
+        return not namespace
+
+    def _warn_of_separation(self, use: _Use, reason: str) -> None:
+        self.project.warn(use.key, f"the claim starts empty, without the Docker volume {use.volume}: {reason}")
+
+    def _other_instance(self, use: _Use) -> str:
+        """Return another namespace in which a project of this name has the Docker volume, or ''."""
+        own = [stored for stored in self.docker.persistent_volumes.values() if self._is_own(stored)]
+        own += [other.volume for other in self.docker.namesakes if other.volume and self._is_own(other.claim)]
+        for stored in own:
+            is_same = annotations_of(stored).get(DOCKER_VOLUME) == use.volume
+            is_near = self.docker.node is None or self._is_here(stored)
+            namespace = str(claim_ref(stored).get("namespace", ""))
+            if (
+                is_same
+                and is_near
+                and stored["status"].get("phase") != "Released"
+                and namespace != self.project.namespace
+            ):
+                return namespace
         return ""
+
+    def _is_of_deleted_claim(self, use: _Use) -> bool:
+        """Return whether the node has created the Docker volume for an earlier claim of this name, and may delete it."""
+        for stored in self.docker.persistent_volumes.values():
+            annotations = annotations_of(stored)
+            reference = claim_ref(stored)
+            is_earlier = (reference.get("namespace"), reference.get("name")) == (self.project.namespace, use.claim)
+            is_created = PROVISIONED_BY in annotations and RETAINED not in annotations
+            if is_earlier and is_created and annotations.get(DOCKER_VOLUME) == use.volume and self._is_here(stored):
+                return True
+        return False
+
+    def _namesakes(self, use: _Use) -> list[Namesake]:
+        """Return the claims that are the same volume. Two instances of one project share only external volumes."""
+        found = (other for other in self.docker.namesakes if other.name == use.volume)
+        return [other for other in found if use.is_external or not self._is_own(other.claim)]
+
+    def _share(self, use: _Use) -> bool:
+        """Bind a new claim to the data that a project in another namespace has under its name. Return whether one has."""
+        others = self._namesakes(use)
+        for other in others:
+            if other.volume is None or not other.volume["spec"].keys() & {"local", "nfs"}:
+                continue
+            location = _location_of(other.volume)
+            if DOCKER_VOLUME not in annotations_of(other.volume):
+                name = self._new_name(SHARED_PREFIX, use, location)
+                self._bind_shared(use, other.claim["metadata"]["namespace"], name, location, other.volume)
+            elif self._is_here(other.volume) and self.docker.has_responded:
+                return False  # the user has removed it
+            else:
+                self._bind(use, use.volume, self._new_name(PREFIX, use, location), location)
+            return True
+        if others and not use.is_external:
+            problem = (
+                f"the volume {use.volume} in namespace {others[0].claim['metadata']['namespace']} has no directory"
+            )
+            self.project.warn(use.key, f"{problem} yet, or has another type of storage, so the two may not share data")
+        return False
+
+    def _new_name(self, prefix: str, use: _Use, location: Obj) -> str:
+        stem = prefix + use.claim[:MAX_LENGTH].rstrip(".-")
+        names = (f"{stem}-{digest_of([self.project.namespace, use.claim, location, number])}" for number in count())
+        return next(filter(self._can_be_bound, names))
 
     def _location(self, use: _Use, volume: DockerVolume, node: Obj) -> Obj:
         """Return where the data is. A volume with options has it elsewhere, and Docker mounts that only on demand."""
@@ -169,15 +307,28 @@ class _Binder:
         return source | {"nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [host]}]}}}
 
     def _bind(self, use: _Use, volume: str, name: str, location: Obj) -> None:
+        """Bind a claim to a Docker volume."""
+        self._bind_to(use, name, location, {DOCKER_VOLUME: volume, RETAINED: retention_note(volume)})
+        self.project.claims[use.claim]["metadata"]["annotations"][DOCKER_VOLUME] = volume
+        set_adoption(self.project, use.claim, volume, adopts=True)
+
+    def _bind_shared(self, use: _Use, namespace: str, name: str, location: Obj, model: Obj) -> None:
+        """Bind a claim to another claim's directory. With `MADE_BY_NODE`, the node keeps that until both are deleted."""
+        annotations = {key: text for key, text in annotations_of(model).items() if key == MADE_BY_NODE}
+        self._bind_to(use, name, location, annotations)
+        self.project.claims[use.claim]["metadata"]["annotations"][SHARED_WITH] = namespace
+
+    def _bind_to(self, use: _Use, name: str, location: Obj, annotations: Obj) -> None:
         """Make a claim name its PersistentVolume, so that it never gets an empty one. With a location, add that too."""
-        claim(self.project, use.claim)
+        if use.claim not in self.project.claims:
+            claim(self.project, use.claim)
+            request_named(self.project, use.claim, use.source)
+        self.bound.add(use.claim)
         manifest = self.project.claims[use.claim]
-        manifest["metadata"].setdefault("annotations", {})[DOCKER_VOLUME] = volume
         if name:
             manifest["spec"]["volumeName"] = name
         if not location:
             return
-        annotations = {DOCKER_VOLUME: volume, RETAINED: retention_note(volume)}
         metadata = {"name": name, "labels": dict(manifest["metadata"]["labels"]), "annotations": annotations}
         spec = {
             "accessModes": list(manifest["spec"]["accessModes"]),
@@ -197,7 +348,27 @@ class _Binder:
         return self.docker.node is not None and fits_node(stored, self.docker.node)
 
     def _is_own(self, obj: Obj) -> bool:
-        return labels_of(obj).get(PROJECT_LABEL) == self.project.labels[PROJECT_LABEL]
+        return is_own(self.project, obj)
+
+
+def _location_of(stored: Obj) -> Obj:
+    location = {key: value for key, value in stored["spec"].items() if key in LOCATION_FIELDS}
+    if DOCKER_PATH in annotations_of(stored):
+        location["local"] = {"path": annotations_of(stored)[DOCKER_PATH]}
+    return location
+
+
+def _has_same_data(other: Obj, stored: Obj, name: str) -> bool:
+    """Compare with the PersistentVolume of this name. `stored` is empty for an ordinary provisioned one."""
+    if stored:
+        return _location_of(other) == _location_of(stored)
+    return bool(posixpath.basename(other["spec"].get("local", {}).get("path", "")) == name)
+
+
+def _is_mounted(project: Project, name: str) -> bool:
+    pods = (workload["spec"]["template"]["spec"] for workload in project.survey.deployed.workloads)
+    sources = (volume.get("persistentVolumeClaim", {}) for pod in pods for volume in pod.get("volumes", ()))
+    return any(source.get("claimName") == name for source in sources)
 
 
 def _warn_of_doubt(project: Project, docker: Docker, new: Sequence[_Use]) -> None:
@@ -206,6 +377,11 @@ def _warn_of_doubt(project: Project, docker: Docker, new: Sequence[_Use]) -> Non
     if docker.doubt and empty:
         claims = ", ".join(f"{use.claim} (for {use.volume or 'an anonymous volume'})" for use in empty)
         advice = "If a node's Docker has their data, delete them, and apply again as root on that node"
+        if docker.docker_nodes and project.namespace == namespace_of(project.model):
+            advice = (
+                "The exception is a named volume that Docker has on the service's node. "
+                "For any other data, delete them, and apply again as root on the node that has it"
+            )
         project.warn("volumes", f"these claims start empty, because {docker.doubt}: {claims}. {advice}")
 
 

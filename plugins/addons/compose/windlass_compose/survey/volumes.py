@@ -1,0 +1,41 @@
+"""Finds the claims of other namespaces that stand for a project's volumes."""
+
+from contextlib import suppress
+from dataclasses import replace
+
+from windlass import Obj
+from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
+from windlass.client import Client
+from windlass.errors import ForbiddenError, NotFoundError
+from windlass.objects import is_being_deleted
+from windlass_compose.markers import VOLUME_LABEL
+from windlass_compose.translation.docker_facts import Docker, Namesake, runs_docker
+from windlass_kinds.objects.docker_volumes import DockerVolumeRequest
+
+
+async def with_cluster_volumes(client: Client, docker: Docker, model: Obj, namespace: str) -> Docker:
+    """Add the namesakes, and the nodes that run Docker. Only an administrator sees any. Raises ApiError."""
+    names = {volume.get("name") or key for key, volume in (model.get("volumes") or {}).items()}
+    if not names:
+        return docker
+    try:
+        nodes = (await client.list(NODES))["items"]
+        claims = (await client.list(PERSISTENTVOLUMECLAIMS, label_selector=VOLUME_LABEL))["items"]
+    except ForbiddenError:
+        return docker
+    namesakes = []
+    for claim in sorted(claims, key=lambda claim: claim["metadata"]["creationTimestamp"]):
+        # Pod Security guards the request, so a restricted tenant cannot offer its claim for another project's data.
+        request = DockerVolumeRequest.of(claim)
+        is_other = claim["metadata"]["namespace"] != namespace and not is_being_deleted(claim)
+        if is_other and request is not None and request.name in names:
+            namesakes.append(Namesake(request.name, claim, await _volume_of(client, claim)))
+    docker_nodes = [node["metadata"]["name"] for node in nodes if runs_docker(node)]
+    return replace(docker, namesakes=namesakes, docker_nodes=docker_nodes)
+
+
+async def _volume_of(client: Client, claim: Obj) -> Obj | None:
+    if claim["status"].get("phase") == "Bound":
+        with suppress(ForbiddenError, NotFoundError):
+            return await client.get(PERSISTENTVOLUMES, claim["spec"]["volumeName"])
+    return None

@@ -23,6 +23,7 @@ from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.provisioning import links
 from windlass_hostagent.provisioning.claim_names import ClaimNames
 from windlass_kinds.objects.docker_volumes import (
+    CREATED_IN,
     DOCKER_PATH,
     DOCKER_VOLUME,
     MOVE_IN,
@@ -33,8 +34,6 @@ from windlass_kinds.objects.docker_volumes import (
 )
 
 FOLDER = "volumes/local"
-CREATED_IN = "windlass.dev/created-in"
-"""A Docker volume's label: the `FOLDER` of the agent that created it. Several clusters can share a daemon."""
 PROJECT_LABEL = "com.docker.compose.project"
 VOLUME_LABEL = "compose.windlass.dev/volume"
 RETAINED = "windlass.dev/retained"
@@ -220,17 +219,6 @@ class DockerVolumes:
             with suppress(ConflictError):
                 updated: Obj = await self._node.client.update(PERSISTENTVOLUMES, current)
                 return updated
-
-
-async def purge_docker_volumes(docker: VolumeNaming, data_dir: Path) -> None:
-    """Delete the Docker volumes that were created for a node's claims. A link remains for each that stays.
-
-    Raises RuntimeDriverError and OSError.
-    """
-    for directory in await asyncio.to_thread(lambda: list((data_dir / FOLDER).glob("pvc-*"))):
-        found = await _deletable_volume(docker, directory)
-        if found is not None:
-            await docker.remove_named_volume(found.name)
 
 
 async def _release(docker: VolumeNaming, directory: Path) -> bool:

@@ -24,14 +24,19 @@ def describe_volumes(data_dir: DataDir) -> list[str]:
 
 
 def describe_retained(data_dir: DataDir) -> list[str]:
-    """Return the notes about the volumes that a purge leaves. Call it after the nodes' cleanup."""
+    """Return the notes about the volumes that a purge leaves. Call it after `purge_docker_volumes`."""
     notes = _retained(data_dir)
-    for link in data_dir.root.glob(VOLUMES):
-        if link.is_symlink() and link.readlink().name == "_data":
-            name = link.readlink().parent.name
-            advice = f"to remove it, run `docker volume rm {name}` there"
-            notes[str(link)] = f"the Docker volume {name} stays on its node; {advice}"
+    for link in docker_links(data_dir):
+        name = link.readlink().parent.name
+        advice = f"to remove it, run `docker volume rm {name}` there"
+        notes[str(link)] = f"the Docker volume {name} stays on its node; {advice}"
     return sorted({note for path, note in notes.items() if os.path.exists(path)})  # noqa: PTH110 - never raises
+
+
+def docker_links(data_dir: DataDir) -> list[Path]:
+    """Return the volumes that are links to Docker's. Those of a simulated host's daemon are in the data directory."""
+    links = (path for path in data_dir.root.glob(VOLUMES) if path.is_symlink() and path.readlink().name == "_data")
+    return [link for link in links if not link.resolve().is_relative_to(data_dir.root.resolve())]
 
 
 def _retained(data_dir: DataDir) -> dict[str, str]:

@@ -23,6 +23,8 @@ MOVING = "its files are being moved"
 """The value of `NOT_IN_DOCKER` that ends by itself."""
 NAMESPACE_LABEL = "windlass.dev/namespace"
 """The label of a Docker volume that Windlass has created: the namespace of its claim."""
+CREATED_IN = "windlass.dev/created-in"
+"""The label of a Docker volume that a node has created: its folder of volumes. Several clusters can share a daemon."""
 _NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}")
 
 

@@ -1,4 +1,4 @@
-"""Keeps an apply that does not know a service's image from unmounting the data of its VOLUME.
+"""Keeps an apply that does not know the images and the claims from giving a service other data.
 
 The API server converts Compose files without reading the cluster, and so does the command of an earlier release.
 """
@@ -6,7 +6,7 @@ The API server converts Compose files without reading the cluster, and so does t
 from windlass import ForbiddenError, ObjView
 from windlass.objects import annotations_of
 from windlass.plugin.interfaces.admission import AdmissionRequest
-from windlass_compose.markers import IMAGE_PREFIX
+from windlass_compose.markers import IMAGE_PREFIX, VOLUME_NAME
 
 
 class ImageVolumeAdmission:
@@ -36,6 +36,28 @@ class ImageVolumeAdmission:
                     f"service {service} would no longer mount its data at {', '.join(lost)}, a VOLUME of its image; "
                     "apply the file with a current `windlass` command, or list that path in the service's `volumes`"
                 )
+
+
+class VolumeNameAdmission:
+    """Rejects an update that makes a claim stand for another volume."""
+
+    name = "ComposeVolumeNames"
+    only_listed = True
+    admits = ()
+    validates = ("persistentvolumeclaims",)
+
+    def admit(self, request: AdmissionRequest) -> None:
+        """Change nothing."""
+
+    def validate(self, request: AdmissionRequest) -> None:
+        """Check a write."""
+        before = annotations_of(request.old or {}).get(VOLUME_NAME)
+        after = annotations_of(request.obj or {}).get(VOLUME_NAME)
+        if before and after and before != after:
+            raise ForbiddenError(
+                f"claim {request.name} has the data of volume {before}, not of {after}; "
+                "apply the file with a current `windlass` command"
+            )
 
 
 def _mounts(deployment: ObjView, name: str) -> set[str] | None:

@@ -10,7 +10,7 @@ import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and no
 from windlass import CommandRegistration, DriverRegistration, HttpContext, Obj, hookimpl
 from windlass.plugin.formats import Conversion, FormatRequest
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
-from windlass_compose.admission import ImageVolumeAdmission
+from windlass_compose.admission import ImageVolumeAdmission, VolumeNameAdmission
 from windlass_compose.command_table import COMMANDS
 from windlass_compose.dashboard.route import PATH, ProjectsAuthorizer, ProjectsRoute
 from windlass_compose.markers import PROJECT_LABEL
@@ -70,9 +70,14 @@ def register_commands() -> Sequence[CommandRegistration]:
 
 @hookimpl
 def register_admission_plugins() -> Sequence[DriverRegistration]:
-    """Register the protection of the volumes that images declare."""
+    """Register the protections of volumes."""
     description = "keeps the VOLUME of a Compose service mounted"
-    return [DriverRegistration(ImageVolumeAdmission.name, lambda _context: ImageVolumeAdmission(), description)]
+    return [
+        DriverRegistration(ImageVolumeAdmission.name, lambda _context: ImageVolumeAdmission(), description),
+        DriverRegistration(
+            VolumeNameAdmission.name, lambda _context: VolumeNameAdmission(), "keeps a claim with its Compose volume"
+        ),
+    ]
 
 
 @hookimpl

@@ -8,7 +8,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 
 from windlass import NotFoundError, Obj, WindlassError
-from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
+from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
 from windlass.client import Client
 from windlass.client.manifests import ObjectResult
 from windlass.client.rollout import wait_until_deleted
@@ -22,14 +22,15 @@ from windlass_compose.option_volumes import is_option_volume
 from windlass_compose.status import WORKLOADS, Service
 from windlass_compose.survey.docker import read_docker, run_docker
 from windlass_compose.survey.machine import local_nodes
-from windlass_compose.translation.docker_facts import Docker
+from windlass_compose.survey.volumes import docker_name, persistent_volumes
+from windlass_compose.translation.docker_facts import Docker, runs_docker
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.inputs import Deployed, Survey
 from windlass_compose.translation.names import is_anonymous_claim, namespace_of
 from windlass_compose.translation.storage.identity import claim_name, volume_name
 from windlass_compose.translation.takeover.volumes import PREFIX, SHARED_PREFIX, docker_volume_of, retention_note
 from windlass_kinds.objects.docker_volumes import NAMESPACE_LABEL, NOT_IN_DOCKER, DockerVolumeRequest
-from windlass_kinds.objects.volumes import claim_ref, fits_node
+from windlass_kinds.objects.volumes import MADE_BY_NODE, claim_ref, fits_node
 
 DELETION_SECONDS = 120.0
 POLL_SECONDS = 0.2
@@ -66,11 +67,22 @@ def retire_anonymous(target: Target, services: Sequence[Service]) -> None:
 
 def warn_of_invisible(target: Target, claims: Sequence[ObjectResult]) -> None:
     """Name the volumes whose data Docker Compose would not find on their Docker node."""
-    uids = {claim.uid for claim in claims if not is_anonymous_claim(claim.name)}
-    for volume in target.scope.run(_persistent_volumes).values() if uids else ():
-        reason = annotations_of(volume).get(NOT_IN_DOCKER)
-        if reason and claim_ref(volume).get("uid") in uids:
-            report(f"warning: Docker cannot see the data of volume {claim_ref(volume)['name']}: {reason}")
+    uids = {
+        claim.uid for claim in claims if not (is_anonymous_claim(claim.name) or _OF_BIND_MOUNTS.fullmatch(claim.name))
+    }
+
+    async def warn(client: Client) -> None:
+        nodes = {node["metadata"]["name"] for node in (await client.list(NODES))["items"] if runs_docker(node)}
+        for volume in (await persistent_volumes(client)).values():
+            annotations = annotations_of(volume)
+            is_outside = annotations.get(MADE_BY_NODE) in nodes and DOCKER_VOLUME not in annotations
+            if is_outside and claim_ref(volume).get("uid") in uids:
+                reason = annotations.get(NOT_IN_DOCKER, "the claim has storage of its own")
+                report(f"warning: Docker cannot see the data of volume {claim_ref(volume)['name']}: {reason}")
+
+    if uids:
+        with suppress(ForbiddenError):
+            target.scope.run(warn)
 
 
 def delete_volumes(target: Target, claims: Sequence[ObjectResult], *, is_whole: bool) -> None:
@@ -85,11 +97,11 @@ def delete_volumes(target: Target, claims: Sequence[ObjectResult], *, is_whole: 
         report(f"warning: volume {name} is still in use, so it is kept")
     claims = [claim for claim in claims if claim.name not in used]
     deleted = [stored[claim.name] for claim in claims]
-    volumes = target.scope.run(_persistent_volumes)
+    volumes = target.scope.run(persistent_volumes)
     target.scope.run(lambda client: _delete(client, claims, deleted, volumes))
 
     definitions = {one["name"]: one for claim, one in declared.items() if is_whole and claim not in used}
-    leftovers = _Leftovers(target, volumes, {*definitions, *(_docker_name(claim, volumes) for claim in deleted)})
+    leftovers = _Leftovers(target, volumes, {*definitions, *(docker_name(claim, volumes) for claim in deleted)})
     for claim in deleted:
         report(leftovers.settle(claim))
     # In another namespace, the Docker volumes of these names may be those of another instance.
@@ -118,7 +130,7 @@ class _Leftovers:
         """Finish the deletion of a claim's volume, and return the line that reports it."""
         subject = claim["metadata"]["name"]
         volume = self._volumes.get(claim["spec"].get("volumeName", ""))
-        name = _docker_name(claim, self._volumes)
+        name = docker_name(claim, self._volumes)
         if not name:
             sharer = self._sharer_of(volume) if volume else ""
             note = f"warning: the project in namespace {sharer} has it too, so its data is kept" if sharer else ""
@@ -204,24 +216,12 @@ def _is_external(claim: Obj) -> bool:
     return request is not None and request.is_external
 
 
-def _docker_name(claim: Obj, volumes: Mapping[str, Obj]) -> str:
-    volume = volumes.get(claim["spec"].get("volumeName", ""), {})
-    return docker_volume_of(claim) or annotations_of(volume).get(DOCKER_VOLUME, "")
-
-
 def _claims_in_use(target: Target) -> set[str]:
     """Return the claims of the namespace's workloads and pods. Those of the project's own pods are leaving with them."""
     workloads = [obj for resource in WORKLOADS.values() for obj in target.scope.items(resource)]
     strangers = target.scope.items(PODS, target.selector.replace("=", "!="))
     users = (*(workload["spec"]["template"] for workload in workloads), *strangers)
     return {claim for user in users for claim in claims_of(user)}
-
-
-async def _persistent_volumes(client: Client) -> dict[str, Obj]:
-    try:
-        return {volume["metadata"]["name"]: volume for volume in (await client.list(PERSISTENTVOLUMES))["items"]}
-    except ForbiddenError:
-        return {}
 
 
 async def _delete(
@@ -251,7 +251,6 @@ async def _wait_for_node(client: Client, volume: Obj) -> None:
         except NotFoundError:
             return
         await asyncio.sleep(POLL_SECONDS)
-    docker_name = annotations_of(volume)[DOCKER_VOLUME]
     raise WindlassError(
-        f"its node has not deleted the Docker volume {docker_name} yet; see `windlass describe pv {name}`"
+        f"its node has not deleted the Docker volume {annotations_of(volume)[DOCKER_VOLUME]} yet; see `windlass describe pv {name}`"
     )

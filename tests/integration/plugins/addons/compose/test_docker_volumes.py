@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+from operator import methodcaller
 from pathlib import Path
 
 import pytest
@@ -10,10 +11,12 @@ import pytest
 from tests.integration.plugins.cli.test_apply_command import cluster, error_of, names, run  # noqa: F401
 from tests.integration.plugins.cli.test_pruning import invoke, write
 from tests.support.waiting import wait_until
-from windlass.apis.resources import NODES
+from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS
+from windlass.client.manifests import apply_manifests
 from windlass_compose.loading import ComposeError
 from windlass_compose.survey import docker as survey
 from windlass_compose.translation.docker_facts import Container, DockerVolume
+from windlass_kinds.objects.docker_volumes import REQUEST
 
 SCRIPT = """#!/bin/sh
 file="$(dirname "$0")/$1"
@@ -49,6 +52,7 @@ def docker(tmp_path, monkeypatch):
 
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.environ['PATH']}")
     monkeypatch.setattr(survey, "local_nodes", first_node)
+    monkeypatch.setattr("windlass_compose.commands.volume_removal.local_nodes", first_node)
     monkeypatch.setattr("windlass_compose.commands.docker_volumes.local_nodes", first_node)
     return FakeDocker(tmp_path / "bin")
 
@@ -124,9 +128,37 @@ def test_the_compose_commands_report_what_they_take_and_leave(cluster, docker): 
     run(*compose("pull"))
     assert cluster.get("deployments", "db", "blog")["spec"]["replicas"] == 0
     docker.prints(ps="")
+    docker.has_volumes()
+    assert "Docker no longer has the volume blog_data" in error_of(*compose("start"))
+    docker.has_volumes("blog_data")
     run(*compose("start"))
-    assert run(*compose("down", "-v"))[-1].startswith("Volume data released: the Docker volume blog_data stays")
-    wait_until(lambda: not volumes_of(cluster, "blog"))
+    for _ in ("with its claim", "without one"):
+        assert "the next `up` would find the data in blog_data again" in error_of(*compose("down", "-v"))
+        wait_until(lambda: not volumes_of(cluster, "blog"))
+    docker.has_volumes()
+    run(*compose("down", "-v"))
+
+
+def test_a_posted_file_cannot_give_a_claim_to_another_volume(cluster):  # noqa: F811
+    def post(text):
+        return cluster.run(lambda client: apply_manifests(client, f"name: posted\n{text}"))
+
+    assert not any(result.error for result in post(DATABASE))
+    assert "has the data of volume posted_data, not of data" in str(post(DATABASE.replace("{}", "{name: data}")))
+
+
+def test_a_restricted_namespace_cannot_request_a_docker_volume(cluster, docker):  # noqa: F811
+    metadata = {"name": "tenant", "labels": {"pod-security.kubernetes.io/enforce": "baseline"}}
+    cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
+    write("tenant/compose.yaml", DATABASE)
+    run("apply", "-f", "tenant")
+    assert REQUEST not in cluster.get("persistentvolumeclaims", "data", "tenant")["metadata"]["annotations"]
+    patch = {"metadata": {"annotations": {REQUEST: '{"name": "shop_data", "adopts": true}'}}}
+    for subresource in ("", "status"):
+        patched = cluster.run(
+            methodcaller("patch", PERSISTENTVOLUMECLAIMS, "data", patch, "tenant", subresource=subresource)
+        )
+        assert REQUEST not in patched["metadata"]["annotations"]
 
 
 def test_a_takeover_is_prepared_while_docker_runs_and_a_failure_shows_the_way_back(cluster, docker):  # noqa: F811

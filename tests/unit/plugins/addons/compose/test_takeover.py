@@ -153,8 +153,9 @@ def test_a_storage_class_asks_for_a_new_volume():
 
 def test_an_existing_claim_keeps_its_meaning_and_may_run_beside_compose():
     first = applied(None)
+    of_kind(first, "PersistentVolumeClaim")["data"]["spec"]["volumeName"] = "pvc-1"
     again = applied(docker("shop_data", containers=[replace(RUNNING, written=["shop_data"])]), after=first)
-    assert again.manifests == first.manifests
+    assert again.manifests == applied(None).manifests
     assert "the Docker volume shop_data is not used" in again.warnings[0]
 
 

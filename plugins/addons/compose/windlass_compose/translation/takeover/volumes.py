@@ -15,7 +15,7 @@ from itertools import count
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted
 from windlass_compose.markers import DOCKER_VOLUME, RETAINED, SHARED_WITH
-from windlass_compose.translation.docker_facts import Container, Docker, DockerVolume, Namesake
+from windlass_compose.translation.docker_facts import Container, Docker, DockerVolume, Namesake, runs_docker
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.names import MAX_LENGTH, digest_of, namespace_of
 from windlass_compose.translation.placement import HOSTNAME
@@ -154,8 +154,10 @@ class _Binder:
         stored = docker.persistent_volumes.get(name, {})
         used = docker_volume_of(existing) or annotations_of(stored).get(DOCKER_VOLUME, "")
         self.used.add(used)
-        if name:
+        if name or not runs_docker(docker.node):
             self._warn_of_other_data(use, existing, stored, used)
+        else:
+            self.used.add(use.volume)  # the node is yet to find it
         if used and stored and self._is_here(stored) and docker.has_responded:
             self._check_present(use, stored, used)
         if use.claim not in self.project.claims:
@@ -187,7 +189,7 @@ class _Binder:
             reason = annotations_of(stored).get(NOT_IN_DOCKER, "the claim has a directory of its own")
             project.warn(use.key, f"Docker cannot see this data as {use.volume}: {reason}; {moving_in}")
         for other in self._namesakes(use):
-            if other.volume and not _has_same_data(other.volume, stored, existing["spec"]["volumeName"]):
+            if other.volume and not _has_same_data(other.volume, stored, existing["spec"].get("volumeName", "")):
                 namespace = other.claim["metadata"]["namespace"]
                 project.warn(use.key, f"the volume {use.volume} in namespace {namespace} has separate data")
 

@@ -13,7 +13,7 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from weakref import WeakValueDictionary
 
-from windlass import ConflictError, Obj, RuntimeDriverError, VolumeDriverError
+from windlass import ApiError, ConflictError, Obj, RuntimeDriverError, VolumeDriverError
 from windlass.apimachinery.meta import annotations_of, key_of
 from windlass.apis.resources import PERSISTENTVOLUMES
 from windlass.plugin.hostfs.threads import in_own_thread
@@ -107,9 +107,9 @@ class DockerVolumes:
                 found = found or await self._create(claim, request)
                 await self._link(claim, volume, found)
             except (OSError, RuntimeDriverError, VolumeDriverError) as error:
-                await self._patch(volume, {NOT_IN_DOCKER: str(error)})
+                await self._write(volume["metadata"]["name"], {NOT_IN_DOCKER: str(error)})
                 raise
-            return await self._patch(volume, _annotations_for(found))
+            return await self._write(volume["metadata"]["name"], _annotations_for(found))
 
     async def _follow(
         self, claim: Obj, volume: Obj, request: DockerVolumeRequest, target: Path, pod: Obj | None
@@ -174,7 +174,7 @@ class DockerVolumes:
             return
         await self._check_unused(found)
         if annotations_of(volume).get(NOT_IN_DOCKER) is None:  # at each retry, this write would end the back-off
-            await self._patch(volume, {NOT_IN_DOCKER: MOVING})
+            await self._write(volume["metadata"]["name"], {NOT_IN_DOCKER: MOVING})
         staged = await in_own_thread(links.stage, directory, target)
         await self._check_unused(found)
         if await asyncio.to_thread(lambda: links.has_files(target) or (earlier and target.is_dir())):
@@ -201,18 +201,21 @@ class DockerVolumes:
         for link in earlier:
             await asyncio.to_thread(links.point, link, _path_of(aside))
         await asyncio.to_thread(links.rename, _path_of(found), _path_of(aside))
+        for link in earlier:
+            with suppress(ApiError):  # the object may be deleted, and the link is what counts
+                await self._write(link.name, _annotations_for(aside))
         text = f"the earlier files of the Docker volume {found.name} are now in the Docker volume {aside.name}"
         self._node.recorder.event(claim, "Normal", "DockerVolumeReplaced", text)
 
     async def _annotate(self, volume: Obj, annotations: dict[str, str | None]) -> Obj:
         if all(annotations_of(volume).get(key) == text for key, text in annotations.items()):
             return volume
-        return await self._patch(volume, annotations)
+        return await self._write(volume["metadata"]["name"], annotations)
 
-    async def _patch(self, volume: Obj, annotations: dict[str, str | None]) -> Obj:
-        """Set annotations, and remove those that are None. A node may not send a PATCH."""
+    async def _write(self, name: str, annotations: dict[str, str | None]) -> Obj:
+        """Set a PersistentVolume's annotations, and remove those that are None. A node may not send a PATCH."""
         while True:
-            current = await self._node.client.get(PERSISTENTVOLUMES, volume["metadata"]["name"])
+            current = await self._node.client.get(PERSISTENTVOLUMES, name)
             merged = {**annotations_of(current), **annotations}
             current["metadata"]["annotations"] = {key: text for key, text in merged.items() if text is not None}
             current["metadata"].setdefault("labels", {})[VOLUME_LABEL] = "true"

@@ -8,10 +8,6 @@ Improvements:
     reboot/without-restart: {3: "app:start\napp:start"}
   A reboot after `stop`:
     reboot/stopped-with-restart-always: {4: "app:start\napp:stop"}
-  Anonymous volumes after `down`:
-    volumes/anonymous-after-down: {3: "app:start 1\napp:stop 1\napp:from-1\napp:start 2"}
-  "`down -v` after a takeover":
-    takeover/down-with-volumes: {4: "$PROJECT_data\nexit 0"}
   A request during a replacement:
     changes/request-during-replacement: {3: "app 2\nexit 0"}
   A failed migration:
@@ -19,6 +15,8 @@ Improvements:
   An edited configuration file:
     changes/edited-configuration: {3: "app:one\napp:start\napp:stop\napp:two\napp:start"}
 Limits:
+  "`down -v` after a takeover":
+    takeover/down-with-volumes: {3: exit 1, 4: "$PROJECT_data\nexit 0"}
   Containers of Compose that still run:
     takeover/still-running: {2: exit 1, 3: "app:start old"}
   Files outside volumes:

@@ -9,9 +9,11 @@ import re
 from collections.abc import Iterator
 
 from windlass.apimachinery.types import Obj
-from windlass.objects import labels_of
+from windlass.objects import annotations_of, labels_of
 from windlass_api.manifests.applyset import CREATED, PART_OF, Identity, short_hash
 
+_COMPOSE_VOLUME = "compose.windlass.dev/volume"
+_MOVED_FROM = "backup.windlass.dev/moved-from"
 _EDITING_COMMAND = re.compile(r"(kubectl|windlass)-(annotate|cordon|edit|label|patch|rollout|scale|set)")
 _BOOKKEEPING = {("f:metadata", "f:annotations"), ("f:metadata", "f:finalizers"), ("f:spec", "f:volumeName")}
 """What controllers write to objects that they have not created."""
@@ -24,7 +26,15 @@ def creation_record(obj: Obj) -> str:
 
 def is_recreated(obj: Obj) -> bool:
     """Return whether an object has the labels of an earlier one with its name."""
-    return labels_of(obj).get(CREATED) not in (None, creation_record(obj))
+    return labels_of(obj).get(CREATED) not in (None, creation_record(obj)) and not _is_restored_volume(obj)
+
+
+def _is_restored_volume(obj: Obj) -> bool:
+    """Return whether a restore or a move has replaced the claim of a Compose volume, which is still the project's."""
+    if _COMPOSE_VOLUME not in labels_of(obj):
+        return False
+    source = (obj.get("spec") or {}).get("dataSourceRef") or {}
+    return _MOVED_FROM in annotations_of(obj) or source.get("kind") == "VolumeBackup"
 
 
 def was_created(identity: Identity, obj: Obj) -> bool:

@@ -20,6 +20,7 @@ from windlass_backups.moves.model import is_old_copy
 from windlass_backups.names import BACKUPS, REPOSITORIES
 from windlass_backups.state import backups_of
 from windlass_backups.wording import describe_backup
+from windlass_kinds.objects.docker_volumes import DOCKER_VOLUME
 from windlass_kinds.objects.volumes import PROVISIONED_BY
 
 PROBE_SECONDS = 2.0
@@ -143,7 +144,13 @@ async def discard(*, client: Client, volume_name: str) -> None:
     )
     with suppress(NotFoundError):
         await client.delete(PERSISTENTVOLUMES, volume_name, uid=volume["metadata"]["uid"])
-    if PROVISIONED_BY in annotations_of(volume):
+    if {DOCKER_VOLUME, "windlass.dev/retained"} <= annotations_of(volume).keys():
+        name = annotations_of(volume)[DOCKER_VOLUME].partition("-replaced-")[0]
+        click.echo(
+            f"persistentvolume/{volume_name} discarded; Docker keeps its data: in the volume {name}-replaced-* after "
+            f"a restore on the same node, and otherwise in {name} on the old node"
+        )
+    elif PROVISIONED_BY in annotations_of(volume):
         click.echo(f"persistentvolume/{volume_name} discarded; its node deletes the data as soon as it is Ready")
     else:
         click.echo(f"persistentvolume/{volume_name} discarded; no provisioner created it, so delete its data by hand")

@@ -108,12 +108,26 @@ def delete_volumes(target: Target, claims: Sequence[ObjectResult], *, is_whole: 
     if target.scope.namespace == namespace_of({"name": target.name}):
         for name, definition in definitions.items():
             leftovers.settle_unclaimed(name, definition)
-    if leftovers.kept:
-        names = " ".join(sorted(leftovers.kept))
-        raise WindlassError(
+    foreign = (declared.keys() & stored.keys()) - used - {claim.name for claim in claims} if is_whole else set()
+    _raise_unless_reset(target, leftovers.kept, foreign)
+
+
+def _raise_unless_reset(target: Target, docker_volumes: Collection[str], claims: Collection[str]) -> None:
+    problems = []
+    if docker_volumes:
+        names = " ".join(sorted(docker_volumes))
+        problems.append(
             f"the next `up` would find the data in {names} again, because Windlass deletes only the Docker volumes "
             f"that it created for the project; on their node, run `docker compose down -v` or `docker volume rm {names}`"
         )
+    if claims:
+        names = " ".join(sorted(claims))
+        problems.append(
+            f"the next `up` would find the data in {names} again, because these files delete only the claims that they "
+            f"created; run `windlass delete pvc {names} -n {target.scope.namespace}`, or set `external: true`"
+        )
+    if problems:
+        raise WindlassError("\n".join(problems))
 
 
 class _Leftovers:

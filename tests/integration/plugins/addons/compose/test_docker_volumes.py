@@ -13,6 +13,7 @@ from tests.integration.plugins.cli.test_pruning import invoke, write
 from tests.support.waiting import wait_until
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS
 from windlass.client.manifests import apply_manifests
+from windlass_backups.moves.objects import new_claim
 from windlass_compose.loading import ComposeError
 from windlass_compose.survey import docker as survey
 from windlass_compose.translation.docker_facts import Container, DockerVolume
@@ -137,6 +138,25 @@ def test_the_compose_commands_report_what_they_take_and_leave(cluster, docker): 
         wait_until(lambda: not volumes_of(cluster, "blog"))
     docker.has_volumes()
     run(*compose("down", "-v"))
+
+
+@pytest.mark.parametrize("project", ["restored", "copied"])
+def test_down_deletes_a_restored_claim_and_fails_for_one_that_the_user_created(cluster, docker, project):  # noqa: F811
+    compose = ("compose", "-f", f"{project}/compose.yaml")
+    write(f"{project}/compose.yaml", DATABASE.replace("restart: always", "restart: always, scale: 0"))
+    run("apply", "-f", project)
+    old = cluster.get("persistentvolumeclaims", "data", project)
+    cluster.delete("persistentvolumeclaims", "data", project)
+    wait_until(lambda: not cluster.list("persistentvolumeclaims", project))
+    new = new_claim({**old, "spec": {**old["spec"], "volumeName": "old"}}, "new", "node1")
+    if project == "copied":
+        del new["metadata"]["annotations"]
+    cluster.run(lambda client: client.create(PERSISTENTVOLUMECLAIMS, new))
+    if project == "copied":
+        assert "run `windlass delete pvc data -n copied`" in error_of(*compose, "down", "-v")
+    else:
+        assert "Volume data removed" in run(*compose, "down", "-v")
+    assert bool(cluster.list("persistentvolumeclaims", project)) == (project == "copied")
 
 
 def test_a_posted_file_cannot_give_a_claim_to_another_volume(cluster):  # noqa: F811

@@ -8,7 +8,14 @@ from windlass.config import PluginsConfig
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import PluginManager
 
-ADD_ONS = ["VolumeTaskRestriction", "VolumeBackupAdmission", "VolumeMove", "ComposeImageVolumes", "DeviceShares"]
+ADD_ONS = [
+    "VolumeTaskRestriction",
+    "VolumeBackupAdmission",
+    "VolumeMove",
+    "ComposeImageVolumes",
+    "ComposeVolumeNames",
+    "DeviceShares",
+]
 DEFAULT_ORDER = [
     "NamespaceLifecycle", "NodeRestriction", "TaintNodesByCondition", "ServiceAccount", "Priority", "RuntimeClass",
     "DefaultTolerationSeconds",

@@ -127,7 +127,7 @@ def test_a_new_volume_is_copied_back(shell, orders):
 
 def test_windlass_deletes_none_of_the_data(shell, orders):
     move(shell)
-    print(output := shell.run("windlass compose down -v"))
+    print(output := shell.run("if windlass compose down -v; then exit 1; fi"))
     assert "docker volume rm shop_pgdata" in output
     shell.run("windlass compose up -d")
     order_and_check(shell, orders, "after-down")

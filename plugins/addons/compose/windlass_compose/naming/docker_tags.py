@@ -8,8 +8,7 @@ from dataclasses import dataclass
 from windlass.client import Client
 from windlass_compose.loading import ComposeError
 from windlass_compose.naming.catalog import Stored, tag_for
-from windlass_compose.survey.docker import LABEL
-from windlass_compose.survey.docker import _run as run_docker
+from windlass_compose.survey.docker import LABEL, run_docker
 from windlass_compose.survey.inspection import inspect_images, inspecting_spec
 from windlass_compose.survey.machine import local_nodes
 

@@ -118,6 +118,7 @@ services:
   web: {image: a, expose: [80], labels: ["traefik.http.routers.web.rule=Host(`a.test`)"]}
   api: {image: a, expose: [80], labels: ["traefik.http.routers.api.rule=Host(`b.test`)"], x-windlass: {traefik: false}}
 """
+LABELLED = "services: {app: {image: a, volumes: [data:/data]}}\nvolumes: {data: {labels: {a: b}}}"
 MISSING_PATH = (
     "services: {web: {image: a, volumes: [{type: bind, source: ./no, target: /a, bind: {create_host_path: false}}]}}"
 )
@@ -161,7 +162,7 @@ def outcome(model, directory):
 
 def test_each_obeyed_key_changes_the_manifests(tmp_path):
     (tmp_path / "file").write_text("content")
-    models = [model_of(text, tmp_path) for text in (EVERYTHING, ROUTED, MISSING_PATH)]
+    models = [model_of(text, tmp_path) for text in (EVERYTHING, ROUTED, MISSING_PATH, LABELLED)]
     outcomes = [outcome(model, tmp_path) for model in models]
     assert outcomes[0] is not None
     obeyed = [path for path, rule in KEYS.items() if rule.treatment is Treatment.OBEYED]

@@ -22,6 +22,7 @@ from windlass_hostagent.pods.config.start_order import WAITING_FOR_CONTAINER, aw
 from windlass_hostagent.pods.observation import LABEL_HASH, LOST, NOTHING, PodObservation, Waiting, has_started
 from windlass_hostagent.pods.restart import SETTLE_SECONDS, BackOff, remaining_seconds, should_restart
 from windlass_kinds.objects.pods import restart_limits
+from windlass_kinds.rules.restart_limits import runs_once, single_runs
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,11 +135,19 @@ class _Planner:
         """Return whether a container's last attempt has exited and will not restart."""
         if last is None or last.state is not ContainerState.EXITED or last.id in self.observed.forced:
             return False
+        if self.is_spent(last):
+            return True
         if last.id in self.observed.interrupted:
             return policy == "Never"
         if self.is_final(last):
             return last.id in self.observed.own_exits
         return not should_restart(policy, last.exit_code)
+
+    def is_spent(self, last: ContainerStatus) -> bool:
+        """Return whether a container that runs once has been stopped or lost, or has lost its sandbox since its exit."""
+        if last.name not in single_runs(self.pod) or not has_started(last):
+            return False
+        return not (self.is_final(last) and self.observed.is_current(last))
 
     def is_final(self, last: ContainerStatus) -> bool:
         """Return whether an exit is the last one under the container's restart limit, provided that it is its own."""
@@ -150,7 +159,11 @@ class _Planner:
     def has_finished(self, container: Obj, policy: str) -> bool:
         """Return whether a container lets its pod finish. One that has used up its restart limit does not."""
         last = self.observed.latest(container["name"])
-        return last is not None and self.is_done(last, policy) and not (policy == "Always" and last.exit_code)
+        if last is None or not self.is_done(last, policy):
+            return False
+        if runs_once(self.pod) and self.is_spent(last):  # another sandbox would repeat the init containers
+            return True
+        return not (policy == "Always" and last.exit_code)
 
     def consider(self, container: Obj, policy: str) -> None:
         """Start a container if it should be running, or stop it if it must be replaced."""

@@ -17,6 +17,7 @@ from windlass_hostagent.pods.steps.containers import create_container, start_con
 from windlass_hostagent.pods.steps.hooks import post_start
 from windlass_hostagent.pods.steps.termination import Terminator, pod_grace
 from windlass_kinds.objects.pods import restart_limits
+from windlass_kinds.rules.restart_limits import single_runs
 
 
 class Starter:
@@ -109,7 +110,7 @@ class Starter:
 
     async def _record_start(self, pod: Obj, start: ContainerStart, container_id: str, sandbox_id: str) -> None:
         """Make a start durable before it happens, if it must not be repeated. Raises RuntimeDriverError."""
-        if restart_policy(pod) != "Never":
+        if restart_policy(pod) != "Never" and start.spec["name"] not in single_runs(pod):
             return
         self._history.add_start(container_id, sandbox_id, start.spec, start.attempt)
         try:

@@ -35,6 +35,7 @@ from windlass_hostagent.pods.steps.termination_message import remove_attempt, re
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
 from windlass_hostagent.static.manifest import is_static
 from windlass_kinds.objects.pods import restart_limits
+from windlass_kinds.rules.restart_limits import single_runs
 
 RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 30.0
@@ -289,8 +290,9 @@ class PodWorker:
         """Store the history while the pod might still start a container. A full disk must not keep it from stopping."""
         if self._deleted() or is_terminal(self.pod):
             return
+        policy = "OnFailure" if restart_limits(self.pod) else restart_policy(self.pod)
         try:
-            self._history.save("OnFailure" if restart_limits(self.pod) else restart_policy(self.pod))
+            self._history.save("Never" if single_runs(self.pod) else policy)
         except OSError as error:
             log.warning("pod_history_not_saved", pod_uid=self._uid, error=str(error))
 

@@ -17,6 +17,11 @@ def is_active(pod: Pod) -> bool:
     return phase_of(pod) not in {"Succeeded", "Failed"} and not is_being_deleted(pod)
 
 
+def may_have_run(pod: Pod) -> bool:
+    """Return whether a pod's status shows that a node has created one of its regular containers."""
+    return any(status.get("containerID") for status in (pod.get("status") or {}).get("containerStatuses") or ())
+
+
 def phase_of(pod: Pod) -> str:
     """Return status.phase."""
     return str((pod.get("status") or {}).get("phase") or "Pending")

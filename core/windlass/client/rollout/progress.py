@@ -59,6 +59,8 @@ def _deployment(obj: Obj, status: Obj) -> Progress:
     wanted = obj["spec"]["replicas"]
     if is_condition_true(status.get("conditions"), "Completed") and status.get("replicas") == wanted:
         return Progress("complete", done=True)
+    if is_condition_true(status.get("conditions"), "PodsLost"):
+        return Progress("a pod that runs only once has ended before it completed", failed=True)
     return _replicas(
         wanted,
         updated=status.get("updatedReplicas", 0),

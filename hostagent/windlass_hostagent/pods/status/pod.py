@@ -13,7 +13,8 @@ from windlass_hostagent.pods.status import conditions
 from windlass_hostagent.pods.status.containers import build_container_status, has_run, lost_state, sorted_by_name
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
 from windlass_kinds.core.v1.pods.qos import pod_qos_class
-from windlass_kinds.objects.pods import COMPLETED, restart_limits
+from windlass_kinds.objects.pods import COMPLETED, has_completed, restart_limits
+from windlass_kinds.rules.restart_limits import runs_once
 
 READINESS_GATE = "windlass.dev/readiness-gate"
 """One more readiness gate. Unlike the field, it does not block the pod on a cluster that lacks its controller."""
@@ -46,7 +47,7 @@ def build_status(
     phase = _phase(pod, observed, apps, ending)
     if cause and phase != "Succeeded":
         status.update(reason=cause.reason, message=cause.message)
-    elif phase == "Succeeded" and restart_limits(pod) and not (cause or is_being_deleted(pod)):
+    elif phase == "Succeeded" and restart_limits(pod) and not (cause or _was_stopped(pod, observed)):
         status["reason"] = COMPLETED
     incomplete = _incomplete(pod, observed, init, apps)
     is_networked = ending is None and observed.sandbox is not None and bool(observed.ips)
@@ -75,6 +76,16 @@ def build_status(
     if ips := node.host_ips if spec.get("hostNetwork") else observed.ips:
         status.update(podIP=ips[0], podIPs=[{"ip": ip} for ip in ips])
     return status
+
+
+def _was_stopped(pod: Obj, observed: PodObservation) -> bool:
+    """Return whether a pod's exits with 0 may be only the response to a signal, as at a shutdown."""
+    if is_being_deleted(pod):
+        return True
+    if not runs_once(pod) or has_completed(pod):
+        return False
+    attempts = (observed.latest(container["name"]) for container in pod["spec"]["containers"])
+    return any(last is None or last.id not in observed.own_exits for last in attempts)
 
 
 def _merge_conditions(built: Sequence[Obj], existing: Sequence[Obj], now: str) -> list[Obj]:

@@ -6,4 +6,12 @@ from windlass_kinds.rules.downward_values import field_value, resource_value
 from windlass_kinds.rules.node_selection import matches_node
 from windlass_kinds.rules.pod_references import TOKEN_MOUNT_PATH
 from windlass_kinds.rules.pod_resources import CPU, pod_requests, reserved_spec, resource_amount
-from windlass_kinds.rules.restart_limits import COMPLETED, has_completed, has_failed_for_good, restart_limits
+from windlass_kinds.rules.restart_limits import (
+    COMPLETED,
+    PODS_LOST,
+    RUNS_ONCE,
+    has_completed,
+    has_failed_for_good,
+    restart_limits,
+    runs_once,
+)

@@ -5,6 +5,7 @@ from typing import Any
 
 from windlass import Obj
 from windlass.objects import annotations_of
+from windlass_kinds.objects.pods import RUNS_ONCE
 
 REVISION = "deployment.kubernetes.io/revision"
 REVISION_HISTORY = "deployment.kubernetes.io/revision-history"
@@ -44,6 +45,7 @@ def new_set_annotations(deployment: Mapping[str, Any], replica_set: Mapping[str,
     A ReplicaSet that is reused by a rollback gets a new revision and keeps its old ones in `revision-history`.
     """
     result = dict(annotations_of(replica_set)) if replica_set is not None else {}
+    result.pop(RUNS_ONCE, None)  # it has an effect, which must end when the Deployment loses it
     result |= {key: value for key, value in annotations_of(deployment).items() if key not in _OWN}
     before = result.get(REVISION, "")
     if before.isdecimal() and int(before) >= revision:

@@ -29,6 +29,7 @@ from windlass_controllers.deployment.rolling import (
 )
 from windlass_controllers.deployment.status import PROGRESSING, is_complete, plan_status
 from windlass_controllers.pods import wanted_replicas
+from windlass_kinds.objects.pods import RUNS_ONCE
 from windlass_kinds.objects.workloads import is_gated
 
 GATE_FAILED = "windlass.dev/gate-failed"
@@ -85,13 +86,16 @@ def plan_deployment(observed: Observed) -> DeploymentPlan:
 
 
 def _sizes_behind_gate(deployment: Obj, new: Obj | None, old: Sequence[Obj]) -> Sizes:
-    """Scale what runs. If nothing does, the last revision starts only once the gate has failed, and not while it waits."""
+    """Scale what runs. If nothing does, an earlier revision starts only once the gate has failed, and not while it waits."""
     sets = [*old, *([new] if new is not None else [])]
     if any(map(wanted_replicas, sets)):
         return plan_resize(deployment, new, old)
     if not sets or GATE_FAILED not in annotations_of(deployment):
         return {}
-    return {max(sets, key=lambda rs: number(rs, REVISION))["metadata"]["uid"]: wanted_replicas(deployment)}
+    last = max(sets, key=lambda rs: number(rs, REVISION))
+    if last is new or RUNS_ONCE in annotations_of(last):  # the gate is there to hold back just that work
+        return {}
+    return {last["metadata"]["uid"]: wanted_replicas(deployment)}
 
 
 def _clean_up(plan: DeploymentPlan, deployment: Obj, new: Obj | None, old: Sequence[Obj]) -> None:

@@ -11,7 +11,7 @@ from windlass.objects import find_condition, is_condition_true, remove_condition
 from windlass_controllers.deployment.replicasets import total
 from windlass_controllers.deployment.rolling import surge_and_unavailable
 from windlass_controllers.pods import wanted_replicas
-from windlass_kinds.objects.pods import COMPLETED
+from windlass_kinds.objects.pods import COMPLETED, PODS_LOST
 from windlass_kinds.objects.workloads import is_gated
 
 AVAILABLE, PROGRESSING, FAILURE = "Available", "Progressing", "ReplicaFailure"
@@ -74,6 +74,8 @@ def plan_status(
         conditions = _with(conditions, ALL_COMPLETED, moment)
     else:
         conditions = remove_condition(conditions, COMPLETED)
+    lost = get_condition(new, PODS_LOST) if new is not None else None
+    conditions = _with(conditions, lost, moment) if lost else remove_condition(conditions, PODS_LOST)
     status["conditions"] = conditions
     return status, _seconds_to_deadline(deployment, conditions, status, age)
 

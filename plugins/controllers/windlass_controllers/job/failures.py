@@ -4,7 +4,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from windlass.apimachinery.meta import key_of
+from windlass.apimachinery.meta import annotations_of, key_of
+from windlass_controllers.pods import may_have_run
+from windlass_kinds.objects.pods import RUNS_ONCE
 
 COUNT = "Count"
 IGNORE = "Ignore"
@@ -32,6 +34,8 @@ def _exit_codes(pod: Mapping[str, Any]) -> list[tuple[str, int]]:
 
 def match_failure_policy(job: Mapping[str, Any], pod: Mapping[str, Any]) -> FailureAction:
     """Return the action for a failed pod."""
+    if RUNS_ONCE in annotations_of(job) and may_have_run(pod):
+        return FailureAction(COUNT)
     rules = (job["spec"].get("podFailurePolicy") or {}).get("rules") or ()
     where = key_of(pod)
     for index, rule in enumerate(rules):

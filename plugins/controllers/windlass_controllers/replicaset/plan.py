@@ -27,7 +27,8 @@ from windlass_controllers.pods import (
     seconds_until_available,
     wanted_replicas,
 )
-from windlass_kinds.objects.pods import COMPLETED, has_completed
+from windlass_controllers.replicaset.single_runs import find_single_runs, record_single_runs
+from windlass_kinds.objects.pods import COMPLETED, RUNS_ONCE, has_completed
 
 BURST = 500  # kube-controller-manager's limit per sync
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
@@ -48,7 +49,10 @@ def plan_replicas(replica_set: Mapping[str, Any], owned: Sequence[Obj], now: dat
     completed = completed_pods(replica_set, owned)
     if surplus := [pod for pod in owned if _is_result(pod) and pod["metadata"]["name"] not in completed]:
         return ReplicaPlan(delete=surplus[:BURST])
-    missing = wanted_replicas(replica_set) - len(active) - len(completed)
+    runs = find_single_runs(replica_set, owned, completed)
+    if runs.surplus:
+        return ReplicaPlan(delete=runs.surplus[:BURST])
+    missing = wanted_replicas(replica_set) - len(active) - len(completed) - len(runs.lost)
     if missing >= 0:
         return ReplicaPlan(create=min(missing, BURST))
     return ReplicaPlan(delete=rank_for_deletion(active, now, min(-missing, BURST)))
@@ -116,7 +120,10 @@ def new_pod(replica_set: Mapping[str, Any], suffix: str) -> Obj:
     """Build a pod from the template. Its name is chosen here, so that a retried request creates only one pod."""
     # As with `generateName`, the prefix is cut to 58 characters, so that the name fits in a 63-character DNS label.
     prefix = f"{replica_set['metadata']['name'][:247]}-"
-    return pod_from_template(replica_set, replica_set["spec"].get("template") or {}, prefix[:58] + suffix, prefix, {})
+    pod = pod_from_template(replica_set, replica_set["spec"].get("template") or {}, prefix[:58] + suffix, prefix, {})
+    if RUNS_ONCE in annotations_of(replica_set):
+        pod["metadata"]["annotations"] = {**annotations_of(pod), RUNS_ONCE: annotations_of(replica_set)[RUNS_ONCE]}
+    return pod
 
 
 def plan_status(
@@ -157,6 +164,7 @@ def plan_status(
         conditions = set_condition(conditions, record, rfc3339(now))
     else:
         conditions = remove_condition(conditions, COMPLETED)
+    conditions = record_single_runs(conditions, find_single_runs(replica_set, owned, completed), rfc3339(now))
     if conditions:
         status["conditions"] = conditions
     return status, min((wait for wait in waits if wait), default=None)

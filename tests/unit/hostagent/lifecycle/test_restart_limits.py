@@ -106,3 +106,27 @@ async def test_a_finished_container_leaves_its_pod_ready(machine, limited):
     await exit_and_wait(machine, "seed")
     conditions = {condition["type"]: condition["status"] for condition in machine.status["conditions"]}
     assert (len(machine.starts), machine.status["phase"], conditions["Ready"]) == (2, "Running", "True")
+
+
+@pytest.fixture
+def once(limited):
+    made = limited("main=unlimited")
+    made["metadata"]["annotations"]["windlass.dev/runs-once"] = "main"
+    return made
+
+
+@with_and_without_api
+@pytest.mark.parametrize("loss", ["reboot", "reboot_and_prune", "down"])
+async def test_a_container_that_runs_once_stays_down(machine, once, loss, reachable):
+    await machine.run(once, reachable=reachable)
+    await machine.restart_after(loss)
+    assert (machine.starts, machine.status["phase"]) == (["main"], "Failed")
+
+
+@pytest.mark.parametrize("is_own_exit", [True, False])
+async def test_only_its_own_exit_completes_a_single_run(machine, once, is_own_exit):
+    await machine.run(once)
+    await (exit_and_wait(machine, "main") if is_own_exit else machine.exit("main"))
+    await machine.restart_after("reboot")
+    assert machine.starts == ["main"]
+    assert has_completed({"status": machine.status}) == is_own_exit

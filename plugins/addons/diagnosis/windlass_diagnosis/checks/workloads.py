@@ -33,6 +33,12 @@ async def examine(workload: Obj, cluster: ClusterReader) -> AsyncIterator[Findin
         return  # a Deployment repeats the condition of its ReplicaSet
     if workload["kind"] in ("Deployment", "DaemonSet", "Job") and is_gated(workload):
         return  # the check of gates gives the reason
+    lost = find_condition(workload.get("status", {}).get("conditions"), "PodsLost")
+    if lost and is_observed(workload):
+        cause = "It runs only once, and a failure, a reboot, an eviction or a deletion has ended it."
+        fix = "Check what it has left undone. It is not restarted until it is deployed again."
+        yield Problem("PodsLost", cause, fix, [f"pod {name}" for name in lost.get("message", "").split()])
+        return
     existing, wanted = workload.get("status", {}).get("replicas", 0), workload["spec"].get("replicas", 0)
     if existing < wanted:
         yield Pending(f"{existing} of {wanted} pods exist")

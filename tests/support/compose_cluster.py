@@ -20,12 +20,12 @@ def exits(code, after_seconds=1):
     return {"annotations": {f"{prefix}exit-code": str(code), f"{prefix}run-seconds": str(after_seconds)}}
 
 
-def up(cluster, services, *, prune=False, rewrite=lambda manifests: manifests):
+def up(cluster, services, *, prune=False, rewrite=lambda manifests: manifests, **options):
     """Apply services in the namespace `default`. Return the results by `kind/name`."""
     model = model_of({"services": services, "volumes": {"data": {}, "logs": {}}}, name="default")
 
     async def apply(client):
-        survey = Survey(await read_deployed(client, "default", "default"))
+        survey = Survey(await read_deployed(client, "default", "default"), **options)
         manifests = rewrite(translate(model, survey=survey).manifests[1:])
         return await apply_manifests(client, json.dumps(manifests), apply_set=ApplySet("shop", prune, take_over=True))
 

@@ -3,7 +3,7 @@
 import os
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from functools import cache, partial, wraps
 from itertools import chain
@@ -79,6 +79,7 @@ def read_submission(  # noqa: PLR0913 - each by keyword
     is_deletion: bool = False,
     connection: Connection | None = None,
     may_write: bool = False,
+    cleanup: ExitStack | None = None,
 ) -> Submission:
     """Read the files of `-f`, and convert them if a manifest format claims them. Raises WindlassError.
 
@@ -99,6 +100,7 @@ def read_submission(  # noqa: PLR0913 - each by keyword
         may_write=may_write,
         report=partial(report, err=True),
         apply_set=requested,
+        cleanup=cleanup,
     )
     with seldom_collecting():  # most of its work is importing
         files, conversion = _convert(paths, request, connection, recursive=recursive)

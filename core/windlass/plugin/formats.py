@@ -5,6 +5,7 @@ reach it unconverted.
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
@@ -38,6 +39,8 @@ class FormatRequest:
     """Shows a line of progress to the user of the command."""
     apply_set: "ApplySet | None" = None
     """The command's options for the ApplySet, for a dry run before an upload. Its name is '' unless the user gave one."""
+    cleanup: ExitStack | None = None
+    """If given, the command closes it once it has applied the objects, and before it waits. It can hold a lock."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,5 @@
 # See known.py.
 Improvements:
-  A finished service:
-    restart/one-shot-and-up-again: {4: "seed:ran 1\nseed:ran 2"}
   A server without `restart` crashes:
     restart/crash-without-restart: {3: "app:start\napp:exit 3\napp:start"}
   A reboot without `restart`:
@@ -24,8 +22,6 @@ Limits:
     restart/files-after-crash: {3: "app:start\napp:exit 1\napp:start\nexit 0"}
   A failed pull of an image that can be built:
     tags/pulled-although-buildable: {1: exit 0}
-  The exit code of a stopped service:
-    process/killed-after-grace-period: {3: "exited 0\nexit 0"}
   Scaling a service that writes:
     changes/scale: {4: "app:start\napp:start\napp:stop\napp:stop\napp:start"}
   The ports of a stopped project:

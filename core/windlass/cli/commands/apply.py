@@ -2,7 +2,7 @@
 
 import sys
 from collections.abc import Mapping, Sequence
-from contextlib import nullcontext, redirect_stdout
+from contextlib import ExitStack, nullcontext, redirect_stdout
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -84,15 +84,17 @@ def apply(  # noqa: PLR0913 - one per option
             client, force=force_conflicts, field_manager=field_manager, include_object=output == "yaml"
         )
 
-    async def work(client: Client, submission: Submission) -> None:
-        results.extend(await submit(client, submission))
-        _show(results, output, dry_run=dry_run, server_side=server_side)
-        if wait and not dry_run:
-            await wait_until_ready(client, results, timeout_seconds=timeout, report=partial(report, err=bool(output)))
+    async def wait_for_results(client: Client) -> None:
+        show = partial(report, err=bool(output))
+        await wait_until_ready(client, results, timeout_seconds=timeout, report=show, warn=partial(report, err=True))
 
     with json_output(results, dry_run=dry_run) if output == "json" else nullcontext():
-        submission = read(connection=connection, may_write=not dry_run)
-        connection.run_blocking(partial(work, submission=submission))
+        with ExitStack() as cleanup:
+            submission = read(connection=connection, may_write=not dry_run, cleanup=cleanup)
+            results.extend(connection.run_blocking(partial(submit, submission=submission)))
+        _show(results, output, dry_run=dry_run, server_side=server_side)
+        if wait and not dry_run:
+            connection.run_blocking(wait_for_results)
 
 
 def _show(results: Sequence[ObjectResult], output: str | None, *, dry_run: bool, server_side: bool) -> None:

@@ -6,11 +6,14 @@ when its status says so, or when an error of the diagnosis has lasted for the `g
 
 from collections.abc import Iterator, Sequence
 
+from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.types import Obj
 from windlass.client.manifests import ObjectResult
 from windlass.client.rollout.diagnosis import describe_problem
 from windlass.client.rollout.progress import Progress, describe_condition, is_observed, progress_of
 
+WAIT_WARNING = "windlass.dev/wait-warning"
+"""On a workload that may be a task: the warning for a wait that ends while its pods still run."""
 SETTLE_SECONDS = 3.0
 """How long pods must stay ready. Without a readiness probe, a container is ready for a moment before each crash."""
 SETTLE_AFTER_CRASH_SECONDS = 15.0
@@ -30,6 +33,7 @@ class Rollout:
         self.progress = Progress("not checked yet")
         self.problems: list[Obj] = []
         self.finished = False
+        self.warning = ""
         self._waits_for = ""
         self._ready_since: float | None = None
         self._stalled_since: float | None = None
@@ -54,6 +58,7 @@ class Rollout:
     def observe(self, obj: Obj, now: float) -> None:
         """Record the object's status."""
         self.progress = progress_of(obj)
+        self.warning = annotations_of(obj).get(WAIT_WARNING, "") if self.progress.runs else ""
         stalled = describe_condition(obj, "Progressing", status="False") if is_observed(obj) else ""
         self._stalled_since = _since(self._stalled_since, now, holds=bool(stalled) and not self.progress.done)
         if self._stalled_since is not None and now - self._stalled_since >= STALLED_SECONDS:

@@ -35,10 +35,12 @@ async def wait_until_ready(
     timeout_seconds: float = TIMEOUT_SECONDS,
     report: Report = _discard,
     clock: Clock | None = None,
+    warn: Report = _discard,
 ) -> None:
     """Return when workloads are available, Jobs complete and CRDs established.
 
     `report` receives each change, each cause of a failure, and finally the addresses of the Services and Ingresses.
+    `warn` receives a line for each workload that still runs, and has the annotation `windlass.dev/wait-warning`.
     Raises RolloutError as soon as one rollout has failed, or at the timeout.
     """
     clock = clock or SystemClock()
@@ -48,6 +50,9 @@ async def wait_until_ready(
     try:
         if late := await _Wait(client, diagnoser, report, clock).until(rollouts, deadline):
             raise RolloutError(explain_all(f"timed out after {timeout_seconds:g}s:", late))
+        for rollout in rollouts:
+            if rollout.warning:
+                warn(f"warning: {rollout.warning}")
         if report is not _discard:
             await report_addresses(client, results, diagnoser, report, clock, deadline)
     finally:
@@ -77,8 +82,9 @@ class _Wait:
                 raise RolloutError(explain_all("rollout failed:", failed))
             for rollout in pending:
                 self._show(rollout)
-            pending = [rollout for rollout in pending if not rollout.finished]
-            if not pending or is_late:
+            # A task that was ready may still fail while the others start.
+            pending = [rollout for rollout in pending if rollout.warning or not rollout.finished]
+            if is_late or all(rollout.finished for rollout in pending):
                 return [rollout for rollout in pending if not rollout.progress.done]
             await self._clock.sleep(POLL_SECONDS)
 
@@ -90,9 +96,10 @@ class _Wait:
             rollout.progress, rollout.problems = Progress(str(error), failed=not _is_transient(error)), []
             return
         now = self._clock.monotonic()
+        was_finished = rollout.finished
         rollout.observe(obj, now)
         is_due = now - self._diagnosed_at.setdefault(rollout, now) >= DIAGNOSIS_SECONDS
-        is_ending = is_last or rollout.progress.failed or rollout.finished
+        is_ending = is_last or rollout.progress.failed or (rollout.finished and not was_finished)
         if (is_due or is_ending) and target.namespace:  # a CRD has no pods to examine
             self._diagnosed_at[rollout] = now
             rollout.observe_diagnosis(await self._diagnoser.diagnose(target) or {"problems": [], "pending": []}, now)

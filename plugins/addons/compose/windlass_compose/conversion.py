@@ -64,7 +64,14 @@ def load(request: FormatRequest, services: Collection[str] = ()) -> Project:
 
 async def convert(request: FormatRequest) -> Conversion:
     """Return the manifests of a project. Raises WindlassError."""
-    return await Converter(load(request), request).convert()
+    converter = Converter(load(request), request)
+    if not request.may_write or request.cleanup is None or request.client is None:
+        return await converter.convert()
+    from windlass_compose.locking import lock_of_command  # noqa: PLC0415 - the API server has no command
+
+    model = converter.project.model
+    lock = lock_of_command(request.namespace or namespace_of(model), model["name"], request.report)
+    return await request.cleanup.enter_context(lock).convert(request.client, converter.convert)
 
 
 @dataclass(frozen=True, slots=True)

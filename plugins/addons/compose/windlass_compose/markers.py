@@ -34,6 +34,8 @@ REPLACES = "compose.windlass.dev/replaces"
 FOLLOWS = "compose.windlass.dev/follows"
 ATTEMPT = "compose.windlass.dev/attempt"
 PROVEN = "compose.windlass.dev/proven"
+NOT_RETRIED = "compose.windlass.dev/not-retried"
+"""On a Deployment that `compose up` has started: no run time raises its restart limits."""
 PULLS_FOR = "compose.windlass.dev/pulls-for"
 LISTENING = "compose.windlass.dev/listening"
 MUST_LISTEN = "compose.windlass.dev/must-listen"
@@ -48,10 +50,17 @@ WARNINGS = "compose.windlass.dev/warnings"
 """On a workload: what the last apply warned about, one warning on each line. The diagnosis repeats it."""
 
 # Read by the controllers of Deployments and Jobs, and by the diagnosis.
+RUNS_ONCE = "windlass.dev/runs-once"
 GATE = "windlass.dev/gate"
 GATE_OPENED = "windlass.dev/gate-opened"
 GATE_WAITING = "windlass.dev/gate-waiting"
 GATE_FAILED = "windlass.dev/gate-failed"
+
+PODS_LOST = "PodsLost"
+"""The condition of a Deployment whose pod runs once, and has ended before it completed."""
+
+# Read by `apply --wait`.
+WAIT_WARNING = "windlass.dev/wait-warning"
 
 # Read by the API server when it applies and prunes.
 HOLDS_DATA = "windlass.dev/holds-data"

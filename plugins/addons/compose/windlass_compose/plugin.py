@@ -23,6 +23,8 @@ OPTIONS = {
     "env-file": "a file of variables, instead of COMPOSE_ENV_FILES or .env; repeatable",
     "traefik": "true serves the routers in Traefik's labels with the ingress, until it is set to false",
     "pull": "when to pull images before deploying, instead of `pull_policy`: always, missing or never",
+    "rerun": "a service to run again although it has not changed; repeatable",
+    "retry": "false keeps a new run of a service without `restart`, ports and health check from being retried",
     "renew-anon-volumes": "a service whose anonymous volumes are replaced by empty ones, or * for all; repeatable",
     "retranslate": "an unchanged service that gets this release's translation, or * for all; repeatable",
 }

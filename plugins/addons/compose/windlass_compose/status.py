@@ -11,13 +11,14 @@ from windlass.objects import annotations_of, get_controller_of, is_being_deleted
 from windlass_compose.markers import (
     GATE_FAILED,
     HOST_ADDRESS,
+    PODS_LOST,
     PROJECT_LABEL,
     RESTART_LIMITS,
     UNHEALTHY_AFTER,
     services_of,
 )
-from windlass_compose.rollouts.pods import has_condition, is_finished, number_of, state_of, statuses_of
-from windlass_compose.switches import is_stopped
+from windlass_compose.rollouts.pods import has_condition, is_finished, is_observed, number_of, state_of, statuses_of
+from windlass_compose.switches import EXIT_CODES, is_created, is_stopped, stopped_replicas
 from windlass_compose.translation.names import object_name
 from windlass_kinds.objects.pods import has_failed_for_good, restart_limits
 
@@ -25,6 +26,8 @@ WORKLOADS = {"Deployment": DEPLOYMENTS, "Job": JOBS, "DaemonSet": DAEMONSETS}
 RESOURCES = (*WORKLOADS.values(), PODS, SERVICES, INGRESSES)
 EVERY_ADDRESS = "0.0.0.0"  # noqa: S104 - shown, not bound
 MAX_SEPARATORS = 6
+KILLED = 137
+"""The exit code of a container that was lost."""
 
 
 class Port(NamedTuple):
@@ -89,6 +92,14 @@ class Service:
         return has_condition(self.workload, "Completed") or has_condition(self.workload, "Complete")
 
     @property
+    def has_exited(self) -> bool:
+        """Whether its present version has run and ended, without being stopped by a user."""
+        if self.workload["kind"] == "Job" and (self.is_finished or has_condition(self.workload, "Failed")):
+            return True
+        current = [one for one in self.containers if one.is_current]
+        return bool(current) and not self.is_stopped and all(one.state == "exited" for one in current)
+
+    @property
     def why_blocked(self) -> str:
         """Why its new version cannot start, if it has an earlier one that can. Otherwise ''."""
         annotations = annotations_of(self.workload)
@@ -151,9 +162,13 @@ def _service(key: str, workload: Obj, objects: Sequence[Obj]) -> Service:
     pods = active + finished[: max(wanted_replicas(workload) - len(active), 0)]
     pods.sort(key=lambda pod: not _is_current(pod, workload))
     containers = [_container(f"{project}-{name}-{number}", key, pod, workload) for number, pod in enumerate(pods, 1)]
-    if not containers and (is_stopped(workload) or wanted_replicas(workload)):
-        is_over = is_stopped(workload) or has_condition(workload, "Completed") or has_condition(workload, "Complete")
-        containers = [Container(f"{project}-{name}-1", key, spec["image"], {}, "exited" if is_over else "created")]
+    if any(one.is_current for one in containers):  # a failed attempt stays until a later one has been ready
+        containers = [one for one in containers if one.is_current or one.state != "exited"]
+    if is_created(workload) or not containers:
+        containers = [
+            Container(f"{project}-{name}-{number}", key, spec["image"], {}, state, exit_code=code)
+            for number, (state, code) in enumerate(_states_without_pods(key, workload), 1)
+        ]
     ports = [port for obj in objects if obj["kind"] == "Service" for port in _published_ports(obj)]
     ports += [
         Port(port.get("hostIP") or EVERY_ADDRESS, port["hostPort"], port["containerPort"], port["protocol"].lower())
@@ -162,6 +177,26 @@ def _service(key: str, workload: Obj, objects: Sequence[Obj]) -> Service:
     ]
     urls = [url for obj in objects if obj["kind"] == "Ingress" for url in _urls(obj)]
     return Service(name, key, project, workload, containers, ports, urls, list(_volumes(template, spec)))
+
+
+def recorded_exit_codes(key: str, workload: Obj) -> list[int]:
+    """Return the exit codes of a stopped service's containers, as far as the command that stopped it saw them."""
+    entries = (entry.partition("=") for entry in annotations_of(workload).get(EXIT_CODES, "").split())
+    return [number_of(code) for service, _, code in entries if service == key]
+
+
+def _states_without_pods(key: str, workload: Obj) -> list[tuple[str, int]]:
+    """Return the state and the exit code of each container to show for a service that has no pod."""
+    if is_created(workload):
+        return [("created", 0)] * stopped_replicas(workload)
+    if is_stopped(workload):
+        return [("exited", code) for code in recorded_exit_codes(key, workload) or [0]]
+    if not wanted_replicas(workload):
+        return []
+    for condition, code in (("Complete", 0), ("Completed", 0), ("Failed", KILLED), (PODS_LOST, KILLED)):
+        if is_observed(workload) and has_condition(workload, condition):
+            return [("exited", code)]
+    return [("created", 0)]
 
 
 def _spec_of(pod: Obj, key: str) -> Obj:

@@ -16,7 +16,7 @@ from windlass.plugin.formats import Conversion
 from windlass_compose.commands.target import Target, report
 from windlass_compose.conversion import Converter
 from windlass_compose.loading import Project
-from windlass_compose.markers import DOCKER_VOLUME, SERVICE_LABEL, services_of
+from windlass_compose.markers import DOCKER_VOLUME, REVISION, SERVICE_LABEL, services_of
 from windlass_compose.naming.names import builders, has_only_an_image, name_of
 from windlass_compose.status import WORKLOADS
 from windlass_compose.switches import waiting_only_for
@@ -78,16 +78,21 @@ def _without_builds(project: Project, names: Iterable[str]) -> Project:
     return changed(project, {name: {"build": None, "image": name_of(project.model, name)} for name in names})
 
 
-def select_objects(objects: Sequence[Obj], names: Collection[str]) -> list[Obj]:
+def select_objects(objects: Sequence[Obj], names: Collection[str], kept: Sequence[Obj] = ()) -> list[Obj]:
     """Return what some services need: their own objects, their claims, and what the project shares. Pure.
 
-    Their workloads do not wait for other services.
+    Their workloads do not wait for other services, except for the deployed workloads in `kept` that are unchanged.
     """
     keys = set(map(object_name, names))
     workloads = [obj for obj in objects if obj["kind"] in WORKLOADS and keys.intersection(services_of(obj))]
     keys = {key for workload in workloads for key in services_of(workload)}
+    revisions = {annotations_of(workload).get(REVISION) for workload in kept}
+
+    def is_awaited(entry: Obj) -> bool:
+        return object_name(entry["service"]) in keys or entry["revision"] in revisions
+
     for workload in workloads:
-        if fewer := waiting_only_for(workload, lambda entry: object_name(entry["service"]) in keys):
+        if fewer := waiting_only_for(workload, is_awaited):
             workload["metadata"]["annotations"] = {**annotations_of(workload), **fewer}
     claims = {claim for workload in workloads for claim in claims_of(workload["spec"]["template"])}
 

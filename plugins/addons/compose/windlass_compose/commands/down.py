@@ -40,6 +40,7 @@ def down_command(
     target: Target, names: Sequence[str], timeout: int | None, rmi: str | None, *, volumes: bool, remove_orphans: bool
 ) -> None:
     """Stop and remove services. Their volumes are kept without -v."""
+    click.get_current_context().with_resource(target.locked(names))
     services = enabled(target, names)
     if remove_orphans and target.has_files:
         services += [service for service in target.services() if target.is_orphan(service)]
@@ -63,7 +64,8 @@ def down_command(
 @click.pass_obj
 def rm_command(target: Target, names: Sequence[str], *, stops: bool, volumes: bool) -> None:
     """Remove stopped services. Their named volumes are kept."""
-    services = [service for service in enabled(target, names) if stops or service.state == "exited"]
+    click.get_current_context().with_resource(target.locked(names))
+    services = [one for one in enabled(target, names) if stops or one.is_stopped or one.state == "exited"]
     claims = _remove(target, services, None, is_whole=False)
     if volumes:
         anonymous = anonymous_claims(services)

@@ -13,7 +13,8 @@ from windlass_compose.commands.options import ignored, rejected, value
 from windlass_compose.commands.target import Target
 
 MODULES = {
-    "up": "up",
+    **dict.fromkeys(("up", "create"), "up"),
+    "wait": "wait",
     **dict.fromkeys(("down", "rm"), "down"),
     "logs": "logs",
     "exec": "exec",
@@ -25,11 +26,9 @@ MODULES = {
 }
 
 INSTEAD = {
-    "create": "`windlass compose pull` and `build` prepare the images, and `up` creates the containers",
     "events": "use `windlass get events -n PROJECT`",
     "images": "use `windlass compose config --images`",
     "push": "`windlass compose build` pushes to the cluster; for another registry, use `docker compose push`",
-    "wait": "use `windlass compose up --wait`, or `up --exit-code-from SERVICE`",
     "watch": "run `windlass compose up -d --build` after a change",
     "scale": "use `windlass compose up -d --scale SERVICE=NUMBER`",
     **dict.fromkeys(("top", "stats"), "use `windlass top pods -n PROJECT`"),

@@ -1,6 +1,8 @@
 """`compose start`, `stop`, `restart` and `kill`."""
 
+import asyncio
 import time
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -8,13 +10,15 @@ from graphlib import TopologicalSorter
 
 import click
 
-from windlass import NotFoundError, Obj, WindlassError
+from windlass import ForbiddenError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import PODS
 from windlass.client import Client
+from windlass.objects import annotations_of
 from windlass_compose.commands import waiting
 from windlass_compose.commands.data_checks import check_not_moved, check_unsaved
 from windlass_compose.commands.deployment import with_dependencies
 from windlass_compose.commands.docker_volumes import check_start
+from windlass_compose.commands.exits import exits_of, list_pods
 from windlass_compose.commands.options import (
     flag,
     ignored,
@@ -24,15 +28,18 @@ from windlass_compose.commands.options import (
     wait_option,
     wait_timeout_option,
 )
+from windlass_compose.commands.starting import by_workload, has_previous_version, needed_by, patch, start
 from windlass_compose.commands.target import Target, report
-from windlass_compose.markers import services_of
+from windlass_compose.markers import RUNS_ONCE, services_of
 from windlass_compose.rollouts.pods import is_finished
-from windlass_compose.status import WORKLOADS, Service, written_name
-from windlass_compose.switches import FIELD_MANAGER, dependencies_of, restarting, starting, stopping
+from windlass_compose.status import Service
+from windlass_compose.switches import EXIT_CODES, is_created, restarting, stopping
 from windlass_compose.translation.names import object_name
 
 MIN_GRACE_SECONDS = 1
 """With less, a pod would be removed while its container still runs."""
+REPLAY_SECONDS = 10
+"""How long the API server may take to send the changes of pods that have already stopped."""
 NODE_SECONDS = 120
 """How long a node may take to remove a pod after its grace period."""
 
@@ -43,9 +50,10 @@ NODE_SECONDS = 120
 @click.pass_obj
 def stop_command(target: Target, names: Sequence[str], timeout: int | None) -> None:
     """Stop services. They stay stopped after a reboot."""
-    services = enabled(target, names)
-    check_unsaved(target, services)
-    stop(target, services, timeout)
+    with target.locked(names):
+        services = enabled(target, names)
+        check_unsaved(target, services)
+        stop(target, services, timeout)
 
 
 @click.command("kill")
@@ -57,9 +65,10 @@ def kill_command(target: Target, names: Sequence[str], signal: str) -> None:
     """Stop services without waiting for them to exit."""
     if signal.upper().removeprefix("SIG") not in ("KILL", "9"):
         raise click.UsageError(f"only SIGKILL can be sent; use `windlass compose exec SERVICE kill -s {signal} 1`")
-    services = enabled(target, names)
-    check_unsaved(target, services)
-    stop(target, services, 0)
+    with target.locked(names):
+        services = enabled(target, names)
+        check_unsaved(target, services)
+        stop(target, services, 0)
 
 
 @click.command("start")
@@ -68,18 +77,22 @@ def kill_command(target: Target, names: Sequence[str], signal: str) -> None:
 @services_argument
 @click.pass_obj
 def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_timeout: int) -> None:
-    """Start stopped services and their dependencies."""
-    services = enabled(target, names)
-    missing = [name for name in names if all(service.key != object_name(name) for service in services)]
-    if missing or not services:
-        raise WindlassError(f'"{(*missing, target.name)[0]}" has no container to start; run `windlass compose up -d`')
-    if names and target.has_files:
-        services = target.services(with_dependencies(target.project.model, names))
-    idle = [
-        service for service in services if service.is_stopped or (service.name in names and service.state == "exited")
-    ]
-    check_not_moved(target, idle)
-    _start_again(target, idle)
+    """Start services that were stopped or have exited, and their dependencies."""
+    with target.locked(names):
+        services = enabled(target, names)
+        missing = [name for name in names if all(service.key != object_name(name) for service in services)]
+        if missing or not services:
+            raise WindlassError(
+                f'"{(*missing, target.name)[0]}" has no container to start; run `windlass compose up -d`'
+            )
+        if names and target.has_files:
+            services = target.services(with_dependencies(target.project.model, names))
+        idle = [service for service in services if service.is_stopped or service.has_exited]
+        check_not_moved(target, idle)
+        check_start(target, by_workload(idle))
+        start(target, services, [service for service in idle if service.has_exited])
+    awaited = [one for one in services if one in idle or needed_by(one) & {other.key for other in idle}]
+    _until_back(target, awaited, [service for service in idle if _falls_back(target, service)])
     if wait:
         chosen = [service.name for service in services]
         target.scope.run(lambda client: waiting.until_healthy(client, target, chosen, wait_timeout))
@@ -92,22 +105,24 @@ def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_time
 @click.pass_obj
 def restart_command(target: Target, names: Sequence[str], timeout: int | None, *, no_deps: bool) -> None:
     """Replace the containers of services, without reading changes of the file."""
-    services = enabled(target, names)
-    if names and target.has_files and not no_deps:
-        chosen = list(names)
-        for name in chosen:
-            uses = {
-                other: one.get("depends_on", {}).get(name, {})
-                for other, one in target.project.model["services"].items()
-            }
-            chosen += [other for other, use in uses.items() if use.get("restart") and other not in chosen]
-        services = target.services(chosen)
-    check_unsaved(target, services)
-    check_not_moved(target, services)
-    if timeout is not None and services:  # a rollout would give the old containers their usual time
-        stop(target, services, timeout)
-        services = target.services([service.name for service in services])
-    _start_again(target, services)
+    with target.locked(names):
+        services = enabled(target, names)
+        if names and target.has_files and not no_deps:
+            chosen = list(names)
+            for name in chosen:
+                uses = {
+                    other: one.get("depends_on", {}).get(name, {})
+                    for other, one in target.project.model["services"].items()
+                }
+                chosen += [other for other, use in uses.items() if use.get("restart") and other not in chosen]
+            services = target.services(chosen)
+        check_unsaved(target, services)
+        check_not_moved(target, services)
+        if timeout is not None and services:  # a rollout would give the old containers their usual time
+            stop(target, services, timeout)
+            services = target.services([service.name for service in services])
+        blocked = _restart(target, services)
+    _until_back(target, services, blocked)
 
 
 def enabled(target: Target, names: Sequence[str]) -> list[Service]:
@@ -119,55 +134,73 @@ def enabled(target: Target, names: Sequence[str]) -> list[Service]:
     return [service for service in services if keys is None or service.key in keys]
 
 
-def _start_again(target: Target, services: Sequence[Service]) -> None:
-    tasks = [service for service in services if service.workload["kind"] == "Job" and not service.is_stopped]
-    for task in tasks:
-        advice = f"service {task.name} is a task; `windlass compose up --force-recreate {task.name}` runs it again"
-        if task.name in target.named:
-            raise WindlassError(advice)
-        report(f"note: {advice}")
-    services = [service for service in services if service not in tasks]
-    check_start(target, [service for service in services if service.is_stopped])
-    running = [one.workload for one in (*services, *(other for other in target.services() if not other.is_stopped))]
-    for service in _by_workload(services):
-        if service.is_stopped:
-            patch(target, service.workload, starting(service.workload, running))
-        elif service.why_blocked:  # a new template would wait behind the gate too
+def _restart(target: Target, services: Sequence[Service]) -> list[Service]:
+    """Give services new containers, and return those that get them without waiting for their failed dependencies."""
+    idle = [one for one in services if one.is_stopped or one.has_exited or one.workload["kind"] == "Job"]
+    running = by_workload(service for service in services if service not in idle)
+    for service in running:
+        if service.why_blocked and RUNS_ONCE in annotations_of(service.workload):
+            raise WindlassError(
+                f"service {service.name} would not start again, since {service.why_blocked}; fix that, or "
+                f"run `windlass compose up -d --no-deps --force-recreate {service.name}`"
+            )
+    check_start(target, idle)
+    start(target, idle, [service for service in idle if service.has_exited or not service.is_stopped])
+    for service in running:
+        if service.why_blocked:  # a new template would wait behind the gate too
             delete_pods(target, [one.pod for one in service.containers if one.pod], None)
         else:
             patch(target, service.workload, restarting(datetime.now(UTC)))
-    blocked = [service for service in services if service.why_blocked]
-    if names := [service.name for service in services if service not in blocked]:
+    return [one for one in services if _falls_back(target, one) or (one.why_blocked and one not in idle)]
+
+
+def _falls_back(target: Target, service: Service) -> bool:
+    return service.is_stopped and bool(service.why_blocked) and has_previous_version(target, service)
+
+
+def _until_back(target: Target, services: Sequence[Service], blocked: Sequence[Service]) -> None:
+    names = [service.name for service in services if service not in blocked]
+    if names:
         target.scope.run(lambda client: waiting.until_started(client, target, names))
     if blocked:
         target.scope.run(lambda _client: waiting.until_replaced(target, blocked))
 
 
-def patch(target: Target, workload: Obj, change: Obj) -> None:
-    """Send one of the patches of `switches`."""
-    path = "/apis/{apiVersion}/namespaces/{metadata[namespace]}/{plural}/{metadata[name]}"
-    target.scope.patch(path.format(**workload, plural=WORKLOADS[workload["kind"]].plural), change, FIELD_MANAGER)
-
-
-def _by_workload(services: Iterable[Service]) -> list[Service]:
-    """Return one service for each workload, and report those that are affected because they share its pod."""
-    services = list(services)
-    chosen = {service.workload["metadata"]["uid"]: service for service in services}
-    for service in chosen.values():
-        for other in set(services_of(service.workload)) - {one.key for one in services}:
-            report(f"note: this includes service {written_name(other)}, which shares a pod with {service.name}")
-    return list(chosen.values())
-
-
 def stop(target: Target, services: Iterable[Service], timeout_seconds: int | None) -> None:
     """Stop services, each after those that depend on it, and wait until their containers have exited.
 
-    One that has exited is left as it is, so that it keeps its log and does not run again.
+    One that has exited is left as it is, so that it keeps its log.
     """
-    active = {service.key: service for service in _by_workload(one for one in services if one.state != "exited")}
+    services = [service for service in services if service.state != "exited" and not is_created(service.workload)]
+    if services:
+        listed = target.scope.run(lambda client: list_pods(client, target))
+        stop_in_order(target, services, timeout_seconds)
+        _record_exit_codes(target, services, listed)
+
+
+def _record_exit_codes(target: Target, services: Sequence[Service], listed: Obj) -> None:
+    """Keep the codes on the workloads, because the pods are deleted."""
+    started = [one for service in services for one in service.containers if one.id]
+    entries = defaultdict(list)
+
+    async def read(client: Client) -> None:
+        with suppress(TimeoutError, ForbiddenError):  # `ps` then shows no code
+            async with asyncio.timeout(REPLAY_SECONDS):
+                async for container, code in exits_of(client, target, started, listed):
+                    entries[container.key].append(f"{container.key}={code}")
+
+    target.scope.run(read)
+    for service in services:
+        codes = " ".join(entry for key in services_of(service.workload) for entry in entries[key])
+        patch(target, service.workload, {"metadata": {"annotations": {EXIT_CODES: codes or None}}})
+
+
+def stop_in_order(target: Target, services: Sequence[Service], timeout_seconds: int | None) -> None:
+    """Stop services, each after those that depend on it, and return when none has a running pod."""
+    active = {service.key: service for service in by_workload(services)}
     order: TopologicalSorter[str] = TopologicalSorter(dict.fromkeys(active, ()))
     for key, service in active.items():
-        for needed in active.keys() & {object_name(entry["service"]) for entry in dependencies_of(service.workload)}:
+        for needed in active.keys() & needed_by(service):
             order.add(needed, key)
     order.prepare()
     deadlines: dict[str, float] = {}
@@ -175,7 +208,8 @@ def stop(target: Target, services: Iterable[Service], timeout_seconds: int | Non
         for key in order.get_ready():
             if timeout_seconds is not None:
                 delete_pods(target, [one.pod for one in active[key].containers if one.pod], timeout_seconds)
-            patch(target, active[key].workload, stopping(active[key].workload))
+            if not active[key].is_stopped:  # a second time would record 0 as its number of replicas
+                patch(target, active[key].workload, stopping(active[key].workload))
             usual = active[key].workload["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]
             deadlines[key] = time.monotonic() + max(usual, timeout_seconds or 0) + NODE_SECONDS
         time.sleep(waiting.POLL_SECONDS)

@@ -17,7 +17,7 @@ from windlass_compose.commands.deployment import with_dependencies
 from windlass_compose.commands.options import flag, ignored, rejected, services_argument, value
 from windlass_compose.commands.target import Target, report
 from windlass_compose.markers import PROJECT_LABEL
-from windlass_compose.status import WORKLOADS, Container, Service, describe
+from windlass_compose.status import WORKLOADS, Container, Service, describe, recorded_exit_codes
 
 COMPOSE_VERSION = "5.5.1"
 """The release whose behaviour is followed. Scripts compare it with the version that they need."""
@@ -55,7 +55,9 @@ def ps_command(target: Target, /, names: Sequence[str], states: Sequence[str], f
 def _row(service: Service, container: Container) -> Obj:
     health = {"": "", "starting": " (health: starting)"}.get(container.health, f" ({container.health})")
     status = {"running": f"Up{health}", "created": "Created"}.get(container.state)
-    status = "Stopped" if service.is_stopped and not container.pod else status  # its exit code is not known
+    is_removed = service.is_stopped and container.state == "exited" and not container.pod
+    if is_removed and not recorded_exit_codes(service.key, service.workload):
+        status = "Stopped"
     ports = service.ports if container.state == "running" else ()
     return {
         "ExitCode": container.exit_code,

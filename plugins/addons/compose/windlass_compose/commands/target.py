@@ -1,7 +1,8 @@
 """The project that a command works on: its files, and its objects in the cluster."""
 
 import os
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
@@ -15,6 +16,7 @@ from windlass.commands import Scope, connection_of, read_files
 from windlass.plugin.formats import FormatRequest
 from windlass_compose import conversion
 from windlass_compose.loading import ComposeError, Project
+from windlass_compose.locking import ProjectLock
 from windlass_compose.markers import PROJECT_LABEL
 from windlass_compose.plugin import OPTIONS
 from windlass_compose.status import RESOURCES, Container, Service, describe
@@ -107,6 +109,14 @@ class Target:
     def scope(self) -> Scope:
         """The project's namespace."""
         return self.cluster.within(self._namespace or namespace_of({"name": self.name}))
+
+    @contextmanager
+    def locked(self, names: Sequence[str]) -> Iterator[ProjectLock]:
+        """Keep other commands from changing the project. `names` are the services on the command line."""
+        self.named = names
+        with ProjectLock(self.scope, self.name, report) as lock:
+            self.scope.run(lock.acquire)
+            yield lock
 
     def objects(self, resources: Iterable[Resource]) -> list[Obj]:
         """Return the project's objects."""

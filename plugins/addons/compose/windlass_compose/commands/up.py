@@ -1,4 +1,4 @@
-"""`compose up`."""
+"""`compose up` and `create`."""
 
 import asyncio
 import signal
@@ -10,10 +10,13 @@ from typing import Any
 
 import click
 
-from windlass.apis.resources import JOBS, PODS
+from windlass import Obj
+from windlass.apis.resources import PODS
 from windlass.client import Client
+from windlass.objects import annotations_of
+from windlass.plugin.formats import Conversion
 from windlass_compose.commands import deployment, waiting
-from windlass_compose.commands.lifecycle import patch, stop
+from windlass_compose.commands.lifecycle import stop, stop_in_order
 from windlass_compose.commands.logs import Logs
 from windlass_compose.commands.options import (
     flag,
@@ -27,12 +30,23 @@ from windlass_compose.commands.options import (
     wait_option,
     wait_timeout_option,
 )
+from windlass_compose.commands.starting import patch, start
 from windlass_compose.commands.target import Target, report
 from windlass_compose.loading import ComposeError, Project
-from windlass_compose.markers import SERVICE_LABEL, services_of
-from windlass_compose.status import Container, Service
-from windlass_compose.switches import restarting, starting
+from windlass_compose.locking import ProjectLock
+from windlass_compose.markers import REVISION, SERVICE_LABEL, services_of
+from windlass_compose.status import WORKLOADS, Container, Service, recorded_exit_codes
+from windlass_compose.switches import (
+    EXIT_CODES,
+    STOPPED,
+    as_created,
+    is_created,
+    restarting,
+    starting,
+    stopped_replicas,
+)
 from windlass_compose.translation.names import object_name
+from windlass_compose.translation.succession import revision_of
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,54 +59,107 @@ class Up:
     build: bool | None = None
     recreated: Sequence[str] = ()
     keeps_existing: bool = False
+    starts: bool = True
 
     def apply(self) -> None:
-        """Apply the services, and start those that were stopped."""
+        """Apply the services, and start those that were stopped or have exited."""
         target = self.target
-        before = target.services()
-        existing = [service for service in before if service.key in map(object_name, self.names)]
-        kept = [service for service in existing if self.keeps_existing]
-        applied = [name for name in self.names if all(service.key != object_name(name) for service in kept)]
-        if applied:
-            target.scope.run(lambda client: self._apply(client, applied, before))
-        after = {service.key: service for service in target.services()}
-        for service in existing:
-            workload = after.get(service.key, service).workload
-            # An apply leaves the fields alone that stop a Job or a DaemonSet.
-            if after.get(service.key, service).is_stopped and (service in kept or workload["kind"] != "Deployment"):
-                patch(target, workload, starting(workload, [other.workload for other in after.values()]))
-            elif (
-                self._is_recreated(service)
-                and workload["kind"] != "Job"
-                and workload["spec"] == service.workload["spec"]
-            ):
-                patch(target, workload, restarting(datetime.now(UTC)))
-            elif (
-                service.is_finished and workload["spec"] == service.workload["spec"] and not self._is_recreated(service)
-            ):
-                report(f"Service {service.name} has already finished; --force-recreate runs it again")
+        with target.locked(target.named) as lock:
+            kept = target.services(self.names) if self.keeps_existing else []
+            if kept and self.starts:  # first, so that a new service waits for this run of its dependencies
+                start(target, kept, [service for service in kept if service.has_exited])
+            names = [name for name in self.names if all(service.key != object_name(name) for service in kept)]
+            if not names:
+                return
+            before = target.scope.run(lambda client: self._apply(client, lock, names))
+            after = target.services(names)
+            if self.starts:
+                self._start(before, after)
+            else:
+                created = [service for service in after if is_created(service.workload)]
+                replaced = {service.key for service in before if service.state in ("running", "restarting")}
+                stop_in_order(target, [service for service in created if service.key in replaced], None)
+                for service in created:
+                    report(f"Service {service.name} created")
+
+    def _start(self, before: Sequence[Service], after: Sequence[Service]) -> None:
+        """Do what an apply does not: it leaves the fields of `stop` alone, and replaces no unchanged container."""
+        specs = {service.key: service.workload["spec"] for service in before}
+        running = [service.workload for service in after]
+        for service in after:
+            workload = service.workload
+            is_unchanged = workload["spec"] == specs.get(service.key)
+            if service.is_stopped and workload["kind"] != "Deployment":
+                patch(self.target, workload, starting(workload, running))
+            elif STOPPED in annotations_of(workload):
+                patch(self.target, workload, {"metadata": {"annotations": {STOPPED: None, EXIT_CODES: None}}})
+            if is_unchanged and self._is_recreated(service) and workload["kind"] != "Job" and not service.is_stopped:
+                patch(self.target, workload, restarting(datetime.now(UTC)))
+            elif is_unchanged and {"exited", "running"} <= {one.state for one in service.containers}:
+                report(f"warning: service {service.name}: finished replicas run again only when all have exited")
+
+    def _is_kept(self, service: Service) -> bool:
+        return self.keeps_existing and service.key in map(object_name, self.names)
 
     def _is_recreated(self, service: Service) -> bool:
         return service.key in map(object_name, self.recreated)
 
-    async def _apply(self, client: Client, names: Sequence[str], before: Sequence[Service]) -> None:
-        conversion = await deployment.convert(client, self.target, self.project, names, build=self.build)
-        objects = deployment.select_objects(conversion.objects, names)
-        for service in filter(self._is_recreated, before):
-            if service.workload["kind"] == "Job":
-                name = service.workload["metadata"]["name"]
-                await client.delete(JOBS, name, conversion.namespace, propagation_policy="Background")
+    async def _convert(self, client: Client, names: Sequence[str]) -> tuple[list[Service], Conversion]:
+        """Return the deployed services, and the conversion that runs those again that have exited."""
+        before = await asyncio.to_thread(self.target.services)
+        rerun = {service.key for service in before if self.starts and service.has_exited}
+        rerun.update(service.key for service in filter(self._is_recreated, before) if service.workload["kind"] == "Job")
+        options = self.target.options
+        options.setdefault("retry", ["false"])
+        requested = options.get("rerun", [])
+        options["rerun"] = [*requested, *(name for name in names if object_name(name) in rerun)]
+        try:
+            return before, await deployment.convert(client, self.target, self.project, names, build=self.build)
+        finally:
+            options["rerun"] = requested
+
+    def _unstarted(self, objects: Sequence[Obj], before: Sequence[Service]) -> tuple[list[Obj], set[str]]:
+        """Return the objects to apply so that nothing starts, and the keys of the services that stay as they are."""
+        deployed = {service.key: service for service in before if not self._is_recreated(service)}
+        applied = [obj for obj in objects if obj["kind"] not in WORKLOADS]
+        unchanged: set[str] = set()
+        for workload in (obj for obj in objects if obj["kind"] in WORKLOADS):
+            old = deployed.get(services_of(workload)[0])
+            if old is None or _differs(old, workload):
+                applied.append(as_created(workload))
+            else:
+                unchanged.update(services_of(workload))
+                if not old.is_stopped and workload["spec"].get("replicas") != old.workload["spec"].get("replicas"):
+                    report(f"warning: service {old.name} has been started, so only `up` changes its scale")
+        return applied, unchanged
+
+    async def _apply(self, client: Client, lock: ProjectLock, names: Sequence[str]) -> list[Service]:
+        """Return the services as they were before."""
+        before, conversion = await lock.convert(client, lambda: self._convert(client, names))
+        objects = deployment.select_objects(
+            conversion.objects, names, [one.workload for one in before if self._is_kept(one)]
+        )
         orphans = {service.key: service.name for service in before if self.target.is_orphan(service)}
         pruned = {*map(object_name, names), *(key for obj in objects for key in services_of(obj))}
+        if not self.starts:
+            objects, unchanged = self._unstarted(objects, before)
+            pruned -= unchanged
         if self.target.removes_orphans:
             pruned.update(orphans)
         elif orphans and not _is_set(self.project, "COMPOSE_IGNORE_ORPHANS"):
             report(f"warning: found orphan services ({', '.join(orphans.values())}); --remove-orphans removes them")
-        await deployment.apply(
-            client, self.target, conversion, objects, f"{SERVICE_LABEL} in ({','.join(sorted(pruned))})"
-        )
+        selector = f"{SERVICE_LABEL} in ({','.join(sorted(pruned))})" if pruned else ""
+        await deployment.apply(client, self.target, conversion, objects, selector)
         for name in (orphans[key] for key in pruned & orphans.keys()):
             report(f"Service {name} removed")
+        return before
+
+
+def _differs(service: Service, manifest: Obj) -> bool:
+    """Return whether `create` replaces a deployed service with this workload."""
+    if service.is_stopped and manifest["spec"].get("replicas", 1) != stopped_replicas(service.workload):
+        return True
+    return revision_of(service.workload) != annotations_of(manifest)[REVISION]
 
 
 def _is_set(project: Project, variable: str) -> bool:
@@ -110,6 +177,7 @@ def _is_set(project: Project, variable: str) -> bool:
 @flag("--always-recreate-deps", "Also replace those of the dependencies.")
 @flag("--no-recreate", "Leave existing services as they are.")
 @flag("-V --renew-anon-volumes", "Start with new anonymous volumes.")
+@flag("--no-start", "Create the services without starting them.")
 @flag("--no-deps", "Do not start or wait for dependencies.")
 @flag("--remove-orphans", "Remove the services that the files no longer have.")
 @value("--scale", "SERVICE=NUMBER", "The number of replicas. Repeatable.", multiple=True)
@@ -129,7 +197,6 @@ def _is_set(project: Project, variable: str) -> bool:
 )
 @ignored("--quiet-pull --quiet-build --menu -y --yes")
 @rejected("-w --watch", "run `windlass compose up -d --build` after a change")
-@rejected("--no-start", "`windlass compose pull` and `build` prepare the images")
 @services_argument
 @click.pass_obj
 def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
@@ -156,7 +223,10 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
         return
     recreated = [name for name in chosen if given["force_recreate" if name in named else "always_recreate_deps"]]
     target.options.setdefault("retranslate", []).extend(recreated)
-    up = Up(target, project, chosen, given["build"], recreated, given["no_recreate"])
+    up = Up(target, project, chosen, given["build"], recreated, given["no_recreate"], not given["no_start"])
+    if given["no_start"]:
+        up.apply()
+        return
     if not (given["detach"] or given["wait"]):
         shown = given["attach"] or (chosen if given["attach_dependencies"] else named)
         shown = [name for name in shown if project.model["services"].get(name, {}).get("attach", True)]
@@ -166,6 +236,29 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
         target.scope.run(lambda client: waiting.until_healthy(client, target, chosen, given["wait_timeout"]))
     else:
         target.scope.run(lambda client: waiting.until_started(client, target, chosen))
+
+
+@click.command("create")
+@click.option("--build/--no-build", default=None, help="Build images.  [default: those that were never built]")
+@click.option(
+    "--pull",
+    type=click.Choice(["always", "missing", "never", "build", "policy"]),
+    default="policy",
+    help="When to pull images.",
+)
+@flag("--force-recreate", "Replace containers even if nothing has changed.")
+@flag("--no-recreate", "Leave existing services as they are.")
+@flag("--remove-orphans", "Remove the services that the files no longer have.")
+@value("--scale", "SERVICE=NUMBER", "The number of replicas. Repeatable.", multiple=True)
+@take_over_option
+@ignored("--quiet-pull -y --yes")
+@services_argument
+@click.pass_context
+def create_command(context: click.Context, /, **given: Any) -> None:
+    """Create or update services without starting them. One that runs and has changed is stopped."""
+    if given["pull"] == "build":
+        given |= {"pull": "policy", "build": given["build"] is not False}
+    context.invoke(up_command, no_start=True, **given)
 
 
 def _check(given: dict[str, Any]) -> None:
@@ -218,4 +311,11 @@ def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
     if not (aborts or given["abort_on_container_failure"]):
         return 0
     codes = [one.exit_code for one in exited.values() if not source or one.key == object_name(source)]
+    if source and not codes:  # another container's exit has stopped it
+        for service in target.services([source]):
+            codes = (
+                recorded_exit_codes(service.key, service.workload)
+                if service.is_stopped
+                else [one.exit_code for one in service.containers]
+            )
     return next(filter(None, codes), 0) if codes or not source else 128 + signal.SIGTERM

@@ -11,10 +11,12 @@ from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass.client.manifests import ObjectResult
 from windlass.client.rollout import RolloutError, wait_until_ready
+from windlass.objects import annotations_of
 from windlass_compose.commands.target import Target, report
-from windlass_compose.markers import services_of
-from windlass_compose.rollouts.pods import is_finished, state_of, statuses_of
+from windlass_compose.markers import PODS_LOST, REVISION, services_of
+from windlass_compose.rollouts.pods import has_condition, is_finished, is_observed, state_of, statuses_of
 from windlass_compose.status import WORKLOADS, Service, wanted_replicas
+from windlass_compose.translation.names import object_name
 from windlass_kinds.objects.workloads import is_gated
 
 POLL_SECONDS = 0.2
@@ -61,12 +63,13 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
     async with asyncio.TaskGroup() as group:
         # These end the wait, with the cause, if a service cannot start.
         guards = {
-            service.key: group.create_task(_rollout(client, [service.workload]))
+            service.key: group.create_task(_guard(client, target, service))
             for service in services
             if not _has_started(service)
         }
 
         def have_started(services: Sequence[Service]) -> bool:
+            _raise_if_withdrawn(names, services)
             for service in filter(_has_started, services):
                 _raise_for_start_error(service)
                 if guard := guards.pop(service.key, None):
@@ -74,11 +77,9 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
                     report(f"Service {service.name} started")
             # Within a pod, the node waits for a dependency's health, and sets no limit.
             health.check(one for one in services if guards.keys() & set(services_of(one.workload)))
-            for lost in guards.keys() - {service.key for service in services}:
-                raise WindlassError(f"service {lost} was removed while it was starting")
             return not guards
 
-        await poll(target, names, have_started)
+        _warn_if_overtaken(services, await poll(target, names, have_started))
     try:
         async with asyncio.timeout(HANDOVER_SECONDS):
             return await poll(target, names, lambda services: not any(map(_has_old_container, services)))
@@ -89,11 +90,42 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
     return services
 
 
+async def _guard(client: Client, target: Target, service: Service) -> None:
+    """Raise RolloutError if a service cannot start."""
+    try:
+        await _rollout(client, [service.workload])
+    except RolloutError:
+        # It may have started and failed between two polls, or another command may have replaced its Job.
+        for latest in await poll(target, [service.name], lambda _: True):
+            if _uids([latest]) != _uids([service]):
+                await _guard(client, target, latest)
+            elif not _has_started(latest):
+                raise
+
+
+def _warn_if_overtaken(before: Sequence[Service], after: Sequence[Service]) -> None:
+    revisions = {annotations_of(service.workload).get(REVISION) for service in before}
+    for service in after:
+        if annotations_of(service.workload).get(REVISION) not in revisions:
+            report(f"warning: service {service.name}: another command has deployed another version in the meantime")
+
+
+def _uids(services: Iterable[Service]) -> set[str]:
+    return {service.workload["metadata"]["uid"] for service in services}
+
+
+def _raise_if_withdrawn(names: Collection[str], services: Sequence[Service]) -> None:
+    by_key = {service.key: service for service in services}
+    for name in names:
+        service = by_key.get(object_name(name))
+        if service is None or service.is_stopped:
+            raise WindlassError(f"service {name} was {'stopped' if service else 'removed'} while it was starting")
+
+
 async def until_healthy(client: Client, target: Target, names: Collection[str], timeout_seconds: float) -> None:
     """Return when the services are healthy or have finished. The timeout 0 is no limit. Raises WindlassError."""
-    workloads = {
-        one.workload["metadata"]["uid"]: one.workload for one in await poll(target, names, lambda _: True)
-    }.values()
+    awaited = await poll(target, names, lambda _: True)
+    workloads = {one.workload["metadata"]["uid"]: one.workload for one in awaited}.values()
     results, health = list(map(_result_of, workloads)), HealthWatch()
 
     def has_failed(services: Sequence[Service]) -> bool:
@@ -101,7 +133,13 @@ async def until_healthy(client: Client, target: Target, names: Collection[str], 
         return False
 
     ready = wait_until_ready(client, results, timeout_seconds=timeout_seconds or math.inf, report=report)
-    await first(ready, poll(target, names, has_failed, slowly=True))
+    try:
+        await first(ready, poll(target, names, has_failed, slowly=True))
+    except RolloutError:
+        if _uids(await poll(target, names, lambda _: True)) <= _uids(awaited):
+            raise
+        await until_healthy(client, target, names, timeout_seconds)  # another command has replaced a Job
+    _raise_if_withdrawn(names, await poll(target, names, lambda _: True))
 
 
 async def until_replaced(target: Target, blocked: Sequence[Service]) -> None:
@@ -165,11 +203,11 @@ def _has_started(service: Service) -> bool:
     started = [one for one in service.containers if one.is_current and one.state != "created"]
     is_rolling = started and _has_old_container(service)  # the other replicas follow when these are ready
     workload = service.workload
-    is_observed = (
-        workload["kind"] == "Job"
-        or workload.get("status", {}).get("observedGeneration") == workload["metadata"]["generation"]
-    )
-    return is_observed and not is_gated(workload) and bool(is_rolling or len(started) >= wanted_replicas(workload))
+    if not is_observed(workload) or is_gated(workload):
+        return False
+    # The pods of replicas that have ended may have been deleted.
+    has_ended = service.is_finished or has_condition(workload, PODS_LOST)
+    return bool(has_ended or is_rolling or len(started) >= wanted_replicas(workload))
 
 
 def _raise_for_start_error(service: Service) -> None:

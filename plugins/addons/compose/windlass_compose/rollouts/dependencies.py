@@ -10,13 +10,15 @@ from typing import NamedTuple
 from windlass import Obj
 from windlass.clock import Age
 from windlass.objects import annotations_of, find_condition
-from windlass_compose.markers import DEPENDS_ON, GATE_FAILED, REVISION, services_of
+from windlass_compose.markers import ATTEMPT, DEPENDS_ON, GATE_FAILED, PODS_LOST, REVISION, services_of
 from windlass_compose.rollouts.pods import (
     PULL_ERRORS,
     has_condition,
     has_failed,
     is_current,
     is_live,
+    is_observed,
+    number_of,
     running_seconds,
     service_of,
     state_of,
@@ -41,7 +43,10 @@ class Obstacle(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Dependency:
-    """An entry of the annotation `DEPENDS_ON`. `container` is the service's, if it shares its pods with others."""
+    """An entry of the annotation `DEPENDS_ON`. `container` is the service's, if it shares its pods with others.
+
+    An earlier run does not meet it: one before the `attempt` of a Deployment, or the Job with the UID `previous`.
+    """
 
     service: str
     workload: tuple[str, str]
@@ -50,6 +55,8 @@ class Dependency:
     required: bool
     unhealthy_after_seconds: float
     container: str = ""
+    attempt: int = 0
+    previous: str = ""
 
 
 @dataclass(frozen=True)
@@ -86,7 +93,10 @@ def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
         yield Obstacle(f"the annotation {DEPENDS_ON} is invalid; apply the Compose file again", is_failure=True)
         return
     for dependency in dependencies:
-        target = observed.workloads.get(dependency.workload)
+        target = observed.workloads.get(dependency.workload) or _later_attempt(dependency, observed)
+        if target is not None and _is_earlier_run(dependency, target):
+            yield Obstacle(f"waiting for service {dependency.service} to run again")
+            continue
         if target is not None and _is_met(dependency, target, observed):
             continue
         failure = "" if target is None else _failure(dependency, target, observed)
@@ -95,6 +105,27 @@ def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
             yield Obstacle(f"waiting for service {dependency.service} to {dependency.goal}{absence}")
         elif dependency.required:
             yield Obstacle(f"service {dependency.service}, which it depends on, {failure}", is_failure=True)
+
+
+def _later_attempt(dependency: Dependency, observed: Observed) -> Obj | None:
+    """Return the Job that has replaced the awaited one, because a command has run only that service again."""
+    kind, awaited = dependency.workload
+    service, revision, attempt = awaited.partition(f"-{dependency.revision}")
+    prefix = f"{service}{revision}-"
+    jobs = {
+        number_of(name.removeprefix(prefix)): job
+        for (found, name), job in observed.workloads.items()
+        if found == kind == "Job" and name.startswith(prefix)
+    }
+    last = max(jobs, default=0)
+    return jobs[last] if last > number_of(attempt.removeprefix("-")) else None
+
+
+def _is_earlier_run(dependency: Dependency, target: Obj) -> bool:
+    if dependency.previous:
+        return bool(target["metadata"]["uid"] == dependency.previous)
+    attempt = number_of(annotations_of(target["spec"]["template"]).get(ATTEMPT, ""))
+    return _has_revision(dependency, target) and attempt < dependency.attempt
 
 
 def _parse_all(text: str) -> list[Dependency]:
@@ -114,6 +145,8 @@ def _parse(entry: Obj) -> Dependency:
         required=bool(entry["required"]),
         unhealthy_after_seconds=float(entry.get("unhealthyAfterSeconds", "inf")),
         container=str(entry.get("container", "")),
+        attempt=number_of(str(entry.get("attempt", ""))),
+        previous=str(entry.get("previous", "")),
     )
 
 
@@ -139,8 +172,7 @@ def _has_revision(dependency: Dependency, target: Obj) -> bool:
 
 def _has_completed(dependency: Dependency, target: Obj) -> bool:
     """Return whether all pods of a Deployment's awaited revision have exited with 0."""
-    is_observed = (target.get("status") or {}).get("observedGeneration") == target["metadata"].get("generation")
-    return is_observed and _has_revision(dependency, target) and has_condition(target, COMPLETED)
+    return is_observed(target) and _has_revision(dependency, target) and has_condition(target, COMPLETED)
 
 
 def _is_met(dependency: Dependency, target: Obj, observed: Observed) -> bool:
@@ -179,7 +211,7 @@ def _failure(dependency: Dependency, target: Obj, observed: Observed) -> str:
     """Return the end of a sentence about why a dependency is not going to be met, or ''."""
     if is_gated(target):
         return "cannot start" if GATE_FAILED in annotations_of(target) else ""
-    if has_condition(target, "Failed"):
+    if has_condition(target, "Failed") or (is_observed(target) and has_condition(target, PODS_LOST)):
         return "has failed"
     if _has_completed(dependency, target):
         return "has exited"

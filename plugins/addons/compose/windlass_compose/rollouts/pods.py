@@ -21,6 +21,12 @@ def has_condition(obj: ObjView, condition: str) -> bool:
     return is_condition_true((obj.get("status") or {}).get("conditions"), condition)
 
 
+def is_observed(workload: ObjView) -> bool:
+    """Return whether a workload's status describes its present spec. A Job reports no generation."""
+    observed = (workload.get("status") or {}).get("observedGeneration")
+    return bool(workload["kind"] == "Job" or observed == workload["metadata"].get("generation"))
+
+
 def is_finished(pod: ObjView) -> bool:
     """Return whether a pod's containers have exited for good."""
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")

@@ -1,17 +1,19 @@
 """Decides how often a container without a restart policy is restarted after a failure. Pure.
 
-It starts with no restarts, as in Compose, because it may be a task that must not do half of its work twice. It gets a few
-once the failure cannot be that of a task's first minute, and no limit once its revision has run like a server.
+A service that declares `restart: "no"` never is. One that `compose up` has started gets a few restarts only after a reboot,
+which starts it before its dependencies. Files for `windlass apply` have never needed `restart` to keep a worker running.
+Such a service gets a few restarts after its first minute, and no limit once its revision has run like a server.
 """
 
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
 from windlass import Obj
 from windlass.clock import Age, parse_rfc3339
 from windlass.objects import annotations_of, find_condition, get_controller_of
-from windlass_compose.markers import PROVEN, RESTART_LIMITS, REVISION, UNLIMITED
+from windlass_compose.markers import NOT_RETRIED, PROVEN, RESTART_LIMITS, REVISION, RUNS_ONCE, UNLIMITED
 from windlass_compose.rollouts.dependencies import Observed
-from windlass_compose.rollouts.pods import is_live, state_of, statuses_of
+from windlass_compose.rollouts.pods import is_current, is_live, state_of, statuses_of
 
 TASK_SECONDS = 60.0
 SERVER_SECONDS = 600.0
@@ -30,6 +32,9 @@ def plan_limits(deployment: Obj, observed: Observed) -> Limits:
     """Raise the limits of the containers that start with 0. The Deployment remembers servers beyond their pods."""
     template = annotations_of(deployment["spec"]["template"])
     undecided = {name for name, limit in _parse(template.get(RESTART_LIMITS, "")).items() if limit == "0"}
+    undecided -= set(annotations_of(deployment).get(RUNS_ONCE, "").split())
+    if NOT_RETRIED in annotations_of(deployment):
+        return _limits_after_reboot(undecided, observed.pods_of(deployment))
     recorded = set(annotations_of(deployment).get(PROVEN, "").split())
     plan, proven = Limits(), set()
     for pod in filter(is_live, observed.pods_of(deployment)):
@@ -52,6 +57,24 @@ def plan_limits(deployment: Obj, observed: Observed) -> Limits:
         kept = {key for key in recorded if key.startswith(f"{template.get(REVISION)}/")}
         plan.annotate.append((deployment, {PROVEN: " ".join(sorted(proven | kept))}))
     return plan
+
+
+def _limits_after_reboot(undecided: Collection[str], pods: Sequence[Obj]) -> Limits:
+    plan = Limits()
+    for pod in filter(is_live, pods):
+        limits = _parse(annotations_of(pod).get(RESTART_LIMITS, ""))
+        restarted = (status["name"] for status in statuses_of(pod) if status.get("restartCount"))
+        raised = {name: FEW_RESTARTS for name in restarted if name in undecided and limits.get(name) == "0"}
+        if raised:
+            plan.annotate.append((pod, {RESTART_LIMITS: " ".join(map("=".join, (limits | raised).items()))}))
+    return plan
+
+
+def plan_single_runs(deployment: Obj, observed: Observed) -> list[tuple[Obj, dict[str, str | None]]]:
+    """Return the changes for the pods that were created before the Deployment's `RUNS_ONCE` last changed."""
+    wanted = annotations_of(deployment).get(RUNS_ONCE)
+    pods = (pod for pod in observed.pods_of(deployment) if is_live(pod) and is_current(pod, deployment))
+    return [(pod, {RUNS_ONCE: wanted}) for pod in pods if annotations_of(pod).get(RUNS_ONCE) != wanted]
 
 
 def _parse(text: str) -> dict[str, str]:

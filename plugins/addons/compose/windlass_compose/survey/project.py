@@ -10,22 +10,29 @@ from windlass_compose.survey.volumes import with_cluster_volumes
 from windlass_compose.translation.inputs import Survey
 from windlass_compose.translation.names import object_name
 
-TRAEFIK_VALUES = {"": None, "true": True, "false": False}
+BOOLEANS = {"": None, "true": True, "false": False}
 
 
 async def survey_project(project: Project, request: FormatRequest, namespace: str) -> Survey:
     """Return the preliminary survey. Raises WindlassError."""
     option = request.options.get("traefik", [""])[-1]
-    if option not in TRAEFIK_VALUES:
+    if option not in BOOLEANS:
         raise ComposeError(f"the option traefik must be true or false, not {option!r}")
     retranslated = request.options.get("retranslate", ())
     for name in retranslated:
         if name != "*" and name not in project.model["services"]:
             raise ComposeError(f"retranslate: the project has no service {name}; name one of them, or *")
+    retry = request.options.get("retry", [""])[-1]
+    if retry not in BOOLEANS:
+        raise ComposeError(f"the option retry must be true or false, not {retry!r}")
+    rerun = request.options.get("rerun", ())
+    for name in rerun:
+        if name not in project.model["services"]:
+            raise ComposeError(f"rerun: the project has no service {name}")
     if request.client is None:
         return Survey(
             is_preliminary=True,
-            traefik=TRAEFIK_VALUES[option],
+            traefik=BOOLEANS[option],
             retranslated=retranslated,
             is_blind=not request.is_local,
         )
@@ -40,8 +47,10 @@ async def survey_project(project: Project, request: FormatRequest, namespace: st
         is_preliminary=True,
         pruned=orphans if request.apply_set and request.apply_set.prune else (),
         node=node,
+        rerun=rerun,
+        retries=retry != "false",
         retranslated=retranslated,
         is_take_over=bool(request.apply_set and request.apply_set.take_over),
         docker=await with_cluster_volumes(request.client, docker, project.model, namespace),
-        traefik=TRAEFIK_VALUES[option],
+        traefik=BOOLEANS[option],
     )

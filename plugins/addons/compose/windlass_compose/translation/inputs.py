@@ -182,6 +182,10 @@ class Survey:
     docker: Docker | None = None
     ports: Mapping[tuple[int, str], Sequence[HostPort]] = field(default_factory=dict)
     """The claims to the ports that the project publishes, by number and protocol, the oldest first."""
+    rerun: Collection[str] = ()
+    """The services that get a new attempt even if they are unchanged."""
+    retries: bool = True
+    """The option `retry`."""
     traefik: bool | None = None
     """The option `traefik`, if the user has given it."""
     retranslated: Collection[str] = ()

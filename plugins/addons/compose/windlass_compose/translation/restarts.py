@@ -1,8 +1,11 @@
 """What happens when a service's container exits. Nothing in a file shows whether it is a server or a task."""
 
-from windlass_compose.markers import RESTART_LIMITS, UNLIMITED
+from windlass import Obj
+from windlass.objects import annotations_of
+from windlass_compose.markers import ATTEMPT, NOT_RETRIED, RESTART_LIMITS, REVISION, RUNS_ONCE, UNLIMITED, WAIT_WARNING
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.health import health_command
+from windlass_compose.translation.succession import predecessors
 
 CONDITIONS = {"none": "no", "any": "always"}
 JOB_RETRIES = 6
@@ -10,7 +13,7 @@ JOB_RETRIES = 6
 
 
 def add_restart_limit(draft: Draft) -> None:
-    """Let a container stay finished or failed. `rollouts.restarts` raises a limit of 0 once it behaves like a server."""
+    """Let a container stay finished or failed. `RUNS_ONCE` overrides the limit, and `rollouts.restarts` may raise it."""
     key, policy, attempts = _restart_policy(draft)
     if policy not in ("no", "on-failure", "always", "unless-stopped"):
         draft.reject(key, f"{policy} is not a restart policy; use no, always, on-failure or unless-stopped")
@@ -23,6 +26,44 @@ def add_restart_limit(draft: Draft) -> None:
     elif not draft.is_one_off:
         limit = (attempts or UNLIMITED) if policy == "on-failure" or _is_server(draft) else 0
         draft.annotations[RESTART_LIMITS] = f"{draft.object_name}={limit}"
+
+
+def restart_annotations(draft: Draft, workload: Obj) -> dict[str, str]:
+    """Return the annotations that forbid retries. They are not in the template, so they also reach running pods."""
+    annotations = {}
+    once = [member for member in (draft, *draft.guests) if _declares_no_restart(member)]
+    if once and workload["kind"] != "DaemonSet":
+        annotations[RUNS_ONCE] = " ".join(member.object_name for member in once)
+    if workload["kind"] != "Deployment":
+        return annotations
+    tasks = [member.name for member in once if not _is_server(member)]
+    if tasks:
+        annotations[WAIT_WARNING] = (
+            f"--wait has not waited for service {', '.join(tasks)} to exit; if it is a task, run "
+            f"`windlass compose wait {' '.join(tasks)}`, or give it `deploy.mode: replicated-job`"
+        )
+    if "=0" in draft.annotations.get(RESTART_LIMITS, "") and not _is_retried(draft, workload["spec"]["template"]):
+        annotations[NOT_RETRIED] = "true"
+    return annotations
+
+
+def _declares_no_restart(draft: Draft) -> bool:
+    is_declared = bool(draft.source.get("restart") or draft.section("deploy", "restart_policy"))
+    return is_declared and _restart_policy(draft)[1] == "no"
+
+
+def _is_retried(draft: Draft, template: Obj) -> bool:
+    """Return whether a service without a policy may be restarted. A run keeps the rule with which it began."""
+    for deployment in predecessors(draft, "Deployment"):
+        deployed = annotations_of(deployment["spec"]["template"])
+        if all(deployed.get(key) == annotations_of(template).get(key) for key in (REVISION, ATTEMPT)):
+            return NOT_RETRIED not in annotations_of(deployment)
+    if draft.project.survey.retries:
+        return True
+    for deployment in predecessors(draft, "Deployment"):
+        if NOT_RETRIED not in annotations_of(deployment) and not _declares_no_restart(draft):
+            draft.warn("restart", "as in Docker Compose, it now stays down after a failure; `on-failure` restarts it")
+    return False
 
 
 def job_retries(draft: Draft) -> int:

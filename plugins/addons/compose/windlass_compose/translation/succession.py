@@ -2,7 +2,16 @@
 
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted, labels_of
-from windlass_compose.markers import ATTEMPT, FOLLOWS, IMAGE_IDS, REPLACES, REVISION, SERVICE_LABEL, services_of
+from windlass_compose.markers import (
+    ATTEMPT,
+    FOLLOWS,
+    IMAGE_IDS,
+    PODS_LOST,
+    REPLACES,
+    REVISION,
+    SERVICE_LABEL,
+    services_of,
+)
 from windlass_compose.rollouts.pods import has_condition, has_failed, is_current, number_of
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.inputs import Deployed
@@ -28,16 +37,26 @@ def revision_of(workload: Obj) -> str:
 
 def completed_job(draft: Draft, template: Obj, revision: str) -> Obj | None:
     """Return the manifest of a Job that has done a service's work, whatever kind and template it would get today."""
+    if _is_rerun(draft):
+        return None
     for job in predecessors(draft, "Job"):
         is_of_first_release = REVISION not in annotations_of(job)
         is_same = revision_of(job) == revision or (is_of_first_release and _does_the_same(job, draft, template))
         if is_same and has_condition(job, "Complete") and annotations_of(job["spec"]["template"])[REVISION] != revision:
-            metadata = job["spec"]["template"]["metadata"]
-            labels = {key: value for key, value in metadata["labels"].items() if not key.endswith(JOB_LABELS)}
-            spec = {field: job["spec"][field] for field in JOB_FIELDS}
-            spec["template"] = job["spec"]["template"] | {"metadata": metadata | {"labels": labels}}
-            return draft.manifest("batch/v1", "Job", job["metadata"]["name"], spec=spec)
+            return draft.manifest("batch/v1", "Job", job["metadata"]["name"], spec=job_spec_of(job))
     return None
+
+
+def _is_rerun(draft: Draft) -> bool:
+    return any(member.name in draft.project.survey.rerun for member in (draft, *draft.guests))
+
+
+def job_spec_of(job: Obj) -> Obj:
+    """Return the spec of a stored Job, without what the API server has derived from its identity."""
+    template = job["spec"]["template"]
+    labels = {key: value for key, value in labels_of(template).items() if not key.endswith(JOB_LABELS)}
+    spec = {field: job["spec"][field] for field in JOB_FIELDS}
+    return spec | {"template": template | {"metadata": template["metadata"] | {"labels": labels}}}
 
 
 def _does_the_same(job: Obj, draft: Draft, template: Obj) -> bool:
@@ -56,22 +75,24 @@ def _sources(pod: Obj) -> set[str]:
 
 
 def job_name(draft: Draft, revision: str) -> str:
-    """Return the name of a revision's Job. A Job runs only once, so each attempt after a failure has another name."""
+    """Return the name of a revision's Job. A Job runs only once, so each further attempt has another name."""
     first = f"{draft.object_name}-{revision}"
     jobs = {job["metadata"]["name"]: job for job in predecessors(draft, "Job")}
     attempts = {name: number_of(name.removeprefix(f"{first}-")) or 1 for name in jobs if name.startswith(first)}
     last = max(attempts, key=attempts.__getitem__, default=first)
     is_failed = any(has_condition(jobs.get(last, {}), condition) for condition in ("Failed", "FailureTarget"))
-    return f"{first}-{attempts[last] + 1}" if is_failed else last
+    return f"{first}-{attempts[last] + 1}" if is_failed or (attempts and _is_rerun(draft)) else last
 
 
 def add_attempt(draft: Draft, template: Obj) -> None:
-    """Change the template of an unchanged Deployment if one of its containers has failed for good."""
+    """Change the template of an unchanged Deployment if it has failed for good, or is to run again."""
     for deployment in predecessors(draft, "Deployment"):
         if revision_of(deployment) == annotations_of(template)[REVISION]:
             pods = (pod for pod in draft.project.survey.deployed.pods if is_current(pod, deployment))
             attempt = number_of(annotations_of(deployment["spec"]["template"]).get(ATTEMPT, "1"))
-            if (attempt := attempt + any(map(has_failed, pods))) > 1:
+            if _is_rerun(draft) or has_condition(deployment, PODS_LOST) or any(map(has_failed, pods)):
+                attempt += 1
+            if attempt > 1:
                 template["metadata"]["annotations"][ATTEMPT] = str(attempt)
 
 

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 
 from windlass import Obj
 from windlass.objects import annotations_of, validate_qualified_name
-from windlass_compose.markers import DEPENDS_ON, GATE, REVISION, UNHEALTHY_AFTER
+from windlass_compose.markers import ATTEMPT, DEPENDS_ON, GATE, REVISION, UNHEALTHY_AFTER
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.health import health_command, unhealthy_after_seconds
 from windlass_compose.translation.names import digest_of
 from windlass_compose.translation.process import whole_seconds
-from windlass_compose.translation.restarts import add_restart_limit, job_retries
+from windlass_compose.translation.restarts import add_restart_limit, job_retries, restart_annotations
 from windlass_compose.translation.succession import (
     add_attempt,
     completed_job,
@@ -72,15 +72,23 @@ def build_workload(draft: Draft, built: dict[str, Obj]) -> Obj:
     draft.charge(waits)
     annotations = workload["metadata"]["annotations"]
     annotations |= replaced_by(workload, draft.project.survey.deployed) | follows(draft)
+    annotations |= restart_annotations(draft, workload)
     if checked := [member for member in (draft, *draft.guests) if health_command(member)]:
         annotations[UNHEALTHY_AFTER] = " ".join(f"{one.object_name}={unhealthy_after_seconds(one)}" for one in checked)
     if waits or workload["kind"] == "Job" or draft.stops_first:
-        annotations |= {GATE: digest_of([_revision(workload), waits]), DEPENDS_ON: json.dumps(waits)}
+        # Another attempt waits for its dependencies again.
+        awaited = [_revision(workload), waits, *_attempt(workload).values()]
+        annotations |= {GATE: digest_of(awaited), DEPENDS_ON: json.dumps(waits)}
     return workload
 
 
 def _revision(workload: Obj) -> str:
     return annotations_of(workload)[REVISION]
+
+
+def _attempt(workload: Obj) -> dict[str, str]:
+    attempt = annotations_of(workload["spec"]["template"]).get(ATTEMPT)
+    return {"attempt": attempt} if attempt else {}
 
 
 def _workload(draft: Draft, restarts_with: list[str]) -> Obj:
@@ -115,6 +123,7 @@ def _dependency(target: Draft, use: Obj, workload: Obj) -> Obj:
         "revision": _revision(workload),
         "condition": use.get("condition") or "service_started",
         "required": use.get("required", True),
+        **_attempt(workload),
     }
     if target.host or target.guests:
         dependency["container"] = target.object_name

@@ -124,7 +124,6 @@ def test_the_previous_version_restarts_after_a_failed_migration(project, monkeyp
     migrate = f"  migrate: {{image: 'app:${{TAG:-1}}', {EXITS.replace('7', '${CODE:-0}')}}}\n"
     write("compose.yaml", WEB.replace("restart:", f"{waits}, restart:") + migrate)
     compose("up -d")
-    assert "migrate has already finished" in invoke("compose", "up", "-d").stderr
     monkeypatch.setenv("TAG", "2")
     monkeypatch.setenv("CODE", "1")
     assert "service migrate, which it depends on, has failed" in error_of("up -d")

@@ -1,4 +1,6 @@
-"""What a container does decides whether its service is a task or a server."""
+"""What happens to a service after its container has exited, or its pod is lost."""
+
+from operator import methodcaller
 
 import pytest
 
@@ -93,6 +95,82 @@ def test_a_service_that_has_run_is_restarted(windlass_cluster, monkeypatch):
     cluster.advance(18)
     evict("worker")
     assert crash("worker") == (2, "worker=unlimited")
+
+
+def without_runs_once(manifests):
+    """Remove what 0.4.0 did not write."""
+    for manifest in manifests:
+        manifest["metadata"].get("annotations", {}).pop("windlass.dev/runs-once", None)
+    return manifests
+
+
+def test_an_explicit_no_is_never_retried(windlass_cluster, monkeypatch):
+    monkeypatch.setattr(restarts, "TASK_SECONDS", 0)
+    cluster = windlass_cluster
+    once = APP | {"restart": "no"}
+    services = {"old": once}
+    up(cluster, services, rewrite=without_runs_once)
+    cluster.advance(2)
+    old = runs(cluster, "old")
+    services |= {"server": once | {"expose": [80]}, "lost": APP | {"deploy": {"restart_policy": {"condition": "none"}}}}
+    services["job"] = once | {"deploy": {"mode": "replicated-job"}}
+    results = up(cluster, services)
+    cluster.advance(2)
+    server = runs(cluster, "server")
+    for name in (*old, *server):
+        cluster.fail_pod(name)
+    for name in (*runs(cluster, "lost"), *runs(cluster, "job")):
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
+        path = f"/api/v1/namespaces/default/pods/{name}/eviction"
+        cluster.run(methodcaller("raw", "POST", path, body=eviction))
+    cluster.advance(15)
+    assert [runs(cluster, name) for name in services] == [old, server, {}, {}]
+    assert progress(cluster, "lost").failed
+    assert problems(cluster, results["deployment.apps/lost"]) == ["PodsLost"]
+
+    for replicas in (0, 1):
+        cluster.patch("deployments", "server", {"spec": {"replicas": replicas}})
+        cluster.advance(2)
+    assert runs(cluster, "server").keys() - server.keys()
+    up(cluster, services)
+    cluster.advance(3)
+    assert progress(cluster, "lost").done
+
+
+def test_a_run_that_up_has_started_is_not_retried(windlass_cluster, monkeypatch):
+    monkeypatch.setattr(restarts, "TASK_SECONDS", 0)
+    cluster = windlass_cluster
+    services = {"applied": APP, "backup": APP}
+    up(cluster, {"applied": APP})
+    up(cluster, services, retries=False)
+    up(cluster, services)
+    cluster.advance(2)
+    for name in services:
+        cluster.fail_pod(*runs(cluster, name))
+    cluster.advance(3)
+    assert [list(runs(cluster, name).values()) for name in services] == [[2], [1]]
+
+
+def test_a_stopped_service_waits_for_the_newest_run_of_its_migration(windlass_cluster):
+    cluster = windlass_cluster
+    services = {"migrate": APP, "web": APP | {"depends_on": {"migrate": AWAITED}, "stop_grace_period": "1s"}}
+    up(cluster, services)
+    cluster.advance(2)
+    cluster.finish_pod(*runs(cluster, "migrate"))
+    cluster.advance(2)
+    cluster.patch("deployments", "web", {"spec": {"replicas": 0}})
+    up(cluster, services | {"web": services["web"] | {"scale": 0}}, rerun=["migrate"])
+    cluster.advance(8)
+    cluster.patch("deployments", "web", {"spec": {"replicas": 1}})
+    cluster.fail_pod(*runs(cluster, "migrate"))
+    cluster.advance(2)
+    assert pods_of(cluster, "web") == []
+
+    up(cluster, services, rewrite=lambda manifests: [one for one in manifests if one["kind"] == "Job"])
+    cluster.advance(2)
+    cluster.finish_pod(*runs(cluster, "migrate"))
+    cluster.advance(2)
+    assert progress(cluster, "web").done
 
 
 def test_a_failed_job_runs_again_once_for_each_apply(windlass_cluster):

@@ -1,0 +1,120 @@
+"""Lets one command at a time change a project.
+
+A conversion depends on what is deployed, and an apply prunes what other conversions have produced. Two that overlap
+can leave a service waiting for a Job or a Secret that no longer exists. The lock is a Lease, so it also works between
+machines. It is not held while a command waits for a rollout, so the next command can always correct a bad one.
+"""
+
+import asyncio
+import os
+import socket
+import threading
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Self, TypeVar
+
+import click
+
+from windlass import AlreadyExistsError, ConflictError, ForbiddenError, InvalidError, NotFoundError, Obj, WindlassError
+from windlass.apis.resources import LEASES
+from windlass.client import Client
+from windlass.commands import Scope, connection_of
+from windlass_compose.survey.deployed import read_deployed
+from windlass_compose.translation.names import object_name
+
+T = TypeVar("T")
+RENEW_SECONDS = 3.0
+EXPIRY_SECONDS = 15.0
+"""How long the Lease of a killed command lasts. The next command measures it, because clocks differ."""
+POLL_SECONDS = 0.5
+
+
+class ProjectLock:
+    """As a context manager, it renews and finally deletes the Lease that `acquire` or `convert` has created."""
+
+    def __init__(self, scope: Scope, project: str, report: Callable[[str], None]) -> None:
+        self._scope = scope
+        self._project = project
+        self._report = report
+        self._name = f"compose-{object_name(project)}"
+        self._uid = ""
+        self._is_closed = threading.Event()
+
+    def __enter__(self) -> Self:
+        # A command runs several event loops in turn, so no task could do this.
+        threading.Thread(target=self._keep, daemon=True).start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._is_closed.set()
+        if self._uid:
+            with suppress(WindlassError):  # it then expires
+                self._scope.run(lambda client: client.delete(LEASES, self._name, self._scope.namespace, uid=self._uid))
+
+    async def acquire(self, client: Client) -> bool:
+        """Wait for the lock. Return False if the namespace does not exist, or the user may not write Leases."""
+        spec = {"holderIdentity": f"process {os.getpid()} on {socket.gethostname()}"}
+        metadata = {"name": self._name, "namespace": self._scope.namespace}
+        lease = {"apiVersion": LEASES.api_version, "kind": "Lease", "metadata": metadata, "spec": spec}
+        while not self._uid:
+            try:
+                self._uid = (await client.create(LEASES, lease))["metadata"]["uid"]
+            except AlreadyExistsError:
+                with suppress(NotFoundError, ConflictError):
+                    await self._await_release(client)
+            except (NotFoundError, ForbiddenError):
+                return False
+        return True
+
+    async def convert(self, client: Client, convert: Callable[[], Awaitable[T]]) -> T:
+        """Acquire the lock, and return a conversion during which no other command has changed the project."""
+        while True:
+            was_held = await self.acquire(client)
+            result = await convert()
+            if was_held:
+                if await self._renew(client):
+                    return result
+                self._uid = ""  # it has expired, as while a laptop was asleep
+            # The first conversion creates the namespace.
+            elif not (await self.acquire(client) and await self._is_deployed(client)):
+                return result
+
+    async def _is_deployed(self, client: Client) -> bool:
+        return bool((await read_deployed(client, self._scope.namespace, self._project)).workloads)
+
+    async def _await_release(self, client: Client) -> None:
+        """Delete another command's Lease once it has expired. Raises NotFoundError if it is released before."""
+        lease = await client.get(LEASES, self._name, self._scope.namespace)
+        self._report(f"Waiting for {lease['spec'].get('holderIdentity')}, which is changing project {self._project}")
+        renewed_at = time.monotonic()
+        while time.monotonic() - renewed_at < EXPIRY_SECONDS:
+            await asyncio.sleep(POLL_SECONDS)
+            latest = await client.get(LEASES, self._name, self._scope.namespace)
+            if latest != lease:
+                lease = latest
+                renewed_at = time.monotonic()
+        version = lease["metadata"]["resourceVersion"]
+        await client.delete(LEASES, self._name, self._scope.namespace, resource_version=version)
+
+    async def _renew(self, client: Client) -> bool:
+        """Return whether the Lease is still this command's."""
+        now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+        patch: Obj = {"metadata": {"uid": self._uid}, "spec": {"renewTime": now}}
+        try:
+            await client.patch(LEASES, self._name, patch, self._scope.namespace)
+        except (NotFoundError, ConflictError, InvalidError):
+            return False
+        return True
+
+    def _keep(self) -> None:
+        while not self._is_closed.wait(RENEW_SECONDS):
+            if self._uid:
+                with suppress(WindlassError):  # the API server may be restarting
+                    self._scope.run(self._renew)
+
+
+def lock_of_command(namespace: str, project: str, report: Callable[[str], None]) -> ProjectLock:
+    """Return a project's lock in the cluster that the running command has chosen."""
+    return ProjectLock(Scope(connection_of(click.get_current_context()), namespace), project, report)

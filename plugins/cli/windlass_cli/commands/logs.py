@@ -78,6 +78,7 @@ def logs(  # noqa: PLR0913 - one per option
     """Print the logs of a pod, or of all pods of a workload or Service, also after they were deleted.
 
     The lines of several containers are merged by time. --follow ends when a pod or a Job has finished.
+    Earlier objects with the same name are included only if you pass --history.
     For node/NAME, print the log of one of Windlass's own processes on that machine.
     """
     _check_choices(name, selector, [named_container, container, all_containers], [since, since_time])

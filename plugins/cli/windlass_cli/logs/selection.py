@@ -4,11 +4,14 @@ import re
 from dataclasses import replace
 from typing import NamedTuple
 
+import click
+
 from windlass import NotFoundError, Obj
 from windlass.apimachinery.meta import labels_of
-from windlass.apis.resources import PODS
+from windlass.apis.resources import PODS, REPLICATIONCONTROLLERS
 from windlass.commands import Scope, Target
 from windlass_cli.logs.history import read_records, with_records
+from windlass_cli.logs.namesakes import of_newest_owners, of_one_object
 from windlass_cli.logs.sources import Query
 from windlass_cli.toolkit.pods import pod_selector
 
@@ -26,61 +29,83 @@ class Selection(NamedTuple):
 
 def select(scope: Scope, target: Target | None, query: Query, *, history: bool | None) -> Selection:
     """Return the pods of a target, or else of the query's selector. `history` is None by default. Raises WindlassError."""
-    wants_all = bool(history or query.params["sinceSeconds"] or query.params["sinceTime"])
     try:
         obj = scope.get(target.kind.resource, target.name) if target else {}
     except NotFoundError:
-        if history is False or not target or not (found := _of_deleted(scope, target, query, wants_all=wants_all)):
+        found = _of_deleted(scope, target, query, history=history) if target and history is not False else None
+        if found is None:
             raise
         return found
-    is_cron_job = obj.get("kind") == "CronJob" and history is not False
-    if target and is_cron_job and (records := read_records(scope, _filter(target), query.params)) is not None:
-        return _of_cron_job(scope, target, query, records if wants_all else _of_one(records, target, obj))
+    if target and obj.get("kind") == "CronJob" and history is not False:
+        found = _of_cron_job(scope, target, obj, query, history=history)
+        if found is not None:
+            return found
     if target and target.kind.resource == PODS:
-        pods, query = [obj], replace(query, field_selector=f"metadata.name={target.name}")
+        query = replace(query, field_selector=f"metadata.name={target.name}")
+        pods = [obj]
     else:
         query = replace(query, label_selector=pod_selector(target, obj) if target else query.label_selector)
         pods = scope.items(PODS, query.label_selector)
-    if history is False or not (wants_all or not pods or obj.get("kind") == "Job"):
+    if history is False or not (history or _has_period(query) or not pods or obj.get("kind") == "Job"):
         return Selection(pods, query)
-    if target and (target.kind.resource == PODS or target.kind.resource.group in OWNER_GROUPS):
+    if target and _is_recorded(target):
         records = read_records(scope, _filter(target), query.params) or []
-        records = records if wants_all else _of_one(records, target, obj)
+        current = of_one_object(records, target.kind.kind, obj)
     else:
         records = read_records(scope, {"labelSelector": query.label_selector}, query.params) or []
+        current = of_newest_owners(records, obj)
+    records = _choose(records, current, query, history=history)
     is_deleted = not target and not pods and bool(records) and all(record["deleted"] for record in records)
     return Selection(with_records(pods, records), query, is_deleted)
 
 
-def _of_deleted(scope: Scope, target: Target, query: Query, *, wants_all: bool) -> Selection | None:
+def _has_period(query: Query) -> bool:
+    return bool(query.params["sinceSeconds"] or query.params["sinceTime"])
+
+
+def _is_recorded(target: Target) -> bool:
+    """Return whether records name the target, as the pod or as one of its owners."""
+    return target.kind.resource in (PODS, REPLICATIONCONTROLLERS) or target.kind.resource.group in OWNER_GROUPS
+
+
+def _choose(records: list[Obj], current: list[Obj], query: Query, *, history: bool | None) -> list[Obj]:
+    """Return all records for `--history`, and otherwise the `current` ones."""
+    if history:
+        return records
+    if _has_period(query) and len(current) < len(records):
+        click.echo("note: earlier objects with the same name are left out; --history includes them", err=True)
+    return current
+
+
+def _of_deleted(scope: Scope, target: Target, query: Query, *, history: bool | None) -> Selection | None:
     """Return the pods of an object that does not exist, or None if the history does not know it."""
     records = read_records(scope, _filter(target), query.params)
-    if records == [] and wants_all and read_records(scope, {**_filter(target), "limit": "1"}, {}):
+    if records == [] and _has_period(query) and read_records(scope, {**_filter(target), "limit": "1"}, {}):
         return Selection([], query, is_deleted=True)  # its pods ran before the period
     if not records:
         return None
-    return Selection(with_records([], records if wants_all else _of_one(records, target, {})), query, is_deleted=True)
+    records = _choose(records, of_one_object(records, target.kind.kind, {}), query, history=history)
+    return Selection(with_records([], records), query, is_deleted=True)
 
 
-def _of_cron_job(scope: Scope, target: Target, query: Query, records: list[Obj]) -> Selection:
-    """Return a CronJob's pods. It has no selector, so those of later runs are recognized by their Job's name."""
-    uids, scheduled = {record["uid"] for record in records}, re.compile(rf"{re.escape(target.name)}-\d{{8}}")
+def _of_cron_job(scope: Scope, target: Target, obj: Obj, query: Query, *, history: bool | None) -> Selection | None:
+    """Return a CronJob's pods, or None without a history. Those of later runs are recognized by their Job's name."""
+    records = read_records(scope, _filter(target), query.params)
+    if records is None:
+        return None
+    chosen = _choose(records, of_one_object(records, target.kind.kind, obj), query, history=history)
+    recorded_uids = {record["uid"] for record in records}
+    chosen_uids = {record["uid"] for record in chosen}
+    scheduled = re.compile(rf"{re.escape(target.name)}-\d{{8}}")
 
     def is_wanted(pod: Obj) -> bool:
-        return pod["metadata"]["uid"] in uids or bool(scheduled.fullmatch(labels_of(pod).get(JOB_NAME, "")))
+        if pod["metadata"]["uid"] in recorded_uids:
+            return pod["metadata"]["uid"] in chosen_uids
+        return bool(scheduled.fullmatch(labels_of(pod).get(JOB_NAME, "")))
 
     pods = list(filter(is_wanted, scope.items(PODS, JOB_NAME)))
-    return Selection(with_records(pods, records), replace(query, label_selector=JOB_NAME, is_wanted=is_wanted))
+    return Selection(with_records(pods, chosen), replace(query, label_selector=JOB_NAME, is_wanted=is_wanted))
 
 
 def _filter(target: Target) -> dict[str, str]:
     return {"name": target.name} if target.kind.resource == PODS else {"workload": f"{target.kind.kind}/{target.name}"}
-
-
-def _of_one(records: list[Obj], target: Target, obj: Obj) -> list[Obj]:
-    """Of the objects that have had the target's name, keep the records of `obj`, or else of the newest one."""
-
-    def uid_of(record: Obj) -> str:
-        return str(next((owner for owner in record["owners"] if owner["kind"] == target.kind.kind), record)["uid"])
-
-    return [record for record in records if uid_of(record) == (obj["metadata"]["uid"] if obj else uid_of(records[0]))]

@@ -112,6 +112,22 @@ def test_a_reused_name_means_the_newest_unless_all_are_requested(shop):
             shop.delete("jobs", "web")
 
 
+@pytest.mark.parametrize("kind", ["Job", "Deployment", "Pod"])
+def test_a_period_has_no_line_of_an_earlier_object(shop, kind):
+    shop.apply(workload(kind), service())
+    shop.start("old")
+    shop.delete(f"{kind.lower()}s", "web")
+    shop.apply(workload(kind))
+    shop.start("new")
+    for target in (f"{kind}/web", "service/web", "-l app=web"):
+        result = shop.run(f"logs {target} --since 1h --no-prefix")
+        assert result.stdout == "new\n"
+        assert "--history includes them" in result.stderr
+        assert shop.logs(f"{target} --since 1h --history") == ["old", "new"]
+    shop.delete(f"{kind.lower()}s", "web")
+    assert shop.run(f"logs {kind}/web --since 1h --no-prefix").stdout == "new\n"
+
+
 def test_following_continues_after_the_history_without_repeating_it(shop, monkeypatch):
     shop.apply(workload("Pod"))
     shop.start("old")

@@ -109,6 +109,8 @@ def _check_template(request: AdmissionRequest, template: ObjView, field: str) ->
         request.warnings.append("pods that wait stay in their former Queue, and hold up the rollout; delete them")
     if (name := _queue_of(template)) is not None:
         _check_grant(request, name)
+        if request.kind == "CronJob":
+            _warn_of_implied_sweep(request, template)
     elif _queue_of(request.obj or {}) is not None:
         request.warnings.append(f"the label {LABEL} has no effect here; set it in spec.{field}.metadata.labels")
 
@@ -134,8 +136,21 @@ def _check_job(request: AdmissionRequest, job: ObjView) -> None:
         raise _deny(request, "pods with a nodeName cannot wait in a Queue; use a nodeSelector")
     if old is None:
         _check_grant(request, name)
+        _warn_of_implied_sweep(request, job)
     elif is_admitted(old):
         _check_started(request, job, old, name)
+
+
+def _warn_of_implied_sweep(request: AdmissionRequest, job: ObjView) -> None:
+    """Name the annotation if parallel pods start one by one without it. In 0.3.0, every Job was a gang."""
+    spec = job.get("spec") or {}
+    parallelism = spec.get("parallelism") or 1
+    if min(parallelism, spec.get("completions") or parallelism) <= 1 or GANG in annotations_of(job) or is_gang(job):
+        return
+    cause = "more completions than parallelism" if spec.get("backoffLimitPerIndex") is None else "backoffLimitPerIndex"
+    request.warnings.append(
+        f'the pods of a Job with {cause} start one by one; to start them together, annotate the Job with {GANG}: "true"'
+    )
 
 
 def _check_started(request: AdmissionRequest, job: ObjView, old: ObjView, name: str) -> None:

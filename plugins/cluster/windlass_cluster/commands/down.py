@@ -80,7 +80,7 @@ def down(  # noqa: PLR0913 - one per option
     if purge and cluster is not None:
         _announce_loss(data_dir, yes=yes)
     elif cluster is not None and not (keep_pods or yes) and (advice := compose_advice("down")):
-        warn(f"this stops every project on the machine; {advice}")
+        warn(f"this stops every project on the machine (--yes confirms that); {advice}")
         # No data is lost, so a script that captures the output is not held up.
         if is_interactive() and is_terminal(sys.stderr):
             confirm("Stop the cluster?")

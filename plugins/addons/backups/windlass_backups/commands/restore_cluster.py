@@ -108,7 +108,7 @@ async def _complete(
         elif is_drill:
             click.echo(f"the drill keeps running. To remove it, run {_purge(data_dir)}")
         elif (await read_writer(client)).standby:
-            click.echo(f"warning: {EXPLANATIONS[STANDBY]}", err=True)
+            click.echo(f"warning: {EXPLANATIONS[STANDBY]}, or restore with --take-over", err=True)
     finally:
         await client.close()
     if waiting:

@@ -61,6 +61,7 @@ INTERNAL = {
     ("windlass.testing.conformance.runtime_devices", "RuntimeDevicesConformance"),
 }
 """Names in public modules that only built-in code uses. They are neither documented nor frozen."""
+REFERENCE_PAGES = ("docs/plugin_types.md", "docs/supporting_names.md")
 SHOWN_IMPORT = re.compile(
     r"^\s*from (windlass(?:(?:_kinds|_hostlib|_oci|_scheduler|_cluster|_cli|_images)?\.[\w.]+|_dashboard|_diagnosis)?) import (\([^)]*\)|.*)",
     re.MULTILINE,
@@ -113,6 +114,7 @@ def exported(module):
     names = []
     for node in ast.parse(inspect.getsource(module)).body:
         targets = getattr(node, "targets", [getattr(node, "target", node)])
+        targets = [element for one in targets for element in getattr(one, "elts", [one])]  # `A, B = ...`
         names += [getattr(one, "id", None) or getattr(one, "name", "_") for one in targets]
     return [name for name in names if name[0] != "_" and name not in ("log", "logger") and len(name) > 1]
 
@@ -135,6 +137,28 @@ def shown_imports(root):
 def imports_in(files):
     found = (match for path in files for match in SHOWN_IMPORT.findall(path.read_text()))
     return {(module, name) for module, names in found for name in re.findall(r"\w+", re.sub(r"#.*| as \w+", "", names))}
+
+
+def listed_names(page):
+    """Return every (module, name) on a reference page: in a heading, a table's first column, or a list of names."""
+    found = set()
+    for section in re.sub(r"(?ms)^```.*?^```", "", page).split("\n## ")[1:]:
+        module = re.match(r"`([\w.]+)`\n", section)
+        if module is None:
+            continue
+        names = re.findall(r"(?m)^### `(?:\w+\.)*(\w+)`$", section)
+        introduction = section[module.end() :].partition("\n### ")[0]
+        names += re.findall(r"(?m)^\| `(\w+)` \|", introduction)
+        for paragraph in map(str.strip, introduction.split("\n\n")):
+            if paragraph.startswith("Re-exports") or re.fullmatch(r"(`\w+`,?\s*)+", paragraph):
+                names += re.findall(r"`(\w+)`", paragraph)
+        found |= {(module[1], name) for name in names}
+    return found
+
+
+def documented_names(root):
+    """Return every (module, name) that the manual lists as stable."""
+    return {name for page in REFERENCE_PAGES for name in listed_names((root / page).read_text())}
 
 
 def settings(prefix, schema):
@@ -195,4 +219,6 @@ def write(entries):
 
 
 if __name__ == "__main__":
-    write(json.loads(RECORD.read_text()) | surface(importable_names() | shown_imports(Path(__file__).parents[2])))
+    checkout = Path(__file__).parents[2]
+    public_names = importable_names() | shown_imports(checkout) | documented_names(checkout)
+    write(json.loads(RECORD.read_text()) | surface(public_names))

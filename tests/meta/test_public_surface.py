@@ -80,6 +80,15 @@ def test_nothing_recorded_is_lost():
     assert {key: (old, current[key]) for key, old in RECORDED.items() if not is_compatible(old, current[key])} == {}
 
 
+def test_a_release_records_every_name_that_its_manual_lists():
+    listed = public_surface.documented_names(ROOT)
+    in_a_heading = ("windlass", "Store")
+    in_a_table = ("windlass.plugin.interfaces.per_node", "PerNodeFilter")
+    in_a_list = ("windlass.testing.conformance.provisioner", "PERSISTENT_VOLUME")
+    assert {in_a_heading, in_a_table, in_a_list} <= listed
+    assert [name for name in listed if not dict(public_surface.describe(*name))] == []
+
+
 @pytest.mark.parametrize("hook", sorted(COMPLETE_DRIVERS))
 def test_released_drivers_need_no_new_method_or_parameter(hook):
     """A third-party driver is rejected unless it has every method of its main Protocol, with every parameter."""

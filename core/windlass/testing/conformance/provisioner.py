@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
 from windlass.errors import VolumeDriverError
 from windlass.plugin.interfaces.volume import (
@@ -23,10 +24,20 @@ from windlass.plugin.interfaces.volume import (
 )
 from windlass.testing.kinds import builtin_kinds
 
+PERSISTENT_VOLUME: KindDefinition
 SIZE = 8 << 20
 MORE = 16 << 20
 TOO_MUCH = 1 << 60
 CANARY = "content"
+
+
+def __getattr__(name: str) -> KindDefinition:
+    # A plugin defines this kind, and the module must also be importable with only the core.
+    if name == "PERSISTENT_VOLUME":
+        for kind in builtin_kinds():
+            if kind.kind == "PersistentVolume":
+                return kind
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
 def persistent_volume_of(name: str, made: CreatedVolume) -> Obj:

@@ -90,7 +90,13 @@ def read_submission(  # noqa: PLR0913 - each by keyword
     given = click.get_current_context().params
     if given["delete_data"] and not (prune or is_deletion):
         raise click.UsageError("--delete-data needs --prune")
-    requested = ApplySet(given["applyset"], prune, prune and given["delete_data"], take_over=given["take_over"])
+    requested = ApplySet(
+        given["applyset"],
+        prune,
+        prune and given["delete_data"],
+        take_over=given["take_over"],
+        is_named=bool(given["applyset"]),
+    )
     request = FormatRequest(
         {},
         namespace,
@@ -118,9 +124,8 @@ def read_submission(  # noqa: PLR0913 - each by keyword
 
 
 def _reason_for_apply_set(given: Mapping[str, Any], conversion: Conversion) -> str:
-    options = (
-        f"--{name}" for name in ("prune", "applyset", "take-over", "delete-data") if given[name.replace("-", "_")]
-    )
+    names = ("prune", "applyset", "take-over", "delete-data", "only-created")
+    options = (f"--{name}" for name in names if given.get(name.replace("-", "_")))
     return next(options, "the format of these files" if conversion.apply_set or conversion.origin else "")
 
 

@@ -45,6 +45,8 @@ class ApplySet:
     """Confirm that the files replace the others that have this name, or that created one of their objects."""
     origin: Mapping[str, str] = field(default_factory=dict, hash=False)
     """The `origin` of a `Conversion`."""
+    is_named: bool | None = None
+    """Whether the user chose `name`, so that all members are these files'. None leaves that to the server."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +96,7 @@ async def apply_manifests(  # noqa: PLR0913 - the endpoint's parameters, each by
     return await _send(client, "POST", files, params)
 
 
-async def delete_manifests(
+async def delete_manifests(  # noqa: PLR0913 - as above
     client: Client,
     files: Files,
     *,
@@ -102,12 +104,16 @@ async def delete_manifests(
     default_namespace: str = "",
     dry_run: bool = False,
     apply_set: ApplySet | None = None,
+    only_created: bool = False,
 ) -> list[ObjectResult]:
     """Delete every object and return a result for each. The options and errors are those of `apply_manifests`.
 
-    To delete all members of an ApplySet, pass no files and set its `prune`.
+    To delete all members of an ApplySet, pass no files and set its `prune`. `only_created` keeps the listed objects
+    that the files did not create, and the Namespaces that they share.
     """
-    return await _send(client, "DELETE", files, _params(namespace, default_namespace, apply_set, dry_run=dry_run))
+    params = _params(namespace, default_namespace, apply_set, dry_run=dry_run)
+    params["onlyCreated"] = "true" if only_created else ""
+    return await _send(client, "DELETE", files, params)
 
 
 def raise_for_failures(results: Sequence[ObjectResult]) -> None:
@@ -128,6 +134,8 @@ def _params(namespace: str, default_namespace: str, apply_set: ApplySet | None, 
         params["prune"] = "true" if apply_set.prune else ""
         params["deleteData"] = "true" if apply_set.delete_data else ""
         params["takeOver"] = "true" if apply_set.take_over else ""
+        if apply_set.is_named is not None:
+            params["named"] = "true" if apply_set.is_named else "false"
         params["origin"] = orjson.dumps(dict(apply_set.origin)).decode() if apply_set.origin else ""
     return params
 

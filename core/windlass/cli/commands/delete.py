@@ -32,6 +32,7 @@ from windlass.client.rollout import wait_until_deleted
 @scoped_command()
 @click.argument("arguments", nargs=-1, metavar="[KIND NAME... | KIND/NAME...]", shell_complete=complete_targets)
 @file_options(required=False)
+@click.option("--only-created", is_flag=True, help="With -f, keep what the files did not create, or share with others.")
 @selector_option
 @field_selector_option
 @all_namespaces_option
@@ -56,6 +57,7 @@ def delete(  # noqa: PLR0913 - one per option
     arguments: Sequence[str],
     paths: Sequence[str],
     recursive: bool,
+    only_created: bool,
     selector: str,
     field_selector: str,
     everything: bool,
@@ -85,8 +87,13 @@ def delete(  # noqa: PLR0913 - one per option
         raise click.UsageError(
             "-O and --delete-data cannot be combined with --grace-period, --now, --force or --cascade"
         )
+    if only_created and (not uses_endpoint or given["take_over"]):
+        raise click.UsageError(
+            "--only-created needs -f, and cannot be combined with --take-over, --grace-period, --now, --force or --cascade"
+        )
     if uses_endpoint:
-        results, succeeded = _delete_files(scope, paths, recursive=recursive, dry_run=dry_run), True
+        results = _delete_files(scope, paths, recursive=recursive, dry_run=dry_run, only_created=only_created)
+        succeeded = True
     else:
         options |= {"propagationPolicy": cascade.capitalize(), "dryRun": ["All"] if dry_run else []}
         targets = select_named(scope, arguments, selector, field_selector, everything=everything, paths=paths)
@@ -111,10 +118,13 @@ def _grace(seconds: int, *, now: bool, force: bool) -> Obj:
     return {} if seconds < 0 else {"gracePeriodSeconds": max(seconds, 1)}
 
 
-def _delete_files(scope: Scope, paths: Sequence[str], *, recursive: bool, dry_run: bool) -> list[ObjectResult]:
+def _delete_files(
+    scope: Scope, paths: Sequence[str], *, recursive: bool, dry_run: bool, only_created: bool
+) -> list[ObjectResult]:
     namespace = given_namespace()
     submission = read_submission(paths, recursive=recursive, namespace=namespace, is_deletion=True)
-    results = scope.connection.run_blocking(Sender(submission, namespace, scope.namespace, dry_run=dry_run).delete)
+    sender = Sender(submission, namespace, scope.namespace, dry_run=dry_run)
+    results = scope.connection.run_blocking(partial(sender.delete, only_created=only_created))
     show_results(results, dry_run=dry_run)
     if not results:
         click.echo(f"nothing to delete in namespace {submission.namespace or scope.namespace}")

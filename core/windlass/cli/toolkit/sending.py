@@ -46,7 +46,7 @@ class Sender:
             manifests, dry_run=self._dry_run, force=force, field_manager=field_manager
         )
 
-    async def delete(self, client: Client) -> list[ObjectResult]:
+    async def delete(self, client: Client, *, only_created: bool = False) -> list[ObjectResult]:
         """Delete the objects."""
         try:
             return await delete_manifests(
@@ -56,6 +56,7 @@ class Sender:
                 default_namespace=self._default_namespace,
                 dry_run=self._dry_run,
                 apply_set=self._submission.apply_set,
+                only_created=only_created,
             )
         except (NotFoundError, ForbiddenError) as error:
             manifests = await self._without_endpoint(client, error)

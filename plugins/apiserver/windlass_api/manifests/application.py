@@ -1,12 +1,11 @@
-"""Distinguish the applications that have one set's name, such as two repositories that CI checks out at one path.
+"""Distinguish the applications in a set that the user has not named, such as two repositories at one path of a CI runner.
 
-Each apply records its application's ID on its objects, with an outline of its files. Files continue an application if
-they have one of its objects, and that object is significant for both: two applications may well share a Namespace, and
-two with different workloads may share a Secret. Otherwise they get a new ID, and never prune the other's objects.
+Each apply records its application's ID on its objects. Files continue an application if they have one of those objects,
+and that object is significant for both: two applications may well share a Namespace, and two with different workloads
+may share a Secret. Otherwise they get a new ID, and never prune the other's objects.
 """
 
 import re
-from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from enum import IntEnum
@@ -14,10 +13,12 @@ from enum import IntEnum
 from windlass.apimachinery.types import Obj
 from windlass.objects import labels_of
 from windlass_api.manifests.applyset import APPLICATION, Identity, short_hash
+from windlass_api.manifests.origin import Origin
 
-SAMPLE_SIZE = 4
-"""How many hashes of workloads and of namespaces fit into a label's value."""
-_RECORD = re.compile(r"(\w+)\.(\w*)\.(\w*)\.([012])([01])")
+_RECORD = re.compile(r"(\w+)\.\w*\.\w*\.([012])([01])")
+"""Only 0.4.0 fills the two fields in the middle. They stay, so that it can read the label after a downgrade."""
+
+Objects = Mapping[Identity, Obj]
 
 
 class Significance(IntEnum):
@@ -49,8 +50,6 @@ class Application:
     """The value of the label `APPLICATION`. The defaults stand for an object of 0.3.0, which has none."""
 
     id: str = ""
-    workloads: frozenset[str] = frozenset()
-    namespaces: frozenset[str] = frozenset()
     significance: int = Significance.SUPPORT
     """That of the most significant object in the files."""
     has_unrecorded: bool = True
@@ -62,14 +61,12 @@ class Application:
         match = _RECORD.fullmatch(labels_of(obj).get(APPLICATION, ""))
         if match is None:
             return cls()
-        workloads, namespaces = (frozenset(re.findall(".{5}", hashes)) for hashes in (match[2], match[3]))
-        return cls(match[1], workloads, namespaces, int(match[4]), match[5] == "1")
+        return cls(match[1], int(match[2]), match[3] == "1")
 
     @property
     def record(self) -> str:
         """The label's value."""
-        samples = ("".join(sorted(hashes)[:SAMPLE_SIZE]) for hashes in (self.workloads, self.namespaces))
-        return ".".join((self.id, *samples, f"{self.significance:d}{self.has_unrecorded:d}"))
+        return f"{self.id}...{self.significance:d}{self.has_unrecorded:d}"
 
 
 def significance_of(identity: Identity) -> Significance:
@@ -77,43 +74,94 @@ def significance_of(identity: Identity) -> Significance:
     return _SIGNIFICANCE.get(identity.group_kind, Significance.SUPPORT)
 
 
-def recognize(files: Application, members: Mapping[Identity, Obj], *, is_confirmed: bool) -> tuple[Application, bool]:
-    """Return the application of some files, and whether it exists. `members` are their objects that are in the set."""
-    recorded = ((identity, Application.of(obj)) for identity, obj in members.items())
-    continued = [earlier for identity, earlier in recorded if is_confirmed or _continues(files, earlier, identity)]
-    has_unrecorded = any(earlier.has_unrecorded for earlier in continued)
-    match Counter(earlier.id for earlier in continued if earlier.id).most_common(2):
-        case []:
-            return replace(files, has_unrecorded=has_unrecorded), has_unrecorded
-        case [(_, first), (_, second)] if first == second:
-            return files, False
-        case ranked:
-            return replace(files, id=ranked[0][0], has_unrecorded=has_unrecorded), True
+class Recognition:
+    """Finds the application of some files.
+
+    `common` are their objects that are in the set, and `remaining` the set's other members. Finding those takes a list
+    request for each kind, so `remaining` is None at first, and `needs_remaining` shows whether it can matter.
+    """
+
+    def __init__(
+        self, wanted: Collection[Identity], origin: Origin, common: Objects, remaining: Objects | None
+    ) -> None:
+        self._wanted = wanted
+        self._origin = origin
+        self._common = _by_application(common)
+        self._remaining = None if remaining is None else _by_application(remaining)
+        new_id = short_hash(*sorted("/".join(identity) for identity in wanted), length=10)
+        self._new = Application(new_id, _highest_significance(wanted), has_unrecorded=False)
+
+    @property
+    def needs_remaining(self) -> bool:
+        """Whether the common objects alone leave it open which application the files continue."""
+        return not all(self._is_certain(name) for name in self._common if name)
+
+    def application(self, *, is_confirmed: bool) -> tuple[Application, bool]:
+        """Return the files' application, and whether it exists. With `is_confirmed`, any common object continues one."""
+        continued = [name for name in self._common if is_confirmed or self._continues(name)]
+        records = [Application.of(obj) for name in continued for obj in self._common[name].values()]
+        has_unrecorded = any(record.has_unrecorded for record in records)
+        ranks = {name: self._rank(name) for name in continued if name}
+        if not ranks:
+            return replace(self._new, has_unrecorded=has_unrecorded), has_unrecorded
+        best = [name for name, rank in ranks.items() if rank == max(ranks.values())]
+        if len(best) > 1 and not is_confirmed:
+            return self._new, False  # only the user knows which of them these files replace
+        return replace(self._new, id=best[0], has_unrecorded=has_unrecorded), True
+
+    def _rank(self, name: str) -> tuple[bool, Significance]:
+        return name == self._new.id, _highest_significance(self._common[name])
+
+    def _is_certain(self, name: str) -> bool:
+        """Return whether the files continue an application, whichever other members it has."""
+        common = self._common[name]
+        if name == self._new.id or _highest_significance(common) is Significance.WORKLOAD:
+            return True
+        return self._has_significant_object(name) and _namespaces(self._wanted) <= _namespaces(common)
+
+    def _has_significant_object(self, name: str) -> bool:
+        return any(
+            significance_of(identity) >= min(self._new.significance, Application.of(obj).significance)
+            for identity, obj in self._common[name].items()
+        )
+
+    def _continues(self, name: str) -> bool:
+        if not name:  # 0.3.0 did not record which of its other members belong together
+            return self._has_significant_object(name)
+        if self._is_certain(name):
+            return True
+        if self._remaining is None:
+            return False
+        common = self._common[name]
+        remaining = self._remaining.get(name, {})
+        if self._origin.services and self._is_same_project(remaining):
+            return True
+        if self._are_in_separate_namespaces(common, remaining):
+            return False
+        return self._has_significant_object(name) or _highest_significance(common) >= _highest_significance(remaining)
+
+    def _is_same_project(self, remaining: Objects) -> bool:
+        """Return whether a project is down, or runs a service that the files declare and have turned off."""
+        workloads = [obj for identity, obj in remaining.items() if significance_of(identity) is Significance.WORKLOAD]
+        return not workloads or any(self._origin.selector.matches(labels_of(obj)) for obj in workloads)
+
+    def _are_in_separate_namespaces(self, common: Objects, remaining: Objects) -> bool:
+        """Return whether both have a namespace of their own, and meet only in one other, such as kube-system."""
+        ours = _namespaces(self._wanted)
+        theirs = _namespaces([*common, *remaining])
+        return bool(ours - theirs) and bool(theirs - ours) and len(_namespaces(common)) <= 1
 
 
-def outline(wanted: Collection[Identity], services: Collection[str]) -> Application:
-    """Return a new application. A project's `services` stand for its workloads, and include those that are turned off."""
-    names = {identity: "/".join(identity) for identity in wanted}
-    workloads = [name for identity, name in names.items() if significance_of(identity) is Significance.WORKLOAD]
-    return Application(
-        short_hash(*sorted(names.values()), length=10),
-        _hashes(services or workloads),
-        _hashes({identity.namespace for identity in wanted} - {""}),
-        max(map(significance_of, wanted), default=Significance.CONTAINER),
-        has_unrecorded=False,
-    )
+def _by_application(objects: Objects) -> dict[str, dict[Identity, Obj]]:
+    applications: dict[str, dict[Identity, Obj]] = {}
+    for identity, obj in objects.items():
+        applications.setdefault(Application.of(obj).id, {})[identity] = obj
+    return applications
 
 
-def _hashes(names: Iterable[str]) -> frozenset[str]:
-    return frozenset(short_hash(name, length=5) for name in names)
+def _highest_significance(identities: Iterable[Identity]) -> Significance:
+    return max(map(significance_of, identities), default=Significance.CONTAINER)
 
 
-def _continues(files: Application, earlier: Application, common: Identity) -> bool:
-    """Return whether files continue the earlier apply with which they have an object in common."""
-    # The recorded workloads count even if they have been deleted, or were rejected.
-    if significance_of(common) is Significance.WORKLOAD or files.workloads & earlier.workloads:
-        return True
-    is_whole_list = len(earlier.namespaces) < SAMPLE_SIZE
-    if is_whole_list and earlier.namespaces - files.namespaces and files.namespaces - earlier.namespaces:
-        return False
-    return significance_of(common) >= min(files.significance, earlier.significance)
+def _namespaces(identities: Iterable[Identity]) -> set[str]:
+    return {identity.namespace for identity in identities} - {""}

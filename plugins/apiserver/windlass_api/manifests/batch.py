@@ -44,7 +44,7 @@ from windlass_api.manifests.conflicts import takeover_warnings
 from windlass_api.manifests.creation import creation_record
 from windlass_api.manifests.members import Member
 from windlass_api.manifests.ownership import OF_OTHER_FILES, Membership, Ownership, labels_to_keep
-from windlass_api.manifests.releasing import release, set_labels
+from windlass_api.manifests.releasing import NOT_CREATED, release, set_labels
 from windlass_api.manifests.results import Result, UnknownKindError
 from windlass_api.manifests.subrequests import Subrequests
 
@@ -67,6 +67,8 @@ class Options:
     overrides_edits: bool = False
     """Whether conflicts with manual changes are resolved in favour of the file."""
     take_over: bool = False
+    only_created: bool = False
+    """Whether a deletion keeps the objects that the files did not create, or that they share."""
 
 
 class Batch:
@@ -104,7 +106,7 @@ class Batch:
         return await self._each(sorted(manifests, key=rank), self._apply)
 
     async def delete(self, manifests: Sequence[Manifest], kept: Mapping[Identity, str]) -> list[Result]:
-        """Delete the objects in the reverse of the order in which they are applied. `kept` says why some must stay."""
+        """Delete the objects in the reverse of the order in which they are applied. `kept` is for `only_created`."""
         for manifest in manifests:
             self._note_definition(manifest, manifest.obj)
         return await self._each(sorted(manifests, key=rank)[::-1], partial(self._delete, kept))
@@ -256,10 +258,14 @@ class Batch:
         try:
             resource = await self._resolve(manifest)
             path = self._place(result, resource)
-            if await self._release_if_configured(result, resource, path):
-                return
-            if reason := kept.get(result.identity):
-                result.action, result.hint = "kept", f"{reason}; --take-over deletes it"
+            configured = await self._configured_member(result, resource, path)
+            reason = NOT_CREATED if configured else kept.get(result.identity)
+            if reason and self._options.only_created:
+                if configured:
+                    # It stays marked, so that repeating the command does not delete it.
+                    _, reason = await release(self._subrequests, configured, self._params, stays_member=True)
+                result.action = "kept"
+                result.hint = reason
                 return
             params = [*self._params, ("propagationPolicy", "Background")]
             response = await self._subrequests.send(HttpRequest("DELETE", path, params))
@@ -273,20 +279,16 @@ class Batch:
             result.uid = deleted_uid(orjson.loads(response.body))
             result.action = "deleted"
             result.warnings += warnings_in(response.headers)
+            if reason:
+                result.warnings.append(f"{reason}; --only-created keeps such an object")
 
-    async def _release_if_configured(self, result: Result, resource: Resource, path: str) -> bool:
-        """Release an object that files are known to have only configured, and return whether it is one."""
+    async def _configured_member(self, result: Result, resource: Resource, path: str) -> Member | None:
+        """Return the stored object if files are known to have only configured it."""
         try:
             stored = {} if self._options.take_over else await self._subrequests.get(path)
         except ForbiddenError:
-            return False
-        if not is_configured(result.identity, stored):
-            return False
-        # It stays marked, so that repeating the command does not delete it.
-        member = Member(result.identity, resource, stored)
-        _, outcome = await release(self._subrequests, member, self._params, stays_member=True)
-        result.action, result.hint = "kept", f"{outcome}; --take-over deletes it"
-        return True
+            return None
+        return Member(result.identity, resource, stored) if is_configured(result.identity, stored) else None
 
     def _check_duplicates(self, result: Result) -> None:
         """Apply `fieldValidation` to repeated keys here: the JSON of the subrequest no longer has them."""

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from windlass.apimachinery.types import Obj
 from windlass.errors import ConflictError
 from windlass.objects import labels_of
-from windlass_api.manifests.application import Application, Significance, outline, recognize, significance_of
+from windlass_api.manifests.application import Application, Objects, Recognition, Significance, significance_of
 from windlass_api.manifests.applyset import (
     APPLICATION,
     MARK,
@@ -23,7 +23,7 @@ from windlass_api.manifests.origin import Origin
 
 CONFIRMATION = "add --take-over (takeOver=true)"
 OF_OTHER_FILES = "other files created it, so these do not prune it; --take-over moves it to these"
-EXISTED_BEFORE = "it existed before, so these files configure it and never delete it"
+EXISTED_BEFORE = "it existed before, so these files configure it and never prune it"
 
 
 class Membership(NamedTuple):
@@ -35,9 +35,12 @@ class Membership(NamedTuple):
 
 
 class Ownership:
-    """What the files of one request own. `stored` has each of their objects, as {} if it is missing or unreadable."""
+    """What the files of one request own.
 
-    def __init__(self, apply_set: ApplySet, origin: Origin, stored: Mapping[Identity, Obj]) -> None:
+    `stored` has each of their objects, as {} if it is missing or unreadable. `remaining` is as for a `Recognition`.
+    """
+
+    def __init__(self, apply_set: ApplySet, origin: Origin, stored: Objects, remaining: Objects | None = None) -> None:
         self.apply_set = apply_set
         self.wanted = frozenset(stored)
         self.is_project = bool(origin.record)
@@ -48,8 +51,10 @@ class Ownership:
             for identity, obj in self._stored.items()
             if self._is_in_set(obj) and (apply_set.take_over or not self._is_of_other_project(obj))
         }
-        files = outline(self.wanted, origin.services)
-        self._application, self.is_recognized = recognize(files, members, is_confirmed=apply_set.take_over)
+        is_confirmed = apply_set.take_over or apply_set.is_named
+        recognition = Recognition(self.wanted, origin, members, remaining)
+        self.needs_remaining = recognition.needs_remaining and not is_confirmed
+        self._application, self.is_recognized = recognition.application(is_confirmed=is_confirmed)
 
     def check(self) -> None:
         """Raise 409 if a project would overwrite another one's objects. Projects may share a namespace."""
@@ -75,9 +80,11 @@ class Ownership:
         if is_in_a_set and not is_configured(identity, stored) and was_created(identity, stored):
             if self.apply_set.take_over or (self._is_in_set(stored) and self._is_of_application(stored)):
                 return Membership(self.labels(identity, configured=False), is_owned=True)
+            # It stays with its creator, so that these files cannot prune what the others still need.
             return Membership(labels_to_keep(identity, stored, field_manager), warning=OF_OTHER_FILES)
         entry = next((entry for entry in applies_to(stored) if entry["manager"] == field_manager), None)
         if is_in_a_set and not (self._is_in_set(stored) or (entry and owns_label(entry, PART_OF))):
+            # Another tool or field manager has put it into its own set, and relies on that label.
             return Membership({}, warning=OF_OTHER_FILES)
         if not is_in_a_set and entry and is_only_author(identity, stored, entry):
             # An apply without a set has written all of it, so releasing this manager's fields would empty it.
@@ -86,7 +93,7 @@ class Ownership:
         return Membership(self.labels(identity, configured=True), warning="" if is_known else EXISTED_BEFORE)
 
     def foreign_objects(self, field_manager: str) -> dict[Identity, str]:
-        """Return which of the files' objects a deletion keeps, and why.
+        """Return which of the files' objects a deletion with `onlyCreated` keeps, and why.
 
         Files that were never applied from this place delete all that they list, as with kubectl.
         """
@@ -102,6 +109,8 @@ class Ownership:
         """Return which members of the set belong to these files. `namespaces` are those that the files have had."""
         if self.apply_set.take_over:
             return set(members)
+        if self.apply_set.is_named:
+            return {identity for identity, obj in members.items() if not self._is_of_other_project(obj)}
         if not self.wanted:
             return self._select_without_files(members)
         # 0.3.0 did not record the application, so its members elsewhere may be those of another one.
@@ -134,7 +143,7 @@ class Ownership:
         if project := self._origin.other_project(obj):
             is_ours_overwritten = self._is_in_set(obj) and MARK not in labels
             return "" if is_ours_overwritten else f'the project "{project}"'
-        if self._origin.is_elsewhere(obj):
+        if self._is_elsewhere(obj):
             return "a project with the same name from another directory or repository"
         if self._is_in_set(obj):
             return "" if self._is_of_application(obj) else "a project with the same name and other services"
@@ -145,10 +154,17 @@ class Ownership:
         return labels_of(obj).get(PART_OF) == self.apply_set.id
 
     def _is_of_other_project(self, obj: Obj) -> bool:
-        return bool(self._origin.other_project(obj)) or self._origin.is_elsewhere(obj)
+        return bool(self._origin.other_project(obj)) or self._is_elsewhere(obj)
+
+    def _is_elsewhere(self, obj: Obj) -> bool:
+        is_declared = self.apply_set.is_named and self._is_in_set(obj)
+        return not is_declared and self._origin.is_elsewhere(obj)
 
     def _is_of_application(self, obj: Obj) -> bool:
-        if recorded := Application.of(obj).id:
+        if self.apply_set.is_named:
+            return True
+        recorded = Application.of(obj).id
+        if recorded:
             return recorded == self._application.id
         return self._application.has_unrecorded and not (self._origin.other_project(obj) and MARK in labels_of(obj))
 

@@ -83,6 +83,12 @@ class Pruner:
                 )
         return results
 
+    async def remaining_members(self) -> dict[Identity, Obj]:
+        """Return all members of the set that the files do not contain. Raises ApiError."""
+        wanted = self._ownership.wanted
+        found = await self._search(wanted).find(f"{PART_OF}={self._set.id}")
+        return {member.identity: member.obj for member in found if member.identity not in wanted and _is_member(member)}
+
     async def shared_namespaces(self) -> dict[Identity, str]:
         """Return the Namespaces that the files share with other files, and with what. Raises ApiError.
 
@@ -177,6 +183,7 @@ class Pruner:
             result.error = error
         else:
             result.action = "kept"
+            result.hint += "; `windlass delete` deletes it"
             result.applied = released if self._include_object else None
         return result
 

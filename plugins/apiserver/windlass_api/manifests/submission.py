@@ -1,7 +1,9 @@
 """Carry out one request: apply or delete its objects, then prune its ApplySet."""
 
 import asyncio
+import re
 from collections.abc import Sequence
+from contextlib import suppress
 
 import orjson
 
@@ -9,10 +11,10 @@ from windlass.api.http.request import ApiRequest
 from windlass.api.resources.handler import context_of
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.types import Obj
-from windlass.errors import BadRequestError, RequestTimeoutError
+from windlass.errors import ApiError, BadRequestError, ForbiddenError, RequestTimeoutError
 from windlass.plugin.formats import Conversion
 from windlass.registry.kind_sources import KindSources
-from windlass_api.manifests.applyset import ApplySet
+from windlass_api.manifests.applyset import ApplySet, Identity
 from windlass_api.manifests.batch import Batch, Options
 from windlass_api.manifests.origin import Origin
 from windlass_api.manifests.ownership import Ownership
@@ -21,6 +23,7 @@ from windlass_api.manifests.results import Result, summarize
 from windlass_api.manifests.subrequests import Subrequests
 
 FIELD_MANAGER = "windlass-apply"
+_NAME_OF_PATHS = re.compile(r"(.*-)?[0-9a-f]{16}")
 
 
 class Submission:
@@ -45,6 +48,7 @@ class Submission:
             include_object=bool(request.flag("includeObject")),
             overrides_edits=request.value("fieldManager") in ("", FIELD_MANAGER),
             take_over=bool(request.flag("takeOver")),
+            only_created=bool(request.flag("onlyCreated")),
         )
         self._apply_set = self._requested_set(request, namespace)
         self._origin = Origin.parse(request.value("origin") or orjson.dumps(dict(self._conversion.origin)).decode())
@@ -60,7 +64,17 @@ class Submission:
         if delete_data and not prune:
             raise BadRequestError("deleteData has no effect without prune")
         selector = request.value("pruneSelector") or self._conversion.prune_selector
-        return ApplySet(name, namespace, prune, delete_data, selector, self._options.take_over) if name else None
+        if not name:
+            return None
+        return ApplySet(name, namespace, prune, delete_data, selector, self._options.take_over, self._is_named(request))
+
+    def _is_named(self, request: ApiRequest) -> bool:
+        """Return whether the user chose the set's name."""
+        name = request.value("applySet")
+        if request.value("named"):
+            return bool(request.flag("named"))
+        # The commands of 0.3.0 and 0.4.0 do not send `named` with the names that they derive from paths and projects.
+        return bool(name) and not request.value("origin") and not _NAME_OF_PATHS.fullmatch(name)
 
     async def run(self, sources: KindSources, deadline: float) -> tuple[int, Obj]:
         """Return the HTTP status and the body of the response."""
@@ -84,7 +98,7 @@ class Submission:
                 async with asyncio.timeout_at(deadline):
                     ownership, pruner = await self._check(batch, apply_set)
                     if self._is_deletion and not apply_set.take_over:
-                        kept = ownership.foreign_objects(self._options.field_manager) | await pruner.shared_namespaces()
+                        kept = await self._objects_of_others(ownership, pruner)
             except TimeoutError:
                 raise RequestTimeoutError("nothing was changed, because the request ran out of time") from None
         results = await (
@@ -96,13 +110,29 @@ class Submission:
             await pruner.remove_parent()
         return results
 
+    async def _objects_of_others(self, ownership: Ownership, pruner: Pruner) -> dict[Identity, str]:
+        reasons = ownership.foreign_objects(self._options.field_manager)
+        try:
+            reasons |= await pruner.shared_namespaces()
+        except ApiError:
+            if self._options.only_created:  # otherwise, only a warning depends on it
+                raise
+        return reasons
+
+    def _pruner(self, ownership: Ownership) -> Pruner:
+        options = self._options
+        return Pruner(self._subrequests, ownership, dry_run=options.dry_run, include_object=options.include_object)
+
     async def _check(self, batch: Batch, apply_set: ApplySet) -> tuple[Ownership, Pruner]:
         """Raise ApiError, before anything is written, if the request would harm another application."""
-        options = self._options
         stored = await batch.read(self._manifests, is_strict=bool(self._origin.record))
         ownership = Ownership(apply_set, self._origin, stored)
+        if ownership.needs_remaining:
+            with suppress(ForbiddenError):  # the files then count as a new application, which prunes nothing
+                remaining = await self._pruner(ownership).remaining_members()
+                ownership = Ownership(apply_set, self._origin, stored, remaining)
         ownership.check()
-        pruner = Pruner(self._subrequests, ownership, dry_run=options.dry_run, include_object=options.include_object)
+        pruner = self._pruner(ownership)
         if apply_set.prune:
             await pruner.check()
         return ownership, pruner

@@ -77,12 +77,21 @@ def test_diff_shows_the_fields_that_are_released(cluster):  # noqa: F811
     assert cluster.get("configmaps", "found")["data"] == {"theirs": "a"}
 
 
+def test_delete_keeps_an_adopted_object_only_on_request(cluster):  # noqa: F811
+    cluster.run(lambda client: client.create(CONFIGMAPS, {"metadata": {"name": "adopted"}}, "default"))
+    write("adopted.yaml", config_map("adopted"))
+    run("apply", "-f", "adopted.yaml")
+    assert invoke("delete", "-f", "adopted.yaml", "--only-created", "--now").exit_code == 2
+    assert run("delete", "-f", "adopted.yaml", "--only-created")[0].startswith("configmap/adopted kept")
+    assert invoke("delete", "-f", "adopted.yaml").stdout == "configmap/adopted deleted\n"
+    assert "adopted" not in names(cluster, "configmaps")
+
+
 def test_a_pipe_needs_a_name():
     assert "--applyset NAME" in invoke("apply", "-f", "-", "--prune", stdin=config_map("first")).output
     run("apply", "-f", "-", "--applyset", "piped", stdin=config_map("first"))
     command = ("apply", "-f", "-", "--applyset", "piped", "--prune")
-    assert "--take-over" in str(invoke(*command, stdin=config_map("second")).error)
-    lines = run(*command, "--take-over", stdin=config_map("second"))
+    lines = run(*command, stdin=config_map("second"))
     assert lines == ["configmap/second created", "configmap/first pruned"]
 
 

@@ -19,7 +19,7 @@ from tests.unit.plugins.apiserver.api.test_manifest_pruning import (
 )
 from tests.unit.plugins.apiserver.api.test_manifests import CRD, NAMESPACE, allow, config_map, send
 from windlass.errors import ConflictError, ErrorDetails, FieldError, UnavailableError
-from windlass_api.manifests.applyset import CREATED, MARK, PART_OF, ApplySet
+from windlass_api.manifests.applyset import APPLICATION, CREATED, MARK, PART_OF, ApplySet
 from windlass_api.manifests.subrequests import Subrequests
 
 CLAIMS = "/api/v1/namespaces/default/persistentvolumeclaims"
@@ -145,12 +145,12 @@ async def test_another_managers_set_keeps_what_it_has_configured(api):
     assert await labels(api, f"{MAPS}/found") == {"ours": "yes"}
 
 
-async def test_deleting_files_releases_what_they_only_configured(api):
+async def test_only_created_releases_what_the_files_only_configured(api):
     await api.ok("POST", "/api/v1/nodes", {"metadata": {"name": "found"}})
     files = (ANCHOR, manifest("v1", "Node", "found", OURS))
     await submit(api, *files, query=APP)
     for query in (f"{APP}&dryRun=All", APP, ""):
-        assert (await send(api, *files, query=query, method="DELETE")).json["results"][0]["action"] == "kept"
+        assert (await deleted(api, *files, query=query))["found"] == "kept"
         assert ("ours" in await labels(api, "/api/v1/nodes/found")) == ("dryRun" in query)
     assert not await exists(api, "anchor")
     await submit(api, *files, query="takeOver=true", method="DELETE")
@@ -158,13 +158,13 @@ async def test_deleting_files_releases_what_they_only_configured(api):
 
 
 async def deleted(api, *documents, query=APP):
-    answer = await send(api, *documents, query=query, method="DELETE")
+    answer = await send(api, *documents, query=f"{query}&onlyCreated=true", method="DELETE")
     assert answer.status == 200, answer.json
     return {result["name"]: result["action"] for result in answer.json["results"]}
 
 
 @pytest.mark.parametrize("others", [APP, "applySet=other"])
-async def test_deleting_files_keeps_what_others_created(api, others):
+async def test_only_created_keeps_what_others_created(api, others):
     await submit(api, web("other"), config_map("common"), query=others)
     await submit(api, web(), config_map("common"), query=APP)
     await api.ok("POST", MAPS, json.loads(old_map("manual")))
@@ -179,13 +179,33 @@ async def test_deleting_files_keeps_what_others_created(api, others):
 
 
 @pytest.mark.parametrize("others", [APP, "applySet=other"])
-async def test_deleting_files_keeps_a_namespace_that_they_share(api, others):
+async def test_only_created_keeps_a_shared_namespace(api, others):
     ours, theirs = web(namespace="shop"), web("other", namespace="shop")
     await submit(api, NAMESPACE, ours, query=APP)
     assert (await deleted(api, NAMESPACE, ours, query="applySet=elsewhere&dryRun=All"))["shop"] == "deleted"
     await submit(api, NAMESPACE, theirs, query=others)
     assert await deleted(api, NAMESPACE, query="applySet=namespace&dryRun=All") == {"shop": "deleted"}
     assert await deleted(api, NAMESPACE, ours) == {"shop": "kept", "web": "deleted"}
+
+
+async def test_deleting_files_deletes_all_that_they_list(api):
+    await api.ok("POST", DEPLOYMENTS, json.loads(web()))
+    await api.ok("POST", MAPS, json.loads(old_map("manual")))
+    await submit(api, NAMESPACE, config_map("common"), config_map("theirs", "shop"), query="applySet=other")
+    files = (NAMESPACE, web(), config_map("common"), config_map("own", "shop"))
+    await submit(api, *files, query=APP)
+    results = (await send(api, *files, old_map("manual"), query=APP, method="DELETE")).json["results"]
+    assert [result["action"] for result in results] == ["deleted"] * 5
+    assert [result["name"] for result in results if "--only-created" not in str(result.get("warnings"))] == ["own"]
+    assert (await api.get(DEPLOYMENTS))["items"] == []
+
+
+async def test_only_created_deletes_no_namespace_that_it_cannot_search(api, intercept):
+    files = (NAMESPACE, config_map("own", "shop"))
+    await submit(api, *files, query=APP)
+    intercept(failing(lambda request: request.path == "/api/v1/configmaps"))
+    assert (await send(api, *files, query=f"{APP}&onlyCreated=true", method="DELETE")).status == 503
+    assert (await send(api, *files, query=APP, method="DELETE")).status == 200
 
 
 async def test_deleting_files_needs_no_permission_to_read(api):
@@ -294,6 +314,41 @@ async def test_applications_with_one_name_do_not_prune_each_other(api, first, se
     assert "may be another application's" in await warnings(api, *second)
     assert "pruned" in (await submit(api, *second, query=f"{PRUNE}&takeOver=true")).values()
     assert "another application's" not in await warnings(api, *second)
+
+
+async def test_a_named_set_is_one_application(api):
+    await submit(api, NAMESPACE, config_map("stranger"), query="applySet=other")
+    await apply_as_0_3_0(api, "/api/v1/namespaces/shop/configmaps", old_map("v0"))
+    await submit(api, web("v1"), CLAIM, query=APP)
+    await submit(api, web("v2"), config_map("moved"), query=APP)
+    named = "applySet=app&prune=true"
+    expected = {"v0": "pruned", "v1": "pruned", "v2": "pruned", "data": "kept"}
+    assert await submit(api, web("v3"), config_map("moved"), config_map("stranger"), query=named) == expected
+    assert await submit(api, web("v4"), query=named) == {"v3": "pruned", "moved": "pruned", "data": "kept"}
+
+
+async def test_the_name_that_an_earlier_command_derives_from_paths_is_not_the_users(api):
+    query = "applySet=k8s-0123456789abcdef&prune=true"
+    await submit(api, config_map("first"), query=query)
+    assert "too little in common" in await rejection(api, ANCHOR, query=query)
+    assert await submit(api, ANCHOR, query=f"{query}&named=true") == {"first": "pruned"}
+
+
+async def test_the_applications_that_0_4_0_recorded_stay_apart(api):
+    await submit(api, web(), web("old"), web("other"), query=APP)
+    for name, application in {"web": "aaaaaaaaaa", "old": "aaaaaaaaaa", "other": "bbbbbbbbbb"}.items():
+        record = {APPLICATION: f"{application}.cccccddddd.eeeee.20"}
+        await api.patch(f"{DEPLOYMENTS}/{name}", {"metadata": {"labels": record}})
+    assert await submit(api, web()) == {"old": "pruned"}
+
+
+async def test_a_user_who_cannot_list_does_not_merge_two_applications(api):
+    await submit(api, NAMESPACE, manifest("v1", "Namespace", "blog"), query="")
+    await submit(api, ANCHOR, config_map("first", "shop"), query=APP)
+    await allow(api, "eve", ["get", "create", "patch"], "configmaps")
+    second = (ANCHOR, config_map("second", "blog"))
+    await submit(api, *second, query=APP, user="eve", groups=())
+    assert await submit(api, *second) == {}
 
 
 FAR = [document for name in "abcde" for document in in_namespace(name)]

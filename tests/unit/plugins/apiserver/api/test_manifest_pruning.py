@@ -9,7 +9,8 @@ from windlass_api.manifests.applyset import ID, KINDS, MARK, NAMESPACES, PART_OF
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 PARENT = f"{MAPS}/windlass-applyset-app"
-APP, PRUNE = "applySet=app", "applySet=app&prune=true"
+APP = "applySet=app&named=false"
+PRUNE = f"{APP}&prune=true"
 CLAIM_SPEC = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
 ANCHOR = config_map("anchor")
 

@@ -98,6 +98,24 @@ async def test_a_project_with_other_services_does_not_get_the_data(api):
     assert await submit(api, query=query, method="DELETE") == {"data": "deleted"}
 
 
+async def test_a_project_continues_with_other_profiles_and_after_it_was_down(api):
+    query = project("shop", selector="service in (a,b,c,d,e,f)")
+    for name in "ab":
+        assert await warnings(api, member("shop"), web(name, labels={"service": name}), query=query) == ""
+    renamed = project("shop", selector="service in (new)")
+    assert "other services" in await rejection(api, member("shop"), web("new"), query=renamed)
+    await api.ok("DELETE", DEPLOYMENTS)
+    assert await warnings(api, member("shop"), web("new"), query=renamed) == ""
+
+
+async def test_a_named_set_follows_its_project_and_leaves_others(api):
+    named = "applySet=app&named=true"
+    await submit(api, member("blog", "theirs"), query=project("blog", named))
+    await submit(api, member("shop"), web("first"), query=project("shop", named, repository="a"))
+    moved = project("shop", f"{named}&prune=true", repository="b")
+    assert await submit(api, member("shop"), web("second"), query=moved) == {"first": "pruned"}
+
+
 async def test_deleting_a_project_leaves_another_with_its_name(api):
     first, second = (web(name, labels={"service": name}) for name in ("first", "second"))
     await submit(api, first, config_map("settings"), query=project("shop"))

@@ -17,11 +17,11 @@ test test-% run-tests: export TMPDIR := /var/tmp
 endif
 
 REFERENCE_PARTS := $(addprefix test-reference-,api suites cel compose compose-behaviour compose-sequences nodes csi devices claims)
-PARTS ?= test-repetitions test-upgrades test-apps $(REFERENCE_PARTS) test-vm
+PARTS ?= test-repetitions test-upgrades test-earlier-releases test-apps $(REFERENCE_PARTS) test-vm
 
 .PHONY: up down setup setup-venv setup-long setup-reference check check-style check-lint check-format check-imports check-types
 .PHONY: run-tests test test-long test-release test-fast test-integration test-e2e test-costs test-repetitions test-upgrades
-.PHONY: test-apps test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
+.PHONY: test-earlier-releases test-apps test-reference $(REFERENCE_PARTS) test-reference-node test-vm bench docs
 up:
 	@.ci/setup up
 	@$(BIN)/windlass up --allow-unisolated $(if $(STORE),--store '$(STORE)')
@@ -86,6 +86,9 @@ test-repetitions: setup-long
 
 test-upgrades: setup-long setup-reference
 	$(BIN)/pytest tests/reference/upgrade $(ARGS)
+
+test-earlier-releases: setup-long
+	$(BIN)/python -m tests.reference.releases --jobs $(JOBS) $(ARGS)
 
 test-apps: setup-long build/apps/root.tar build/apps/kubespawner/installed build/apps/torch
 	@.ci/setup apps

@@ -1,0 +1,5 @@
+"""A client for the node's Docker daemon. Provisional."""
+
+from windlass_hostlib.docker_engine import DockerApiError, DockerEngine, NotFound
+
+__all__ = ["DockerApiError", "DockerEngine", "NotFound"]

@@ -1,7 +1,7 @@
 """The state that all parts of the agent share: the node, the drivers and the API client. `agent.py` creates it."""
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
@@ -139,6 +139,8 @@ class AgentContext:
     attached: dict[str, tuple[str, list[str]]] = field(default_factory=dict)
     held: HeldContainers = field(default_factory=HeldContainers)
     pauses: Pauses = field(default_factory=Pauses)
+    start_checks: list[Callable[[Obj, Obj], Awaitable[str]]] = field(default_factory=list)
+    on_node: list[Callable[[Obj], None]] = field(default_factory=list)
 
     @property
     def facts(self) -> NodeFacts:
@@ -160,6 +162,8 @@ class AgentContext:
         """Record a newly read Node. Its labels and taints are used to admit pods."""
         if self.node is None or is_newer(node, self.node):
             self.node = node
+            for notify in self.on_node:
+                notify(node)
 
     def event(self, pod: Obj, kind: str, reason: str, message: str, container: str = "") -> None:
         """Record an event about a pod, or about one container of it."""

@@ -9,8 +9,9 @@ QUICK_RETRY_SECONDS = 5.0
 SHOW_SECONDS = 1.0
 """How long the error itself is shown before the waiting reason becomes ImagePullBackOff."""
 IMAGE_REASONS = frozenset({"ErrImagePull", "ErrImageInspect", "RegistryUnavailable"})
+START_BLOCKED = "StartBlocked"
 QUICK_RETRY_REASONS = frozenset(
-    {"CreateContainerConfigError", "ErrImageNeverPull", "InvalidImageName", "RuntimeUnavailable"}
+    {"CreateContainerConfigError", "ErrImageNeverPull", "InvalidImageName", "RuntimeUnavailable", START_BLOCKED}
 )
 
 

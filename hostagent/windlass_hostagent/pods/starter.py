@@ -15,6 +15,7 @@ from windlass_hostagent.pods.plan import ContainerStart, PodPlan, plan_pod, spec
 from windlass_hostagent.pods.restart import BackOff, next_back_off, recovered_back_off
 from windlass_hostagent.pods.steps.containers import create_container, start_container
 from windlass_hostagent.pods.steps.hooks import post_start
+from windlass_hostagent.pods.steps.start_checks import check_start
 from windlass_hostagent.pods.steps.termination import Terminator, pod_grace
 from windlass_kinds.objects.pods import restart_limits
 from windlass_kinds.rules.restart_limits import single_runs
@@ -92,6 +93,8 @@ class Starter:
     async def _start_one(self, pod: Obj, start: ContainerStart, sandbox_id: str, ips: Sequence[str]) -> None:
         context, name, ip = self._context, start.spec["name"], str(ips[0]) if ips else ""
         try:
+            if start.existing_id:
+                await check_start(context, pod, start.spec)
             container_id = start.existing_id or await create_container(context, pod, start, sandbox_id, ips)
             async with context.held.until_attached(pod, name, container_id, context.clock):
                 await self._record_start(pod, start, container_id, sandbox_id)

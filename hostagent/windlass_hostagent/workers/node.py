@@ -1,6 +1,7 @@
 """The agent's `WorkerNode`."""
 
 import asyncio
+import os
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 
@@ -16,6 +17,7 @@ from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.pods.observer import resolve_unknown
 from windlass_hostagent.pods.plan import spec_containers
 from windlass_hostagent.pods.steps.node_files import SIMULATED
+from windlass_hostlib.docker_engine import DEFAULT_ENDPOINT
 from windlass_kinds.rules.claimed_volumes import claim_of
 
 
@@ -31,6 +33,14 @@ def containers_mounting(pod: Obj, volume: str, *, only_writers: bool = False) ->
     ]
 
 
+def _docker_endpoint(context: AgentContext) -> str:
+    if context.runtime_name == SIMULATED:
+        return ""
+    chosen = os.environ.get("DOCKER_HOST", "")
+    local = chosen if chosen.startswith("unix://") else DEFAULT_ENDPOINT
+    return str(getattr(context.runtime, "docker_endpoint", local))
+
+
 class AgentNode:
     """One worker's view. `managed_pods` also returns static pods, and deleted pods whose containers still run."""
 
@@ -44,6 +54,7 @@ class AgentNode:
         self.name = context.node_name
         self.client = context.client
         self.clock = context.clock
+        self.docker_endpoint = _docker_endpoint(context)
         self.changed = asyncio.Event()
         self._context = context
         self._informer = informer
@@ -58,6 +69,16 @@ class AgentNode:
         """Wait for a pod's event, or for the publication of a claim."""
         await self.changed.wait()
         self.changed.clear()
+
+    def volume_path(self, pod: ObjView, volume: str) -> str:
+        """Return where a pod's volume is published, or ''."""
+        volumes = self._context.volumes
+        published = volumes.published(pod["metadata"]["uid"], volume) if volumes else None
+        return published.path if published else ""
+
+    def warn(self, pod: Obj, reason: str, message: str) -> None:
+        """Record a Warning Event about a pod."""
+        self._context.event(pod, "Warning", reason, message)
 
     def _uses_of(self, namespace: str, claim: str) -> list[tuple[Obj, str]]:
         """Return each pod that has a claim, with the volume's name in that pod."""

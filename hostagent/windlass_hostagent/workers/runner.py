@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import suppress
+from functools import partial
 
 from windlass import Obj
 from windlass.client import Informer
@@ -10,7 +11,9 @@ from windlass_hostagent.eviction.manager import EvictionPolicy
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.manager import PodManager
+from windlass_hostagent.pods.watching.watchers import contained
 from windlass_hostagent.workers.node import AgentNode
+from windlass_hostlib.workers import NodeWatching, StartChecking
 
 FIRST_RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 60.0
@@ -35,14 +38,37 @@ class WorkerRunner:
         informer.on_event(self._on_pod)
         if context.volumes is not None:
             context.volumes.on_claim_published.append(self._node.changed.set)
+        if isinstance(worker.driver, StartChecking):
+            context.start_checks.append(partial(self._check_start, worker.driver))
+        if isinstance(worker.driver, NodeWatching):
+            context.on_node.append(partial(self._on_node, worker.driver))
+            if context.node is not None:
+                self._on_node(worker.driver, context.node)
+
+    async def _check_start(self, checker: StartChecking, pod: Obj, container: Obj) -> str:
+        if not self._is_needed(pod):
+            return ""
+        message = await contained(self._worker, checker.check_start, self._node, pod, container)
+        return f"the check by {self._worker.title} failed; see the agent's log" if message is None else str(message)
+
+    def _on_node(self, watcher: NodeWatching, node: Obj) -> None:
+        try:
+            if watcher.is_needed_on(node):
+                self._due.set()
+        except Exception as error:  # noqa: BLE001 - a plugin may raise anything
+            self._worker.calls.failure("is_needed_on", f"{self._worker.name} raised {error!r}", error)
 
     def _on_pod(self, event_type: str, _old: Obj | None, new: Obj | None) -> None:
         self._node.changed.set()
+        if event_type != "DELETED" and new is not None and self._is_needed(new):
+            self._due.set()
+
+    def _is_needed(self, pod: Obj) -> bool:
         try:
-            if event_type != "DELETED" and new is not None and self._worker.driver.is_needed(new):
-                self._due.set()
+            return self._worker.driver.is_needed(pod)
         except Exception as error:  # noqa: BLE001 - a plugin may raise anything
             self._worker.calls.failure("is_needed", f"{self._worker.name} raised {error!r}", error)
+            return False
 
     async def run(self) -> None:
         """Run until cancelled."""

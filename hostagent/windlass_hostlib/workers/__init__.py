@@ -1,6 +1,6 @@
-"""Optional abilities of a node worker: following containers, serving requests, and freeing disk space. Provisional.
+"""Optional abilities of a node worker: following containers, serving requests, freeing disk space, guarding data. Provisional.
 
-The agent finds them by their methods. It may call them before the worker's `run`, and a failure never affects a pod.
+The agent finds them by their methods. It may call them before the worker's `run`. Only `check_start` can affect a pod.
 The submodules are private.
 """
 
@@ -14,6 +14,7 @@ from windlass_hostlib.workers.containers import (
     PodUsage,
 )
 from windlass_hostlib.workers.directory_watch import DirectoryWatch
+from windlass_hostlib.workers.guarding import GuardedNode, NodeWatching, Purging, StartChecking
 from windlass_hostlib.workers.log_options import LogOptions, parse_log_options
 from windlass_hostlib.workers.serving import DiskFreeing, RequestServing, WorkerRequest, WorkerResponse
 
@@ -22,13 +23,17 @@ __all__ = [
     "ContainerWatching",
     "DirectoryWatch",
     "DiskFreeing",
+    "GuardedNode",
     "LogFiles",
     "LogOptions",
+    "NodeWatching",
     "PodContainers",
     "PodInspecting",
     "PodStage",
     "PodUsage",
+    "Purging",
     "RequestServing",
+    "StartChecking",
     "WorkerRequest",
     "WorkerResponse",
     "parse_log_options",

@@ -24,6 +24,7 @@ from windlass_hostagent.pods.steps.images import ensure_image
 from windlass_hostagent.pods.steps.node_files import node_files
 from windlass_hostagent.pods.steps.sandbox import pod_labels, runtime_handler_of
 from windlass_hostagent.pods.steps.selinux import report_ignored_options
+from windlass_hostagent.pods.steps.start_checks import check_start
 from windlass_hostagent.pods.steps.termination import pod_grace
 from windlass_hostagent.pods.steps.termination_message import prepare_message_log
 from windlass_hostagent.pods.steps.ulimits import with_ulimits
@@ -148,6 +149,7 @@ async def create_container(
     fail_point("agent.after_pull_image")
     if image and image.warning:
         context.event(pod, "Warning", "ImageWarning", f'Image "{start.spec["image"]}": {image.warning}', name)
+    await check_start(context, pod, start.spec)  # after the pull, which can take minutes
     try:
         env = await resolve_env(context, pod, start.spec, ips)
         mounts, own_devices = host_devices(pod, start.spec, await container_mounts(context, pod, start.spec, env))

@@ -22,6 +22,7 @@ from windlass_cluster.lifecycle.docker_volumes import purge_docker_volumes
 from windlass_cluster.lifecycle.ingress import PROCESS, remove_ingress
 from windlass_cluster.lifecycle.members import members, remove_members, stop_agent
 from windlass_cluster.lifecycle.sequence import stop_apiserver, stop_keeping_pods, was_started
+from windlass_cluster.lifecycle.workers import purge_workers
 from windlass_cluster.lifecycle.zookeeper import stop_member
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
@@ -113,6 +114,7 @@ def _announce_loss(data_dir: DataDir, *, yes: bool) -> None:
 
 def _purge(cluster: Cluster, data_dir: DataDir) -> None:
     """Remove the data directory, and report what remains of the cluster."""
+    purge_workers(cluster, data_dir)
     member_dir = MemberDir(data_dir)
     if cluster.has_member:
         _warn_if_still_member(cluster, member_dir)

@@ -111,6 +111,11 @@ class DockerDriver(NamedVolumes):
         self._features = translate.features_of(self._info, has_cgroups=has_cgroups)
         return self._info
 
+    @property
+    def docker_endpoint(self) -> str:
+        """The daemon's address, which the agent passes on to node workers."""
+        return self._engine.endpoint
+
     async def check_host(self) -> str:
         """Return a problem if the daemon does not see this process's mounts."""
         return await mount_check.check_mounts(self._scratch, self._state_dir) if self._state_dir else ""

@@ -197,3 +197,33 @@ def test_drivers_without_effect_are_reported_without_failing_the_test(windlass_c
 def test_a_plugin_that_can_do_nothing_is_reported(windlass_cluster_factory, plugin_with, hooks, message):
     with pytest.warns(PluginEffectWarning, match=message):
         windlass_cluster_factory(plugins=[plugin_with(**hooks)], nodes=0, controllers=[], scheduler=False)
+
+
+class Gatekeeper:
+    def __init__(self):
+        self.objection = RuntimeError("broken")
+
+    def is_needed(self, pod):
+        return pod["metadata"]["name"] == "guarded"
+
+    async def run(self, node):
+        pass
+
+    async def check_start(self, node, pod, container):
+        if isinstance(self.objection, Exception):
+            raise self.objection
+        return self.objection
+
+
+def test_a_node_worker_delays_only_the_pods_that_need_it(windlass_cluster_factory, plugin_with):
+    worker = Gatekeeper()
+    plugin = plugin_with(register_node_workers=lambda: [DriverRegistration("gatekeeper", lambda _config: worker)])
+    cluster = windlass_cluster_factory(plugins=[plugin], virtual_clock=True)
+    cluster.apply(pod_manifest("guarded"), pod_manifest("plain"))
+    cluster.wait_for("pods", "plain", is_ready)
+    cluster.wait_for("pods", "guarded", lambda pod: "the check by node_workers/gatekeeper" in str(pod["status"]))
+    worker.objection = "not yet"
+    waiting = cluster.wait_for("pods", "guarded", lambda pod: "not yet" in str(pod["status"]))
+    assert waiting["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == "StartBlocked"
+    worker.objection = ""
+    cluster.wait_for("pods", "guarded", is_ready)

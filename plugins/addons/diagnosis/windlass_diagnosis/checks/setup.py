@@ -45,6 +45,9 @@ def not_created(container: Container) -> list[Problem]:
     message, evidence = container.waiting_message, [container.waiting_line]
     if container.waiting_reason in STARTING or is_about_reference(message):
         return []
+    if container.waiting_reason == "StartBlocked":
+        cause = f"{container.title} waits, because {message}."
+        return [Problem("StartBlocked", cause, "It starts by itself once that is resolved.")]
     if "runAsNonRoot" in message or "non-root policy" in message:
         user = "names its user instead of giving a number" if "non-numeric" in message else "would run as root"
         cause = f"{container.title} has `runAsNonRoot`, but {user}."

@@ -107,7 +107,8 @@ def wording_of(obj: Obj) -> Wording:
     labels, keys = labels_of(obj), services_of(obj)
     project = written_name(labels[PROJECT_LABEL])
     if not keys:
-        name = written_name(labels.get(VOLUME_LABEL) or obj["metadata"]["name"])
+        claim = obj.get("spec", {}).get("claimRef") or obj["metadata"]
+        name = written_name(claim["name"])
         title = f"volume {name}" if VOLUME_LABEL in labels else f"project {project}"
         return Wording(name, title, terms={**TERMS, "claim": "volume"}, fixes=FIXES)
     pod = obj.get("spec", {}).get("template") or (obj if obj["kind"] == "Pod" else {"metadata": {}, "spec": {}})

@@ -13,6 +13,7 @@ SETTINGS = re.compile(
 )
 OF_THE_TESTS = re.compile(r"WINDLASS_(ALL_FEATURES|EXAMPLES_FACTOR|FORK_SERVER|MADE_UP|ORACLE_\w+|SEEDS?|STRIKES)")
 FIXED = {"TZ": "UTC", "LANG": "C.UTF-8", "GIT_CONFIG_NOSYSTEM": "1", "PIP_CONFIG_FILE": os.devnull}
+FIXED["WINDLASS_COMPOSE_NEW_VOLUMES"] = "true"  # or `up` would depend on the state of this machine's Docker
 FIXED["WINDLASS_DISK_WARNING"] = "0"  # or `why` would depend on the free space of this machine
 FASTER = {"SSL_CERT_FILE": os.devnull, "OPENBLAS_NUM_THREADS": "1"}
 """Each process would otherwise parse the system's CAs twice when it imports aiohttp, and start threads for numpy."""

@@ -10,17 +10,20 @@ from datetime import datetime
 from pathlib import Path
 
 from windlass import Obj
-from windlass.apis.resources import PERSISTENTVOLUMES
+from windlass.apis.resources import NODES, PERSISTENTVOLUMES
 from windlass.client import Client
 from windlass.errors import ForbiddenError
 from windlass.objects import annotations_of
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.markers import DOCKER_VOLUME, VOLUME_LABEL
 from windlass_compose.survey.machine import local_nodes
-from windlass_compose.translation.docker_facts import Container, Docker, DockerVolume
+from windlass_compose.translation.docker_facts import NEW_VOLUMES, Container, Docker, DockerVolume
 
 DOCKER_SECONDS = 30
 DATA_ROOT = "/var/lib/docker"
+SOCKET = "/var/run/docker.sock"
+DAEMON_SETTINGS = "/etc/docker/daemon.json"
+NO_COMMAND = "the command `docker` is not on the PATH"
 LABEL = "com.docker.compose."
 _ORIGIN_FORMAT = (
     '{{if not (or (.Label "io.kubernetes.pod.uid") (.Label "windlass.dev/scratch"))}}'
@@ -34,23 +37,53 @@ async def survey_docker(client: Client, project: Project, node_name: str) -> Doc
     """Return what Docker has of a project. `node_name` chooses among this machine's nodes. Raises WindlassError."""
     try:
         stored = (await client.list(PERSISTENTVOLUMES, label_selector=VOLUME_LABEL))["items"]
+        nodes = await local_nodes(client)
+        if not nodes:
+            await client.list(NODES)  # to tell a laptop from a user who may not know
     except ForbiddenError:
-        return Docker(doubt="only an administrator of the cluster can use Docker volumes")
-    nodes = await local_nodes(client)
+        return _without_rights(project)
     node = min(nodes, key=lambda node: node["metadata"]["name"] != node_name, default=None)
     if node is None:
         docker = Docker(doubt="this machine is not a node of the cluster")
     else:
-        names = {volume.get("name") or key for key, volume in (project.model.get("volumes") or {}).items()}
+        names = _volume_names(project)
         names |= {annotations_of(volume).get(DOCKER_VOLUME, "") for volume in stored}
         docker = read_docker(project.model["name"], project.directory, names)
+        runs_on_docker = node["status"]["nodeInfo"]["containerRuntimeVersion"].startswith("docker:")
+        if runs_on_docker and not (docker.has_responded or docker.doubt):
+            docker = Docker(doubt=NO_COMMAND)
+        if docker.doubt and (runs_on_docker or docker.has_responded or _has_docker()):
+            docker = replace(docker, may_hide_data=not _allows_new_volumes())
     return replace(docker, node=node, persistent_volumes={volume["metadata"]["name"]: volume for volume in stored})
+
+
+def _without_rights(project: Project) -> Docker:
+    """Return the facts for a user who cannot take a volume over, nor find out whether this machine is a node."""
+    doubt = "only an administrator of the cluster can use Docker volumes"
+    if _allows_new_volumes() or not _has_docker():
+        return Docker(doubt=doubt)
+    local = read_docker(project.model["name"], project.directory, _volume_names(project))
+    return Docker(doubt=doubt, may_hide_data=bool(local.doubt or local.volumes))
+
+
+def _volume_names(project: Project) -> set[str]:
+    return {volume.get("name") or key for key, volume in (project.model.get("volumes") or {}).items()}
+
+
+def _allows_new_volumes() -> bool:
+    return os.environ.get(NEW_VOLUMES, "").lower() in ("true", "1")
+
+
+def _has_docker() -> bool:
+    """Return whether this machine has a daemon, even a stopped one, by signs that every user can see."""
+    is_chosen = os.environ.get("DOCKER_HOST", "").startswith("unix://")
+    return is_chosen or any(map(os.path.lexists, (DATA_ROOT, SOCKET, DAEMON_SETTINGS)))
 
 
 def read_docker(project: str, directory: str, volume_names: Collection[str] = ()) -> Docker:
     """Return a project's containers, their volumes and the named ones. Raises ComposeError if Docker fails midway."""
     if shutil.which("docker") is None:
-        return Docker(doubt="the command `docker` is not on the PATH" if os.path.lexists(DATA_ROOT) else "")
+        return Docker(doubt=NO_COMMAND if _has_docker() else "")
     try:
         endpoint = run_docker("context", "inspect", "--format={{.Endpoints.docker.Host}}").strip()
         if not endpoint.startswith("unix://"):

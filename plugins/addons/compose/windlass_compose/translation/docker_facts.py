@@ -6,6 +6,9 @@ from datetime import datetime
 
 from windlass import Obj
 
+NEW_VOLUMES = "WINDLASS_COMPOSE_NEW_VOLUMES"
+"""The variable with which a user declares that a Docker that cannot be inspected has no data to keep."""
+
 
 @dataclass(frozen=True, slots=True)
 class DockerVolume:
@@ -60,6 +63,8 @@ class Docker:
     namesakes: Sequence[Namesake] = ()
     docker_nodes: Sequence[str] = ()
     """The cluster's nodes that run their pods with Docker."""
+    may_hide_data: bool = False
+    """Whether the doubt is about this machine's own Docker, so that a new volume is an error."""
 
 
 def runs_docker(node: Obj | None) -> bool:

@@ -261,7 +261,8 @@ def test_a_docker_that_cannot_be_asked_leaves_a_doubt(docker, monkeypatch, tmp_p
     docker.prints(context="ssh://server\n")
     assert read().doubt == "`docker` uses the remote daemon ssh://server"
     monkeypatch.setattr(shutil, "which", lambda _name: None)
-    monkeypatch.setattr(survey, "DATA_ROOT", str(tmp_path / "docker"))
+    for sign in ("DATA_ROOT", "SOCKET", "DAEMON_SETTINGS"):
+        monkeypatch.setattr(survey, sign, str(tmp_path / "docker"))
     assert (read().doubt, read().has_responded) == ("", False)
     Path(survey.DATA_ROOT).mkdir()
     assert read().doubt == "the command `docker` is not on the PATH"

@@ -29,6 +29,7 @@ from windlass_compose.translation.storage.identity import (
 from windlass_compose.translation.storage.requests import request_named, set_adoption
 from windlass_compose.translation.storage.volumes import claim, source_of_options
 from windlass_compose.translation.takeover.containers import check_containers
+from windlass_compose.translation.takeover.unseen import reject_unseen
 from windlass_kinds.objects.docker_volumes import DOCKER_PATH, MOVE_IN, NOT_IN_DOCKER, REQUEST
 from windlass_kinds.objects.volumes import MADE_BY_NODE, PROVISIONED_BY, claim_ref, fits_node
 
@@ -144,8 +145,10 @@ class _Binder:
         self._bind(use, use.volume, self._new_name(PREFIX, use, location), location)
         self.used.add(use.volume)
         if not node["status"]["nodeInfo"]["containerRuntimeVersion"].startswith("docker:"):
-            risk = "`docker volume prune` and `docker compose down -v` can delete it"
-            project.warn(use.key, f"this node runs pods without Docker, so {use.volume} looks unused: {risk}")
+            risk = "after `docker container prune` or `docker system prune`, `docker volume prune` can delete it"
+            project.warn(
+                use.key, f"this node runs pods without Docker, so only a stopped container holds {use.volume}: {risk}"
+            )
 
     def keep(self, use: _Use, existing: Obj) -> None:
         """Repeat the binding of an existing claim."""
@@ -376,6 +379,7 @@ def _is_mounted(project: Project, name: str) -> bool:
 def _warn_of_doubt(project: Project, docker: Docker, new: Sequence[_Use]) -> None:
     """Name the new claims whose Docker volumes may exist unseen."""
     empty = [use for use in new if use.volume not in docker.volumes and not use.is_external]
+    reject_unseen(project, docker, [use.claim for use in empty])
     if docker.doubt and empty:
         claims = ", ".join(f"{use.claim} (for {use.volume or 'an anonymous volume'})" for use in empty)
         advice = "If a node's Docker has their data, delete them, and apply again as root on that node"

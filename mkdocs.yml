@@ -25,6 +25,7 @@ nav:
       - move_from_compose.md
       - compose.md
       - compose_storage.md
+      - compose_data_safety.md
       - compose_networks.md
       - manifests.md
       - everyday_commands.md

@@ -46,6 +46,11 @@ TRAEFIK = "compose.windlass.dev/traefik"
 # Changes with the configuration files that a pod mounts from its node.
 FILES = "compose.windlass.dev/files"
 
+SHARES_DATA_WITH = "compose.windlass.dev/shares-data-with"
+"""Set by users on a service: patterns for the names of the Docker containers that may write to its data."""
+SHARES_DATA = "compose.windlass.dev/shares-data"
+"""Set to `true` by users, as a label of a Docker container that may write to any service's data."""
+
 WARNINGS = "compose.windlass.dev/warnings"
 """On a workload: what the last apply warned about, one warning on each line. The diagnosis repeats it."""
 

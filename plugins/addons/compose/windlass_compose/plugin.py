@@ -7,7 +7,7 @@ from types import MappingProxyType
 from typing import Any
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
-from windlass import CommandRegistration, DriverRegistration, HttpContext, Obj, hookimpl
+from windlass import CommandRegistration, DriverRegistration, HttpContext, NodeContext, Obj, hookimpl
 from windlass.plugin.formats import Conversion, FormatRequest
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
 from windlass_compose.admission import ImageVolumeAdmission, VolumeNameAdmission
@@ -84,7 +84,7 @@ def register_admission_plugins() -> Sequence[DriverRegistration]:
 
 @hookimpl
 def register_controllers() -> Sequence[ControllerRegistration]:
-    """Return the controllers for `depends_on` and for redeployments."""
+    """Return the controllers for `depends_on`, redeployments and holds on Docker's volumes."""
 
     def build_gates(context: ControllerContext) -> Controller:
         from windlass_compose.rollouts.gates import GateController  # noqa: PLC0415 - only the manager needs it
@@ -101,11 +101,37 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 
         return UndoController(context)
 
+    def build_holds(context: ControllerContext) -> Controller:
+        from windlass_compose.guard.controller import DockerHoldController  # noqa: PLC0415
+
+        return DockerHoldController(context)
+
     return [
         ControllerRegistration("windlass-compose-undo", build_undo),
         ControllerRegistration("windlass-compose-gates", build_gates),
         ControllerRegistration("windlass-compose-readiness", build_readiness),
+        ControllerRegistration("windlass-compose-docker-holds", build_holds),
     ]
+
+
+@hookimpl
+def register_node_workers() -> Sequence[DriverRegistration]:
+    """Register the guard of the services' data."""
+
+    def build(context: NodeContext) -> object:
+        from windlass_compose.guard.worker import GuardWorker  # noqa: PLC0415 - only an agent needs it
+
+        return GuardWorker(context)
+
+    return [DriverRegistration("compose-guard", build, "holds Docker volumes, and finds second writers")]
+
+
+@hookimpl(optionalhook=True)
+def register_diagnosis_checks() -> Sequence[Any]:
+    """Let `windlass why` report a second writer."""
+    from windlass_compose.guard.diagnosis import CHECK  # noqa: PLC0415 - it imports the diagnosis, which may be absent
+
+    return [CHECK]
 
 
 @hookimpl(optionalhook=True)

@@ -102,6 +102,7 @@ def test_reports_of_live_processes_stay_and_the_others_are_deleted(windlass_clus
     drivers = [name for one in entries(before).values() for name in one.get("drivers", ())]
     assert drivers == [
         "node_workers/volume-backups",
+        "node_workers/compose-guard",
         "device_drivers/cdi",
         "device_drivers/device-plugins",
         "device_drivers/dra",

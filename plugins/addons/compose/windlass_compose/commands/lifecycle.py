@@ -17,6 +17,7 @@ from windlass.objects import annotations_of
 from windlass_compose.commands import waiting
 from windlass_compose.commands.data_checks import check_not_moved, check_unsaved
 from windlass_compose.commands.deployment import with_dependencies
+from windlass_compose.commands.docker_holds import until_held
 from windlass_compose.commands.docker_volumes import check_start
 from windlass_compose.commands.exits import exits_of, list_pods
 from windlass_compose.commands.options import (
@@ -53,6 +54,7 @@ def stop_command(target: Target, names: Sequence[str], timeout: int | None) -> N
     with target.locked(names):
         services = enabled(target, names)
         check_unsaved(target, services)
+        until_held(target)
         stop(target, services, timeout)
 
 
@@ -68,6 +70,7 @@ def kill_command(target: Target, names: Sequence[str], signal: str) -> None:
     with target.locked(names):
         services = enabled(target, names)
         check_unsaved(target, services)
+        until_held(target)
         stop(target, services, 0)
 
 

@@ -16,6 +16,7 @@ from windlass.objects import labels_of
 from windlass_compose.commands.deployment import with_dependencies
 from windlass_compose.commands.options import flag, ignored, rejected, services_argument, value
 from windlass_compose.commands.target import Target, report
+from windlass_compose.guard.reports import warning_of
 from windlass_compose.markers import PROJECT_LABEL
 from windlass_compose.status import WORKLOADS, Container, Service, describe, recorded_exit_codes
 
@@ -40,7 +41,11 @@ def ps_command(target: Target, /, names: Sequence[str], states: Sequence[str], f
     states = [*states, *_filtered(given["filters"], "status")] or (
         () if given["everything"] else ("running", "restarting")
     )
-    rows = [_row(service, one) for service in target.select(names) for one in service.containers]
+    services = target.select(names)
+    for service in services:
+        for warning in sorted({warning_of(one.pod) for one in service.containers} - {""}):
+            report(f"warning: service {service.name} {warning}")
+    rows = [_row(service, one) for service in services for one in service.containers]
     rows = [row for row in rows if not states or row["State"] in states]
     if given["quiet"]:
         _print_lines(row["ID"] for row in rows if row["ID"])

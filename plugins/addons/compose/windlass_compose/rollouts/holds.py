@@ -35,7 +35,7 @@ POLL_SECONDS = 0.2
 STALL_SECONDS = 15.0
 """If the old pods are not terminating by then, the rollout has not begun, and they must serve again."""
 VERSION_ANNOTATIONS = (REVISION, "kubectl.kubernetes.io/restartedAt")
-CANNOT_START = (*PULL_ERRORS, "CrashLoopBackOff", "CreateContainerError", "CreateContainerConfigError")
+CANNOT_START = (*PULL_ERRORS, "CrashLoopBackOff", "CreateContainerError", "CreateContainerConfigError", "StartBlocked")
 
 
 @dataclass(slots=True)

@@ -3,11 +3,11 @@
 import re
 
 from windlass import Obj
+from windlass_compose.host_paths import is_system_path
 from windlass_compose.markers import SERVICE_LABEL
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.inputs import HOST_CLAIM, Kind, Storage
 from windlass_compose.translation.network.ports import has_private_port
-from windlass_compose.translation.storage.sources import is_system_path
 from windlass_compose.translation.storage.volumes import claim
 
 HOSTNAME, OS, ARCHITECTURE = "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"

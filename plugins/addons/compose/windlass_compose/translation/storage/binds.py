@@ -3,6 +3,7 @@
 import posixpath
 
 from windlass import Obj
+from windlass_compose.host_paths import is_system_path
 from windlass_compose.markers import FILES
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.inputs import Contents, Kind, Storage
@@ -13,7 +14,6 @@ from windlass_compose.translation.storage.sources import (
     DEFAULT_DIRECTORIES,
     PROJECT_CLAIM,
     Source,
-    is_system_path,
     source_of,
 )
 from windlass_compose.translation.storage.volumes import claim

@@ -6,12 +6,11 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 
 from windlass import Obj
+from windlass_compose.host_paths import is_system_path
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.inputs import Contents, Kind, LocalReader, Storage
 
 PROJECT_CLAIM = "project--files"
-SYSTEM_PATHS = ("/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules", "/etc/localtime", "/etc/timezone")
-"""Every node has its own, and they store no data."""
 DEFAULT_DIRECTORIES = {"secrets": "/run/secrets", "configs": "/"}
 
 
@@ -95,11 +94,6 @@ class Source:
     def reject(self, text: str) -> None:
         """Reject the path, which is the subject of `text`."""
         self.draft.reject(self.section, f"{self.shown} {text}")
-
-
-def is_system_path(path: str) -> bool:
-    """Return whether a host path means the same on every node."""
-    return any(map(PurePosixPath(path).is_relative_to, SYSTEM_PATHS))
 
 
 def target_of(section: str, use: Obj) -> str:

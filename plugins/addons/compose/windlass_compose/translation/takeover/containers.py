@@ -5,10 +5,10 @@ from dataclasses import replace
 from pathlib import PurePosixPath
 
 from windlass import Obj
+from windlass_compose.host_paths import is_system_path
 from windlass_compose.translation.docker_facts import Container, Docker
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.inputs import Survey
-from windlass_compose.translation.storage.sources import is_system_path
 
 
 def check_containers(project: Project, docker: Docker, volumes: Collection[str]) -> None:

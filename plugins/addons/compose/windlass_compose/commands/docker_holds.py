@@ -1,0 +1,62 @@
+"""Waits until the nodes have created or removed holds, so that a script can go on with `docker volume prune` or `rm`."""
+
+import time
+from collections.abc import Callable
+from contextlib import suppress
+
+from windlass import ForbiddenError, Obj
+from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
+from windlass_compose.commands.target import Target, report
+from windlass_compose.guard.plan import HoldPlan
+from windlass_compose.guard.requests import Hold, is_confirmed, wanted_holds
+from windlass_compose.rollouts.pods import has_condition
+from windlass_compose.status import WORKLOADS
+from windlass_compose.translation.names import object_name
+
+POLL_SECONDS = 0.1
+WAIT_SECONDS = 20.0
+
+
+def until_held(target: Target) -> None:
+    """Return when Docker holds the volumes of the project's services."""
+    namespace = target.scope.namespace
+    with suppress(ForbiddenError):  # the node does it all the same
+        claims = target.scope.items(PERSISTENTVOLUMECLAIMS)
+        if not claims:
+            return
+        stored = target.scope.run(lambda client: client.list(PERSISTENTVOLUMES))["items"]
+        volumes = {volume["metadata"]["name"]: volume for volume in stored}
+        plan = HoldPlan(namespace, target.objects(list(WORKLOADS.values())), (), claims, volumes)
+
+        def is_done(node: Obj) -> bool:
+            needed = {key: hold.volumes for key, hold in plan.holds_on(node).items() if hold.volumes}
+            wanted = wanted_holds(node, namespace)
+            is_requested = all(names <= wanted.get(key, Hold()).volumes for key, names in needed.items())
+            return not needed or (is_requested and is_confirmed(node, namespace))
+
+        _wait(target, is_done, "does not hold the project's volumes yet, so `docker volume prune` can delete them")
+
+
+def until_released(target: Target, is_removed: Callable[[str], bool]) -> None:
+    """Return when Docker holds nothing for the removed services or one-off pods, which `is_removed` knows by name."""
+    namespace = target.scope.namespace
+    prefix = f"{object_name(target.name)}/"
+
+    def is_done(node: Obj) -> bool:
+        held = (key.removeprefix(prefix) for key in wanted_holds(node, namespace) if key.startswith(prefix))
+        return not any(map(is_removed, held)) and is_confirmed(node, namespace)
+
+    with suppress(ForbiddenError):
+        _wait(target, is_done, "still holds Docker volumes or images of the removed services")
+
+
+def _wait(target: Target, is_done: Callable[[Obj], bool], problem: str) -> None:
+    deadline = time.monotonic() + WAIT_SECONDS
+    while True:
+        nodes = target.scope.run(lambda client: client.list(NODES))["items"]
+        late = [node for node in nodes if not is_done(node)]
+        if time.monotonic() > deadline or not any(has_condition(node, "Ready") for node in late):
+            break
+        time.sleep(POLL_SECONDS)
+    for node in late:
+        report(f"warning: node {node['metadata']['name']} {problem}; check it with `windlass status`")

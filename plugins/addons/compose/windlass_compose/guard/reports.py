@@ -1,0 +1,39 @@
+"""How a pod's status shows another writer, for `why` and `compose ps`. Pure."""
+
+from windlass import Obj
+from windlass.objects import find_condition
+from windlass_compose.markers import SHARES_DATA_WITH
+from windlass_compose.rollouts.pods import state_of, statuses_of
+
+CONDITION = "compose.windlass.dev/other-writer"
+RIVAL = "SecondWriter"
+NEIGHBOUR = "SharedData"
+START_BLOCKED = "StartBlocked"
+
+
+def consent(names: str) -> str:
+    """Return the key with which a service allows other containers to write to its data."""
+    return f"`annotations: {{{SHARES_DATA_WITH}: {names}}}`"
+
+
+def is_running(pod: Obj) -> bool:
+    """Return whether a container of a pod runs."""
+    return any(state_of(status, "running") for status in statuses_of(pod))
+
+
+def other_writer(pod: Obj) -> Obj:
+    """Return the pod's condition about other writers if it is true, or else {}."""
+    condition = find_condition((pod.get("status") or {}).get("conditions"), CONDITION) or {}
+    return dict(condition) if condition.get("status") == "True" else {}
+
+
+def warning_of(pod: Obj) -> str:
+    """Return why a pod may not start, or which second writer it has. Return '' for any other pod."""
+    for status in (*statuses_of(pod, "initContainerStatuses"), *statuses_of(pod)):
+        waiting = state_of(status, "waiting")
+        if waiting.get("reason") == START_BLOCKED:
+            return f"waits, because {waiting.get('message')}"
+    condition = other_writer(pod)
+    if condition.get("reason") == RIVAL and is_running(pod):
+        return f"has a second writer: {condition.get('message')}"
+    return ""

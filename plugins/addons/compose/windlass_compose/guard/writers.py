@@ -1,0 +1,168 @@
+"""Finds the Docker containers, other than Windlass's, that can write to a service's data.
+
+Mounts are compared by inode. That covers links, a bind mount of a volume's directory, and volumes with `driver_opts`,
+which Docker has mounted while a container uses them.
+"""
+
+import os
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from pathlib import PurePosixPath
+
+from windlass import Obj, RuntimeDriverError
+from windlass.objects import annotations_of
+from windlass.plugin.hostfs.threads import in_own_thread
+from windlass_compose.guard.holds import find_image
+from windlass_compose.guard.mounts import data_mounts
+from windlass_compose.markers import SHARES_DATA, SHARES_DATA_WITH
+from windlass_hostlib.docker import DockerEngine, NotFound
+from windlass_hostlib.workers import GuardedNode
+
+NODE_LABEL = "windlass.dev/node"
+"""The runtime `docker` sets it on all its containers."""
+
+
+@dataclass(frozen=True, slots=True)
+class Mount:
+    """A writable mount."""
+
+    source: PurePosixPath
+    target: PurePosixPath
+
+
+@dataclass(frozen=True, slots=True)
+class Writer:
+    """A container with writable mounts. `service` is '' if it is not a Compose service."""
+
+    name: str
+    service: str
+    image: str
+    image_id: str
+    mounts: Sequence[Mount]
+
+
+@dataclass(frozen=True, slots=True)
+class Sharing:
+    """Another container on the data at `target`. It `is_rival` if it may be a second copy of the service."""
+
+    name: str
+    target: str
+    is_rival: bool
+
+    def __str__(self) -> str:
+        return f"the Docker container {self.name} can write to the data in {self.target}"
+
+
+def sharing_of(own: Writer, other: Writer, *, only_rivals: bool = False) -> Sharing | None:
+    """Return how another container shares a service's data, or None. Blocks."""
+    is_same_program = (
+        own.image_id == other.image_id
+        or _image_name(own.image) == _image_name(other.image)
+        or _service_name(own.service) == _service_name(other.service)
+    )
+    found = None
+    for ours in own.mounts:
+        for theirs in other.mounts:
+            # Different Compose services often share a directory at the same path, such as /downloads.
+            is_rival = is_same_program or (not other.service and ours.target == theirs.target)
+            if only_rivals and not is_rival:
+                continue  # an unrelated container's file server may be down
+            is_nested = is_same_program and (_contains(ours, theirs) or _contains(theirs, ours))
+            if is_nested or _is_same(ours.source, theirs.source):
+                found = Sharing(other.name, str(ours.target), is_rival)
+                if is_rival:
+                    return found
+    return found
+
+
+def _contains(outer: Mount, inner: Mount) -> bool:
+    """Return whether the mount of a parent directory shows the same files at the same path."""
+    if not inner.target.is_relative_to(outer.target):
+        return False
+    return _is_same(outer.source / inner.target.relative_to(outer.target), inner.source)
+
+
+def _is_same(first: PurePosixPath, second: PurePosixPath) -> bool:
+    try:
+        return os.path.samefile(first, second)  # noqa: PTH121
+    except OSError:
+        return False
+
+
+def _image_name(image: str) -> str:
+    """Return the name without the registry, the publisher and the version."""
+    return image.partition("@")[0].rpartition("/")[2].partition(":")[0]
+
+
+def _service_name(service: str) -> str:
+    """Return what a service's name in the file has in common with its name in a pod."""
+    return re.sub(r"--[0-9a-f]+$|[^a-z0-9]", "", service.lower())
+
+
+class OtherWriters:
+    """Reads the running containers from Docker. Its methods raise RuntimeDriverError."""
+
+    def __init__(self, engine: DockerEngine, node: GuardedNode) -> None:
+        self._engine = engine
+        self._node = node
+
+    async def running(self) -> list[Writer]:
+        """Return those that run, are paused or are restarting. Without a daemon that the agent may use, there are none."""
+        try:
+            rows = await self._engine.request("GET", "/containers/json")
+        except RuntimeDriverError as error:
+            if is_absent(error):
+                return []
+            raise
+        found = []
+        for row in rows:
+            labels = row.get("Labels") or {}
+            is_exempt = NODE_LABEL in labels or labels.get(SHARES_DATA) == "true"
+            if not is_exempt and any(mount["RW"] for mount in row.get("Mounts") or ()):
+                with suppress(NotFound):
+                    found.append(_writer_of(await self._engine.request("GET", f"/containers/{row['Id']}/json")))
+        return sorted(found, key=lambda writer: writer.name)
+
+    async def sharing(
+        self, pod: Obj, container: Obj, others: Sequence[Writer], *, only_rivals: bool = False
+    ) -> list[Sharing]:
+        """Return which of the others share a container's data without the service's consent."""
+        allowed = allowed_names(pod)
+        others = [other for other in others if not any(fnmatchcase(other.name, pattern) for pattern in allowed)]
+        mounts = []
+        for mount in data_mounts(pod, container):
+            path = self._node.volume_path(pod, mount["name"])
+            if path:
+                mounts.append(Mount(PurePosixPath(path, mount.get("subPath", "")), PurePosixPath(mount["mountPath"])))
+        if not (others and mounts):
+            return []
+        image = await find_image(self._engine, container["image"])
+        own = Writer(pod["metadata"]["name"], container["name"], container["image"], image.get("Id", ""), mounts)
+        found = await in_own_thread(lambda: [sharing_of(own, other, only_rivals=only_rivals) for other in others])
+        return [sharing for sharing in found if sharing]
+
+
+def allowed_names(pod: Obj) -> list[str]:
+    """Return the patterns for the containers with which a service shares its data on purpose."""
+    return annotations_of(pod).get(SHARES_DATA_WITH, "").replace(",", " ").split()
+
+
+def is_absent(error: RuntimeDriverError) -> bool:
+    """Return whether an error means that there is no daemon for this agent, rather than one that fails."""
+    cause = getattr(error.__cause__, "os_error", None)
+    return isinstance(cause, FileNotFoundError | ConnectionRefusedError | PermissionError)
+
+
+def _writer_of(found: Obj) -> Writer:
+    requested = found["HostConfig"].get("Mounts") or ()
+    subpaths = {PurePosixPath(one["Target"]): (one.get("VolumeOptions") or {}).get("Subpath", "") for one in requested}
+    mounts = []
+    for mount in found["Mounts"]:
+        target = PurePosixPath(mount["Destination"])
+        if mount["RW"] and mount.get("Source"):
+            mounts.append(Mount(PurePosixPath(mount["Source"], subpaths.get(target, "")), target))
+    service = (found["Config"].get("Labels") or {}).get("com.docker.compose.service", "")
+    return Writer(found["Name"].removeprefix("/"), service, found["Config"]["Image"], found["Image"], mounts)

@@ -16,6 +16,7 @@ from windlass.client import Client
 from windlass.objects import annotations_of
 from windlass.plugin.formats import Conversion
 from windlass_compose.commands import deployment, waiting
+from windlass_compose.commands.docker_holds import until_held
 from windlass_compose.commands.lifecycle import stop, stop_in_order
 from windlass_compose.commands.logs import Logs
 from windlass_compose.commands.options import (
@@ -226,6 +227,7 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
     up = Up(target, project, chosen, given["build"], recreated, given["no_recreate"], not given["no_start"])
     if given["no_start"]:
         up.apply()
+        until_held(target)
         return
     if not (given["detach"] or given["wait"]):
         shown = given["attach"] or (chosen if given["attach_dependencies"] else named)

@@ -13,6 +13,7 @@ from windlass.client.manifests import ObjectResult
 from windlass.client.rollout import RolloutError, wait_until_ready
 from windlass.objects import annotations_of
 from windlass_compose.commands.target import Target, report
+from windlass_compose.guard.reports import why_blocked
 from windlass_compose.markers import PODS_LOST, REVISION, services_of
 from windlass_compose.rollouts.pods import has_condition, is_finished, is_observed, state_of, statuses_of
 from windlass_compose.status import WORKLOADS, Service, wanted_replicas
@@ -201,6 +202,7 @@ def _result_of(workload: Obj) -> ObjectResult:
 
 def _has_started(service: Service) -> bool:
     started = [one for one in service.containers if one.is_current and one.state != "created"]
+    started = [one for one in started if not why_blocked(one.pod)]
     is_rolling = started and _has_old_container(service)  # the other replicas follow when these are ready
     workload = service.workload
     if not is_observed(workload) or is_gated(workload):

@@ -9,7 +9,9 @@ from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass_compose.guard.requests import Hold, wanted_holds
 from windlass_compose.markers import DOCKER_VOLUME, IMAGE_IDS, PROJECT_LABEL, services_of
 from windlass_compose.rollouts.pods import is_finished
-from windlass_kinds.objects.volumes import fits_node, is_claimed_by
+from windlass_compose.switches import is_stopped
+from windlass_kinds.objects.docker_volumes import DockerVolumeRequest
+from windlass_kinds.objects.volumes import SELECTED_NODE, fits_node, is_claimed_by
 
 
 def docker_name(volume: Obj) -> str:
@@ -26,6 +28,8 @@ class HoldPlan:
     ) -> None:  # fmt: skip
         self._namespace = namespace
         self._volumes_by_claim: dict[str, Obj] = {}
+        self._future_volumes: dict[str, str] = {}
+        self._stopped: set[str] = set()
         self._images: dict[str, str] = {}
         self._claims: defaultdict[str, set[str]] = defaultdict(set)
         self._nodes: defaultdict[str, set[str]] = defaultdict(set)
@@ -33,6 +37,10 @@ class HoldPlan:
             volume = volumes.get(claim["spec"].get("volumeName", ""))
             if volume and docker_name(volume) and is_claimed_by(volume, claim):
                 self._volumes_by_claim[claim["metadata"]["name"]] = volume
+            request = DockerVolumeRequest.of(claim)
+            is_placed = claim["spec"].get("volumeName") or SELECTED_NODE in annotations_of(claim)
+            if request and request.adopts and not is_placed:
+                self._future_volumes[claim["metadata"]["name"]] = request.name
         for workload in sorted(workloads, key=_newest_last):
             if not is_being_deleted(workload):
                 self._add_workload(workload)
@@ -45,6 +53,8 @@ class HoldPlan:
         for key, container in _containers(workload, template):
             self._images[key] = _image(template, container)
             self._claims[key].update(_claims(template, container))
+            if is_stopped(workload):
+                self._stopped.add(key)
 
     def _add_pod(self, pod: Obj, deployed: set[str]) -> None:
         """Add a pod, which may have the volumes of an earlier version, or may have outlasted its workload."""
@@ -67,6 +77,9 @@ class HoldPlan:
         holds = {}
         for key, claims in self._claims.items():
             volumes = frozenset(here[claim] for claim in claims if claim in here)
+            if key in self._stopped and runtime.startswith("docker:"):
+                # After `compose create`, a user may fill a volume that the first start will adopt.
+                volumes |= {self._future_volumes[claim] for claim in claims if claim in self._future_volumes}
             image = self._images.get(key, "") if runtime.startswith("docker:") else ""
             # Only the earlier request records where a stopped service ran.
             runs_here = node["metadata"]["name"] in self._nodes[key] if key in self._nodes else key in earlier

@@ -27,12 +27,20 @@ def other_writer(pod: Obj) -> Obj:
     return dict(condition) if condition.get("status") == "True" else {}
 
 
-def warning_of(pod: Obj) -> str:
-    """Return why a pod may not start, or which second writer it has. Return '' for any other pod."""
+def why_blocked(pod: Obj) -> str:
+    """Return why the node does not start a container of a pod, or ''."""
     for status in (*statuses_of(pod, "initContainerStatuses"), *statuses_of(pod)):
         waiting = state_of(status, "waiting")
         if waiting.get("reason") == START_BLOCKED:
-            return f"waits, because {waiting.get('message')}"
+            return str(waiting.get("message"))
+    return ""
+
+
+def warning_of(pod: Obj) -> str:
+    """Return why a pod may not start, or which second writer it has. Return '' for any other pod."""
+    blocked = why_blocked(pod)
+    if blocked:
+        return f"waits, because {blocked}"
     condition = other_writer(pod)
     if condition.get("reason") == RIVAL and is_running(pod):
         return f"has a second writer: {condition.get('message')}"

@@ -17,7 +17,7 @@ from windlass.objects import annotations_of
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.markers import DOCKER_VOLUME, VOLUME_LABEL
 from windlass_compose.survey.machine import local_nodes
-from windlass_compose.translation.docker_facts import NEW_VOLUMES, Container, Docker, DockerVolume
+from windlass_compose.translation.docker_facts import NEW_VOLUMES, Container, Docker, DockerVolume, runs_docker
 
 DOCKER_SECONDS = 30
 DATA_ROOT = "/var/lib/docker"
@@ -49,7 +49,7 @@ async def survey_docker(client: Client, project: Project, node_name: str) -> Doc
         names = _volume_names(project)
         names |= {annotations_of(volume).get(DOCKER_VOLUME, "") for volume in stored}
         docker = read_docker(project.model["name"], project.directory, names)
-        runs_on_docker = node["status"]["nodeInfo"]["containerRuntimeVersion"].startswith("docker:")
+        runs_on_docker = runs_docker(node)
         if runs_on_docker and not (docker.has_responded or docker.doubt):
             docker = Docker(doubt=NO_COMMAND)
         if docker.doubt and (runs_on_docker or docker.has_responded or _has_docker()):

@@ -17,6 +17,7 @@ from windlass_compose.guard.requests import WANTED_PREFIX, Hold, encode
 from windlass_compose.guard.writers import Mount, Writer, sharing_of
 from windlass_compose.markers import IMAGE_IDS, SERVICE_LABEL
 from windlass_compose.survey import docker as survey
+from windlass_compose.switches import STOPPED
 from windlass_compose.translation import TranslationError
 from windlass_compose.translation.docker_facts import NEW_VOLUMES, Docker
 from windlass_compose.wording import wording_of
@@ -70,6 +71,16 @@ def test_a_one_off_pod_holds_only_volumes():
     pod = shop.pod()
     del pod["metadata"]["labels"][SERVICE_LABEL]
     assert shop.holds(pods=[pod]) == {"shop/db-1": replace(HELD, image="")}
+
+
+def test_a_created_service_holds_the_volume_that_it_will_adopt():
+    shop = Shop()
+    shop.claims = list(of_kind(applied(docker()), "PersistentVolumeClaim").values())
+    assert shop.holds([shop.workload]) == {}
+    shop.workload["spec"]["replicas"] = 0
+    shop.workload["metadata"]["annotations"][STOPPED] = "1"
+    assert shop.holds([shop.workload]) == {"shop/db": HELD}
+    assert shop.holds([shop.workload], on=node(runtime="process://1")) == {}
 
 
 def test_a_claim_cannot_hold_the_volume_of_another():

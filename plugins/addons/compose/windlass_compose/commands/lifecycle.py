@@ -92,7 +92,7 @@ def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_time
             services = target.services(with_dependencies(target.project.model, names))
         idle = [service for service in services if service.is_stopped or service.has_exited]
         check_not_moved(target, idle)
-        check_start(target, by_workload(idle))
+        check_start(target, idle)
         start(target, services, [service for service in idle if service.has_exited])
     awaited = [one for one in services if one in idle or needed_by(one) & {other.key for other in idle}]
     _until_back(target, awaited, [service for service in idle if _falls_back(target, service)])

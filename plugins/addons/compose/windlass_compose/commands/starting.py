@@ -34,9 +34,9 @@ def start(target: Target, services: Sequence[Service], repeated: Sequence[Servic
     running += [other.workload for other in target.services() if not (other.is_stopped or other.has_exited)]
     uids = {service.workload["metadata"]["uid"] for service in repeated}
     keys = {service.key for service in repeated}
-    workloads = {service.workload["metadata"]["uid"]: service for service in _in_start_order(services)}
-    for uid, service in workloads.items():
+    for service in by_workload(_in_start_order(services)):
         workload = service.workload
+        uid = workload["metadata"]["uid"]
         gate = waiting_again(workload, running, uids)
         if uid in uids and workload["kind"] == "Job":
             target.scope.run(partial(_recreate_job, job=workload, gate=gate))

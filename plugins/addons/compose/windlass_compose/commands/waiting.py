@@ -17,7 +17,6 @@ from windlass_compose.guard.reports import why_blocked
 from windlass_compose.markers import PODS_LOST, REVISION, services_of
 from windlass_compose.rollouts.pods import has_condition, is_finished, is_observed, state_of, statuses_of
 from windlass_compose.status import WORKLOADS, Service, wanted_replicas
-from windlass_compose.translation.names import object_name
 from windlass_kinds.objects.workloads import is_gated
 
 POLL_SECONDS = 0.2
@@ -61,6 +60,7 @@ async def poll(
 async def until_started(client: Client, target: Target, names: Collection[str]) -> list[Service]:
     """Return the services when each has started its containers, whatever these do next. Raises WindlassError."""
     services, health = await poll(target, names, lambda _: True), HealthWatch()
+    awaited = list(services)
     async with asyncio.TaskGroup() as group:
         # These end the wait, with the cause, if a service cannot start.
         guards = {
@@ -70,7 +70,7 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
         }
 
         def have_started(services: Sequence[Service]) -> bool:
-            _raise_if_withdrawn(names, services)
+            _raise_if_withdrawn(awaited, services)
             for service in filter(_has_started, services):
                 _raise_for_start_error(service)
                 if guard := guards.pop(service.key, None):
@@ -115,12 +115,13 @@ def _uids(services: Iterable[Service]) -> set[str]:
     return {service.workload["metadata"]["uid"] for service in services}
 
 
-def _raise_if_withdrawn(names: Collection[str], services: Sequence[Service]) -> None:
+def _raise_if_withdrawn(awaited: Sequence[Service], services: Sequence[Service]) -> None:
     by_key = {service.key: service for service in services}
-    for name in names:
-        service = by_key.get(object_name(name))
-        if service is None or service.is_stopped:
-            raise WindlassError(f"service {name} was {'stopped' if service else 'removed'} while it was starting")
+    for service in awaited:
+        if service.key not in by_key:
+            raise WindlassError(f"service {service.name} was removed while it was starting")
+        if by_key[service.key].is_stopped:
+            raise WindlassError(f"service {service.name} was stopped while it was starting")
 
 
 async def until_healthy(client: Client, target: Target, names: Collection[str], timeout_seconds: float) -> None:
@@ -140,7 +141,7 @@ async def until_healthy(client: Client, target: Target, names: Collection[str], 
         if _uids(await poll(target, names, lambda _: True)) <= _uids(awaited):
             raise
         await until_healthy(client, target, names, timeout_seconds)  # another command has replaced a Job
-    _raise_if_withdrawn(names, await poll(target, names, lambda _: True))
+    _raise_if_withdrawn(awaited, await poll(target, names, lambda _: True))
 
 
 async def until_replaced(target: Target, blocked: Sequence[Service]) -> None:

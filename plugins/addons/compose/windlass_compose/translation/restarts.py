@@ -3,6 +3,7 @@
 from windlass import Obj
 from windlass.objects import annotations_of
 from windlass_compose.markers import ATTEMPT, NOT_RETRIED, RESTART_LIMITS, REVISION, RUNS_ONCE, UNLIMITED, WAIT_WARNING
+from windlass_compose.rollouts.pods import has_condition
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.health import health_command
 from windlass_compose.translation.succession import predecessors
@@ -61,7 +62,8 @@ def _is_retried(draft: Draft, template: Obj) -> bool:
     if draft.project.survey.retries:
         return True
     for deployment in predecessors(draft, "Deployment"):
-        if NOT_RETRIED not in annotations_of(deployment) and not _declares_no_restart(draft):
+        was_kept_running = NOT_RETRIED not in annotations_of(deployment) and not has_condition(deployment, "Completed")
+        if was_kept_running and not _declares_no_restart(draft):
             draft.warn("restart", "as in Docker Compose, it now stays down after a failure; `on-failure` restarts it")
     return False
 

@@ -57,6 +57,15 @@ def test_other_commands_repeat_them_too(project):
     assert listed("ID") == before
 
 
+def test_each_up_returns_the_code_of_a_new_run(project):
+    write("compose.yaml", f"services:\n  tests: {{image: app, {EXITS}}}\n")
+    containers = set()
+    for _ in range(3):
+        assert invoke("compose", "up", "--exit-code-from", "tests").exit_code == 7
+        containers.update(compose("ps -a -q").split())
+    assert len(containers) == 3
+
+
 def test_create_starts_nothing_and_stops_only_what_has_changed(project, cluster, monkeypatch):
     write("compose.yaml", TASKS)
     compose("create")

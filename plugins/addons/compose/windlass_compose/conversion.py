@@ -11,14 +11,14 @@ from pathlib import Path
 from windlass import Obj
 from windlass.client.manifests import ApplySet, apply_manifests
 from windlass.plugin.formats import Conversion, FormatRequest
+from windlass_compose.image_names import builders
 from windlass_compose.loading import ComposeError, Project, Source, find_files, load_project, local_source
 from windlass_compose.local_files import LocalFiles
 from windlass_compose.markers import VOLUME_LABEL
 from windlass_compose.naming.catalog import Catalog
-from windlass_compose.naming.names import builders
-from windlass_compose.naming.shared import shared_images
 from windlass_compose.option_volumes import create_option_volumes
 from windlass_compose.origin import origin_of
+from windlass_compose.shared_images import shared_images
 from windlass_compose.survey.images import pull_images, resolve_images, services_in
 from windlass_compose.survey.inspection import Inspection
 from windlass_compose.survey.ports import read_host_ports

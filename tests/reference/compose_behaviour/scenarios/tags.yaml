@@ -26,7 +26,7 @@ one-of-two-builds:
     - out: for name in first second; do docker run --rm --network none $PROJECT-$name cat /text; done
 
 pulled-although-buildable:
-  source: spec/build.md#using-build-and-image
+  source: spec/05-services.md#pull_policy
   files: {app/Dockerfile: "FROM localhost/busybox:1\nENV BUILD=local\n"}
   services: {app: {image: $REMOTE, build: app}}
   steps:

@@ -15,9 +15,9 @@ from windlass.objects import annotations_of, labels_of
 from windlass.plugin.formats import Conversion
 from windlass_compose.commands.target import Target, report
 from windlass_compose.conversion import Converter
+from windlass_compose.image_names import builders, has_only_an_image, name_of
 from windlass_compose.loading import Project
 from windlass_compose.markers import DOCKER_VOLUME, REVISION, SERVICE_LABEL, services_of
-from windlass_compose.naming.names import builders, has_only_an_image, name_of
 from windlass_compose.status import WORKLOADS
 from windlass_compose.switches import waiting_only_for
 from windlass_compose.translation.names import object_name

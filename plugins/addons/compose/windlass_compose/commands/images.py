@@ -12,9 +12,9 @@ from windlass_compose.commands.exec import variables_of
 from windlass_compose.commands.options import flag, ignored, rejected, services_argument, value
 from windlass_compose.commands.target import Target, report
 from windlass_compose.conversion import Converter
+from windlass_compose.image_names import builders
 from windlass_compose.loading import ComposeError
-from windlass_compose.naming.names import builders
-from windlass_compose.naming.shared import pull_policy
+from windlass_compose.shared_images import pull_policy
 
 
 @click.command("pull")

@@ -17,7 +17,7 @@ from windlass import Resource
 from windlass.client import Client
 from windlass.errors import ForbiddenError, NotFoundError
 from windlass.plugin.hostfs.files import write_atomically
-from windlass_compose.naming.names import canonical
+from windlass_compose.image_names import canonical
 
 PUSHED_IMAGES = Resource("images.windlass.dev", "v1", "pushedimages")
 REGISTRY = "windlass.internal"
@@ -133,7 +133,7 @@ class Catalog:
 
     async def forget(self, name: str) -> None:
         """Take a name from its image, which is deleted unless it has another or is in use."""
-        with suppress(FileNotFoundError):
+        with suppress(OSError):
             _origin_file(name).unlink()
         references = {image.reference for image in self.named(name)}
         for image in self.images:

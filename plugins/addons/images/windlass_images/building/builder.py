@@ -15,6 +15,7 @@ from windlass_images.building.declarations import find_declaration, find_project
 from windlass_images.building.errors import BuildError, OtherPythonError
 from windlass_images.building.interpreter import Interpreter, find_interpreter
 from windlass_images.building.layers import Directory, Member
+from windlass_images.building.local_packages import LocalPackages
 from windlass_images.building.packages import PYPROJECT, Package
 from windlass_images.building.running.steps import Steps
 from windlass_images.building.scripts import imported_names
@@ -22,7 +23,7 @@ from windlass_images.building.settings import PLACES, Settings
 from windlass_images.building.sources import select_files
 from windlass_images.building.stack import WORKING_DIRECTORY, Stack, variables_of
 from windlass_images.building.startup import default_command
-from windlass_images.image import Image, Layer
+from windlass_images.image import Image
 from windlass_oci.content import parse_base_configuration
 
 if TYPE_CHECKING:
@@ -67,6 +68,10 @@ async def build_python(build: PythonBuild, machine: str, bases: Bases, scratch: 
     return await _Build(build, machine, bases, scratch).run()
 
 
+def _normal(path: Path) -> Path:
+    return Path(os.path.normpath(path))
+
+
 class _Build:
     def __init__(self, build: PythonBuild, machine: str, bases: Bases, scratch: Path) -> None:
         self._build, self._machine, self._bases, self._scratch = build, machine, bases, scratch
@@ -77,18 +82,24 @@ class _Build:
         self._declaration = find_declaration(self._project, self._settings, self._report)
         self._fingerprint = fingerprint(self._declaration)
         self._steps = Steps(self._containers, self._cache, scratch, self._report, build.no_cache, build.is_preview)
+        self._selected: dict[Path, dict[str, Member]] = {}
 
     async def run(self) -> Image:
-        base, dependencies = await self._base_and_dependencies()
-        code = await asyncio.to_thread(self._code, dependencies.facts["local_packages"], base.interpreter)
+        local, dependencies = await self._base_and_dependencies()
+        base = local.base
+        directories = [_normal(self._project.directory / path) for path in dependencies.facts["local_packages"]]
+        others = [await local.get(directory) for directory in directories]
+        project = await local.get(self._project.directory)
+        code = await asyncio.to_thread(self._code, project, others, base.interpreter)
         packages = dict.fromkeys([*self._settings.debian_packages, *dependencies.facts["debian_packages"]])
         stack = await self._steps.add_packages(base, list(packages))
-        named = zip(dependencies.blobs, dependencies.facts["diff_ids"], strict=True)
-        stack = stack.with_layers(**{name: Layer(blob, diff_id) for blob, (name, diff_id) in named})
+        stack = stack.with_layers(**dependencies.layers)
         if self._build.for_any_command:
             return (await self._steps.add_code(stack, code, self._settings, WORKING_DIRECTORY)).image(self._scratch)
         stack = await self._steps.add_code(stack, code, self._settings)
-        return stack.image(self._scratch, default_command(self._project, base.interpreter.shell, self._report))
+        shell = base.interpreter.shell
+        command = default_command(self._project, project, shell, self._report, procfile=self._settings.procfile)
+        return stack.image(self._scratch, command)
 
     def _containers(self) -> "Containers":
         from windlass_images.building.running.containers import Containers  # noqa: PLC0415 - few builds run a step
@@ -99,11 +110,11 @@ class _Build:
     def _load(self, key: object) -> Entry | None:
         return None if self._build.no_cache else self._cache.load(key)
 
-    async def _base_and_dependencies(self) -> tuple[Stack, Entry]:
-        """Return both. The default base image has another Python version if that has a wheel that is missing."""
+    async def _base_and_dependencies(self) -> tuple[LocalPackages, Entry]:
+        """Choose the base image. The default one has another Python version if that has a wheel that is missing."""
         if self._build.base:
             base = await self._base(self._build.base)
-            return base, await self._dependencies(base, ())
+            return await self._dependencies(base, ())
         from windlass_images.building.versions import python_versions  # noqa: PLC0415 - `packaging` is slow to import
 
         untried = sorted(python_versions(self._declaration), key=lambda version: version != self._build.python)
@@ -117,7 +128,7 @@ class _Build:
             untried.remove(version)
             base = await self._base(f"python:{version}-slim")
             try:
-                return base, await self._dependencies(base, untried)
+                return await self._dependencies(base, untried)
             except OtherPythonError as other:
                 self._report(f"{other}; to choose another, write it to .python-version")
                 version = other.version
@@ -143,22 +154,40 @@ class _Build:
             entry = self._cache.save(key, Entry(facts=asdict(interpreter)))
         return Stack(config, layers, Interpreter(**entry.facts))
 
-    async def _dependencies(self, base: Stack, other_versions: Sequence[str]) -> Entry:
+    async def _dependencies(self, base: Stack, other_versions: Sequence[str]) -> tuple[LocalPackages, Entry]:
+        local = LocalPackages(self._declaration, self._settings, base, self._steps, self._code_of)
+        declaration = await local.complete_declaration()
         packages = self._settings.debian_packages
-        key = ["dependencies", asdict(base.interpreter), packages, self._fingerprint]
+        key: list[object] = ["dependencies", asdict(base.interpreter), packages, self._fingerprint]
+        described = {declaration.project: frozenset[str](), **declaration.local}
+        key += [package.requirements(extras) for package, extras in described.items() if package.is_completed]
         if entry := self._load(key):
-            return entry
-        from windlass_images.building.installing.dependencies import install_dependencies  # noqa: PLC0415 - it is slow
+            return local, entry
+        from windlass_images.building.installing import dependencies  # noqa: PLC0415 - it is slow
 
-        entry = await install_dependencies(self._declaration, base, self._steps, packages, other_versions)
-        return self._cache.save(key, entry)
+        dependencies.announce(declaration, base.interpreter, self._report)
+        entry = await dependencies.install_dependencies(declaration, base, self._steps, packages, other_versions)
+        return local, self._cache.save(key, entry)
 
-    def _code(self, local_packages: Sequence[str], interpreter: Interpreter) -> dict[str, Member]:
-        """Return the files of the project, and those that install it and its local packages. Blocks."""
-        project, site_packages = self._project, interpreter.site_packages()
+    def _code_of(self, directory: Path) -> tuple[str, dict[str, Member]]:
+        """Return a local package's place in the image, and its files together with the project's. Blocks."""
+        project = self._project
         is_alone = self._build.script and project.pyproject.path.name != PYPROJECT  # its directory may be anything
-        only = imported_names(project.directory / project.script) if is_alone else ()
-        members = self._files(project.directory, WORKING_DIRECTORY, only)
+        if project.directory not in self._selected:
+            only = imported_names(project.directory / project.script) if is_alone else ()
+            self._selected[project.directory] = self._files(project.directory, WORKING_DIRECTORY, only)
+        is_inside = directory.is_relative_to(project.directory)
+        if is_inside:
+            location = posixpath.normpath(f"{WORKING_DIRECTORY}/{directory.relative_to(project.directory)}")
+        else:
+            location = posixpath.normpath(f"{WORKSPACE_DIRECTORY}/{directory.relative_to(project.workspace)}")
+        if directory not in self._selected:
+            self._selected[directory] = self._files(directory, location) if is_alone or not is_inside else {}
+        return location, self._selected[project.directory] | self._selected[directory]
+
+    def _code(self, project: Package, others: Sequence[Package], interpreter: Interpreter) -> dict[str, Member]:
+        """Return the files of the project, and those that install it and its local packages. Blocks."""
+        _, members = self._code_of(project.directory)
         for name, included in self._build.included.items():
             location = posixpath.normpath(f"{WORKING_DIRECTORY}/{name}")
             members |= self._files(included, location, ignores=False) if included.is_dir() else {location: included}
@@ -166,16 +195,13 @@ class _Build:
             self._build.on_code({name.removeprefix(f"{WORKING_DIRECTORY}/") for name in members} - {WORKING_DIRECTORY})
         if project.script and f"{WORKING_DIRECTORY}/{project.script}" not in members:
             raise BuildError(f"the script {project.directory / project.script} is excluded by an ignore file")
-        for path in local_packages:
-            directory, location = Path(os.path.normpath(project.directory / path)), f"{WORKING_DIRECTORY}/{path}"
-            if not directory.is_relative_to(project.directory):
-                location = posixpath.normpath(f"{WORKSPACE_DIRECTORY}/{directory.relative_to(project.workspace)}")
-                members |= self._files(directory, location)
-            elif only:
-                members |= self._files(directory, location)
+        site_packages = interpreter.site_packages()
+        for package in others:
+            location, files = self._code_of(package.directory)
+            members = files | members
             if not any(name.startswith(f"{location}/") for name in members):
-                raise BuildError(f"the dependency {directory} is excluded by an ignore file")
-            members |= Package(directory).installed_files(location, site_packages)
+                raise BuildError(f"the dependency {package.directory} is excluded by an ignore file")
+            members |= package.installed_files(location, site_packages)
         return members | project.installed_files(WORKING_DIRECTORY, site_packages)
 
     def _files(

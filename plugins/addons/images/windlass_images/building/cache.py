@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass.plugin.hostfs.files import write_atomically
-from windlass_images.image import Blob, blob_path, canonical_json, digest_of
+from windlass_images.image import Blob, Layer, blob_path, canonical_json, digest_of
 
 FORMAT = 1
 """Part of every key. Increase it when the same key would give other content."""
@@ -24,6 +24,12 @@ class Entry:
 
     blobs: Sequence[Blob] = ()
     facts: Mapping[str, Any] = field(default_factory=dict)
+
+    @property
+    def layers(self) -> dict[str, Layer]:
+        """The layers by name, for an entry whose fact `diff_ids` names each blob."""
+        named = zip(self.blobs, self.facts["diff_ids"], strict=True)
+        return {name: Layer(blob, diff_id) for blob, (name, diff_id) in named}
 
 
 def default_directory() -> Path:

@@ -42,6 +42,8 @@ class _Options:
     extras: tuple[str, ...]
     groups: tuple[str, ...]
     run_in: str | None
+    backend: bool | None
+    procfile: bool | None
 
     @property
     def name(self) -> str:
@@ -59,6 +61,8 @@ class _Options:
             "run-in": self.run_in,
         }
         values: dict[str, Any] = {key: value for key, value in given.items() if value}
+        switches = {"backend": self.backend, "procfile": self.procfile}
+        values |= {key: value for key, value in switches.items() if value is not None}
         return values | ({"collectstatic": False} if self.no_collectstatic else {})
 
 
@@ -118,6 +122,8 @@ def _connecting_on_demand(command: Callable[..., None]) -> Callable[..., None]:
 @click.option("--debian-package", "debian_packages", multiple=True, metavar="NAME", help="Add a package. Repeatable.")
 @click.option("--run", "commands", multiple=True, metavar="COMMAND", help="Run a command in the image. Repeatable.")
 @click.option("--no-collectstatic", is_flag=True, help="Do not collect a Django project's static files.")
+@click.option("--backend/--no-backend", default=None, help="Run the project's build backend.  [default: if needed]")
+@click.option("--procfile/--no-procfile", default=None, help="Take the command from a Procfile.  [default: if any]")
 @click.option("--run-in", type=click.Choice(PLACES), help="Where commands run.  [default: the first that works]")
 @namespace_option
 @_connecting_on_demand
@@ -125,8 +131,8 @@ def _connecting_on_demand(command: Callable[..., None]) -> Callable[..., None]:
 async def build(client: Client, connection: Connection, options: _Options) -> None:
     """Build an image of a Python project.
 
-    PATH is a directory with a pyproject.toml, a lock file or a requirements.txt, or it is a script. Needs no Docker.
-    Pushes the image to the cluster, and prints its reference by digest.
+    PATH is a directory with a pyproject.toml, a setup.py, a lock file or a requirements.txt, or it is a script.
+    Needs no Docker. Pushes the image to the cluster, and prints its reference by digest.
     """
     await _build(options, client, reference_for(options.name, options.namespace, connection))
 

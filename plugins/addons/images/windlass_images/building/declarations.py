@@ -2,17 +2,19 @@
 
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from pathlib import Path
 
 from windlass_images.building.errors import BuildError, Report
 from windlass_images.building.indexes import RESOLVER_VARIABLES, index_variables
-from windlass_images.building.packages import PYPROJECT, Document, Package
+from windlass_images.building.packages import PYPROJECT, Document, Package, normalized
+from windlass_images.building.requirements import INCLUDE, read_requirements, split_directories
 from windlass_images.building.scripts import find_script, inline_metadata, script_project
 from windlass_images.building.settings import Settings
+from windlass_images.building.setup_files import has_setup
 from windlass_images.building.sources import read_text
 from windlass_images.image import digest_of
 
@@ -21,7 +23,6 @@ POETRY_LOCK, PDM_LOCK, PIPENV_LOCK = EXPORTED = "poetry.lock", "pdm.lock", "Pipf
 PRECEDENCE = (UV_LOCK, PYLOCK, REQUIREMENTS, *EXPORTED, "requirements.lock")
 LOCKS = (UV_LOCK, "pylock*.toml", *EXPORTED, "requirements.lock", "pixi.lock", "conda-lock.yml")
 CHOOSE = "choose a file with --dependencies, or with `dependencies` in [tool.windlass.build]"
-INCLUDE = re.compile(r"^\s*(?:-[rc]|--requirement|--constraint)[=\s]*(\S+)", re.MULTILINE)
 LOCAL_PATH = re.compile(
     r"""^\s*(?:(?:-[ef]|--editable|--find-links)[=\s]*|\S+\s*@\s*)?(?:file:(?://)?)?([^\s#;\[]+)"""
     r"""|\b(?:path|registry|editable|directory|url|file)["']?\s*[=:]\s*["']([^"':]+)["']""",
@@ -45,12 +46,33 @@ class Format(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Declaration:
-    """The file that a project's dependencies are installed from, and the optional ones that are chosen."""
+    """The file that a project's dependencies are installed from, and the optional ones that are chosen.
+
+    `local` has the local packages that are needed, with their extras, once their backends have described them.
+    """
 
     project: Package
     path: Path
     extras: Sequence[str] = ()
     groups: Sequence[str] = ()
+    local: Mapping[Package, frozenset[str]] = field(default_factory=dict)
+
+    def requirements(self) -> str:
+        """Return the text of a requirements file, or '' for another format."""
+        return read_requirements(self.path, self.project.directory) if self.format is Format.REQUIREMENTS else ""
+
+    def requested_packages(self) -> dict[Path, frozenset[str]]:
+        """Return the directories that pip would be asked to install, with their extras. A lock file gives none."""
+        if self.format is Format.UNLOCKED:
+            return {self.project.directory: frozenset(map(normalized, self.extras))}
+        _, directories = split_directories(self.requirements(), self.project.directory)
+        return {path.resolve(): extras for path, extras in directories.items()}
+
+    def lists_project(self) -> bool:
+        """Return whether the project itself is among the packages to install."""
+        if self.format in (Format.UNLOCKED, Format.REQUIREMENTS):
+            return self.project.directory in self.requested_packages()
+        return any(path in (".", "./") for _, path in LOCAL_PATH.findall(read_text(self.path)))
 
     def selection(self, extra_option: str = "--extra", group_option: str = "--group") -> list[str]:
         """Return a tool's options for the extras and the groups."""
@@ -93,22 +115,34 @@ def find_declaration(project: Package, settings: Settings, report: Report) -> De
     path = directory / chosen if chosen else next((path for path in (*candidates, own) if path.is_file()), None)
     if path in (None, own) and locks and not chosen:
         raise BuildError(f"{locks[0]} is not read by default; {CHOOSE}")
+    has_backend = own.name == PYPROJECT and settings.backend is not False and _has_backend(project)
+    if path is None and has_backend:
+        path = own
     if path is None:
         raise BuildError(
-            f"{directory} has neither {PYPROJECT} nor {REQUIREMENTS}, nor a script with inline metadata; {CHOOSE}, "
+            f"{directory} has neither {PYPROJECT} nor {REQUIREMENTS}, nor a setup.py or a script with inline metadata; {CHOOSE}, "
             "or write a Dockerfile"
         )
     for lock in () if chosen else (lock for lock in locks if lock != path):
         report(f"warning: {lock} is not read; the dependencies come from {path.name}. To change that, {CHOOSE}")
-    for file in dict.fromkeys((path, own, directory / "Pipfile")):
-        if PASSWORD.search(read_text(file)):
-            report(f"warning: {file} has a password in a URL, and becomes part of the image; use a variable instead")
-    if path == own:
+    _report_passwords((path, own, directory / "Pipfile"), report)
+    if path == own and not has_backend:
         _check_static(project.pyproject)
     declaration = Declaration(project, path, settings.extras, settings.groups)
     if declaration.selection() and path.name not in (UV_LOCK, POETRY_LOCK, PDM_LOCK, PYPROJECT):
         raise BuildError(f"`extras` and `groups` do not apply to {path}; add the packages to it, or {CHOOSE}")
     return declaration
+
+
+def _report_passwords(files: Sequence[Path], report: Report) -> None:
+    for file in dict.fromkeys(files):
+        if PASSWORD.search(read_text(file)):
+            report(f"warning: {file} has a password in a URL, and becomes part of the image; use a variable instead")
+
+
+def _has_backend(project: Package) -> bool:
+    is_declared = project.name and any(map(project.pyproject.find, ("project", "build-system")))
+    return not project.is_virtual and bool(is_declared or has_setup(project.directory))
 
 
 def _check_static(pyproject: Document) -> None:

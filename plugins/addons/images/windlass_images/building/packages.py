@@ -1,14 +1,14 @@
 """The packages whose source is in the project: what their pyproject.toml declares, and how they are installed.
 
-They are installed in place, as with `pip install -e`, but without a build backend. That keeps a change of code out of the
-dependency layer, and takes no time.
+They are installed in place, as with `pip install -e`. That keeps a change of code out of the dependency layer, and takes
+no time. `backends` completes a package for which pyproject.toml is not enough.
 """
 
 import glob
 import posixpath
 import re
 import tomllib
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -23,7 +23,6 @@ T = TypeVar("T")
 PYPROJECT = "pyproject.toml"
 MAIN_MODULES = ("main.py", "app.py")
 SHEBANG = f"#!{ENVIRONMENT}/bin/python\n"
-COMPILING_BACKENDS = ("maturin", "mesonpy", "scikit_build_core")
 NAME = re.compile(r"\w[\w.+-]*")
 ENTRY_POINT = re.compile(r"\s*(?P<module>[\w.]+)\s*:\s*(?P<function>(?P<first>\w+)[\w.]*)\s*(\[.*\]\s*)?")
 
@@ -70,6 +69,32 @@ def normalized(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
+def requirement_name(text: str) -> str:
+    """Return the normalized name in a requirement."""
+    return normalized(re.split(r"[^\w.-]", text.strip())[0])
+
+
+def extras_in(text: str) -> frozenset[str]:
+    """Return the normalized extras in a requirement, or in only its brackets."""
+    found = re.match(r"[\w.\s-]*\[(.*?)]", text)
+    return frozenset(map(normalized, re.findall(r"[\w.-]+", found[1] if found else "")))
+
+
+def _located(source: Any, directory: Path) -> Any:
+    """Return an entry of `tool.uv.sources` with absolute paths."""
+    if isinstance(source, list):
+        return [_located(one, directory) for one in source]
+    if isinstance(source, dict) and "path" in source:
+        return source | {"path": str((directory / str(source["path"])).resolve())}
+    return source
+
+
+def _listed(root: Document, key: str) -> list[Path]:
+    patterns = root.get(f"tool.uv.workspace.{key}", list[Any]())
+    found = (glob.glob(str(pattern), root_dir=root.path.parent, recursive=True) for pattern in patterns)  # noqa: PTH207
+    return [(root.path.parent / name).resolve() for names in found for name in names]
+
+
 class Package:
     """A directory of the project, with or without a pyproject.toml. `script` is the name of a file that the image runs."""
 
@@ -80,9 +105,74 @@ class Package:
         self.name = self._field("name", "")
         if self.name and not NAME.fullmatch(self.name):
             raise BuildError(f"{self.pyproject.path}: {self.name!r} is not a valid project name")
-        backend = self.pyproject.get("build-system.build-backend", "")
-        if backend.startswith(COMPILING_BACKENDS):
-            raise BuildError(f"{self.pyproject.path}: the backend {backend} compiles code, which needs a Dockerfile")
+        self.is_completed = False
+        self.built_roots: Sequence[str] = ()
+        self.built_files: Mapping[str, Generated] = {}
+
+    def completed(
+        self,
+        fields: Mapping[str, Any],
+        *,
+        roots: Sequence[str],
+        sources: Mapping[str, Any] | None = None,
+        files: Mapping[str, Generated] | None = None,
+    ) -> "Package":
+        """Return the package with more `fields` of `project`, import `roots`, uv's `sources`, and `files` of the image."""
+        project = self.pyproject.get("project", dict[str, Any]()) | {
+            key: value for key, value in fields.items() if value
+        }
+        uv = self.pyproject.get("tool.uv", dict[str, Any]()) | {"sources": {**(sources or {}), **self.sources}}
+        tool = self.pyproject.get("tool", dict[str, Any]()) | {"uv": uv}
+        content = {**self.pyproject.content, "project": project, "tool": tool}
+        package = Package(self.directory, Document(self.pyproject.path, content), self.script)
+        package.is_completed = True
+        package.built_roots = roots
+        package.built_files = files or {}
+        return package
+
+    @property
+    def is_virtual(self) -> bool:
+        """Whether the project states that it is not to be built."""
+        return any(self.pyproject.find(key) is False for key in ("tool.uv.package", "tool.poetry.package-mode"))
+
+    @property
+    def extras(self) -> dict[str, Any]:
+        """The requirements of each extra, by its normalized name."""
+        declared = self.pyproject.get("project.optional-dependencies", dict[str, Any]())
+        return {normalized(name): texts for name, texts in declared.items() if isinstance(texts, list)}
+
+    def requirements(self, extras: Collection[str]) -> list[str]:
+        """Return what the package needs with some extras."""
+        optional = [text for name in sorted(extras) for text in self.extras.get(name, ())]
+        return [str(text) for text in (*self.pyproject.get("project.dependencies", list[Any]()), *optional)]
+
+    @property
+    def uv_documents(self) -> list[Document]:
+        """The files whose `tool.uv` applies: that of the workspace around the package, and then its own."""
+        if self.workspace == self.directory or self.pyproject.path.name != PYPROJECT:
+            return [self.pyproject]
+        return [Document.read(self.workspace / PYPROJECT), self.pyproject]
+
+    @cached_property
+    def sources(self) -> dict[str, Any]:
+        """`tool.uv.sources`, with normalized names and absolute paths."""
+        return {
+            normalized(name): _located(source, document.path.parent)
+            for document in self.uv_documents
+            for name, source in document.get("tool.uv.sources", dict[str, Any]()).items()
+        }
+
+    def local_source(self, name: str) -> Path | None:
+        """Return the directory of a dependency, or None if it is not a local one. An extra may name its own package."""
+        if name == normalized(self.name):
+            return self.directory
+        source = self.sources.get(name)
+        if not isinstance(source, dict):
+            return None
+        if source.get("workspace"):
+            members = [self.workspace, *_listed(self.uv_documents[0], "members")]
+            return next((path for path in members if normalized(Package(path).name) == name), None)
+        return Path(source["path"]) if "path" in source and Path(source["path"]).is_dir() else None
 
     @cached_property
     def workspace(self) -> Path:
@@ -90,14 +180,9 @@ class Package:
         for parent in self.directory.parents if (self.directory / PYPROJECT).is_file() else ():
             if "workspace" in read_text(parent / PYPROJECT):  # another project's file need not be valid
                 root = Document.read(parent / PYPROJECT)
-                if self._is_listed(root, "members") and not self._is_listed(root, "exclude"):
+                if self.directory in _listed(root, "members") and self.directory not in _listed(root, "exclude"):
                     return parent
         return self.directory
-
-    def _is_listed(self, root: Document, key: str) -> bool:
-        patterns = root.get(f"tool.uv.workspace.{key}", list[Any]())
-        found = (glob.glob(str(pattern), root_dir=root.path.parent, recursive=True) for pattern in patterns)  # noqa: PTH207
-        return any((root.path.parent / name).resolve() == self.directory for names in found for name in names)
 
     def _field(self, key: str, default: T) -> T:
         return self.pyproject.get(f"project.{key}", default) or self.pyproject.get(f"tool.poetry.{key}", default)
@@ -112,16 +197,21 @@ class Package:
         stem = normalized(self.name).replace("-", "_")
         roots = dict.fromkeys(posixpath.normpath(posixpath.join(location, root)) for root in self._import_roots())
         texts = {f"_{stem or 'project'}.pth": "".join(f"{root}\n" for root in roots)}
-        if self.name:
+        if self.name and not self.built_files:
             texts |= self._metadata(stem)
         files = {f"{site_packages}/{name}": Generated(text.encode()) for name, text in texts.items()}
         for name, entry_point in self.scripts.items():
-            files[f"{ENVIRONMENT}/bin/{name}"] = Generated(self._script(name, entry_point), is_executable=True)
-        return files
+            files |= self.script_file(name, entry_point)
+        return {**files, **self.built_files}
+
+    def script_file(self, name: str, entry_point: object) -> dict[str, Generated]:
+        """Return the program for an entry point, by its path in the image. Raises BuildError."""
+        return {f"{ENVIRONMENT}/bin/{name}": Generated(self._script(name, entry_point), is_executable=True)}
 
     def _import_roots(self) -> Iterator[str]:
         """Yield the directories that the build backends would take packages from."""
         declared = [
+            *self.built_roots,
             self.pyproject.get("tool.setuptools.package-dir", dict[str, Any]()).get(""),
             *self.pyproject.get("tool.setuptools.packages.find.where", list[Any]()),
             self.pyproject.find("tool.uv.build-backend.module-root"),

@@ -21,6 +21,8 @@ KEYS = {
     "commands": (lambda value: _is_list(value, r"[^\0]+"), "a list of shell commands"),
     "debian-packages": (lambda value: _is_list(value, DEBIAN_PACKAGE), "a list of package names"),
     "collectstatic": (lambda value: isinstance(value, bool), "true or false"),
+    "backend": (lambda value: isinstance(value, bool), "true or false"),
+    "procfile": (lambda value: isinstance(value, bool), "true or false"),
     "dependencies": (lambda value: _is_list([value], r"[^\0]+"), "the path of a file"),
     "extras": (lambda value: _is_list(value, r"\w[\w.-]*"), "a list of names"),
     "groups": (lambda value: _is_list(value, r"\w[\w.-]*"), "a list of names"),
@@ -40,6 +42,8 @@ class Settings:
     extras: Sequence[str] = ()
     groups: Sequence[str] = ()
     run_in: str = ""
+    backend: bool | None = None
+    procfile: bool | None = None
 
     @classmethod
     def read(cls, pyproject: Document, overrides: Mapping[str, Any]) -> Self:

@@ -11,22 +11,37 @@ COMPOUND = re.compile(r"[;&|(]|^(\w+=|exec\s)")
 RUNNER = re.compile(r"\b(uv|poetry|pdm|pipenv) run( --(frozen|locked|no-sync|no-dev))* (?!-)")
 """The image lacks these tools, and its environment is always active."""
 DEFAULT_PORT = 8000
+WITHOUT_PROCFILE = "use --no-procfile, or `procfile = false` in [tool.windlass.build]"
 
 
-def default_command(project: Package, shell: str, report: Report) -> list[str]:
-    """Return the chosen script, the Procfile's process, the project's console script, its main module, or nothing."""
+def default_command(
+    project: Package, built: Package, shell: str, report: Report, *, procfile: bool | None
+) -> list[str]:
+    """Return the chosen script, the Procfile's process, the project's console script, its main module, or nothing.
+
+    A console script that only the `built` project has comes last, since earlier releases ran the main module.
+    """
     if project.script:
         return ["python", project.script]
-    if line := _procfile_line(project, report):
+    modules = (["python", name] for name in MAIN_MODULES if (project.directory / name).is_file())
+    own = _console_script(project) or next(modules, [])
+    line = "" if procfile is False else _procfile_line(project, report)
+    if line:
         line = RUNNER.sub("", line)
+        if own and procfile is None and line.split() != own:
+            report(f"the command comes from the Procfile; to run `{' '.join(own)}` instead, {WITHOUT_PROCFILE}")
         # Only a shell that is replaced passes SIGTERM on. bash does that by itself for the last of several commands.
         line = line if COMPOUND.search(line) else f"exec {line}"
         # An image's own PORT would also reach commands that replace this one.
         return [shell, "-c", f'export PORT="${{PORT:-{DEFAULT_PORT}}}"; {line}']
+    return own or _console_script(built)
+
+
+def _console_script(project: Package) -> list[str]:
     for name in project.scripts:
         if len(project.scripts) == 1 or normalized(name) == normalized(project.name):
             return [name]
-    return next((["python", name] for name in MAIN_MODULES if (project.directory / name).is_file()), [])
+    return []
 
 
 def _procfile_line(project: Package, report: Report) -> str:

@@ -7,8 +7,8 @@ from tests.integration.plugins.cli.test_apply_command import cluster  # noqa: F4
 from tests.integration.plugins.cli.test_pruning import invoke, write
 from tests.support.python_images import python_base
 from tests.support.saved_images import docker_archive
+from windlass_compose.image_names import canonical
 from windlass_compose.naming.catalog import tag_for
-from windlass_compose.naming.names import canonical
 
 WEB = "web: {scale: 0, image: 'app:${TAG:-1}', build: {context: ., x-windlass: {base: ../base.tar}}}"
 WORKER = "worker: {scale: 0, image: 'docker.io/library/app:1'}"

@@ -9,14 +9,27 @@ from shlex import quote
 
 from windlass_images.building.cache import Entry
 from windlass_images.building.declarations import Declaration, Format
-from windlass_images.building.errors import BuildError, OtherPythonError
+from windlass_images.building.errors import BuildError, OtherPythonError, Report
 from windlass_images.building.installing.compiling import LIBRARIES, compile_wheel, unpack_wheel
 from windlass_images.building.installing.environment import write_environment
 from windlass_images.building.installing.installer import Installer, UnbuiltError
+from windlass_images.building.interpreter import Interpreter
 from windlass_images.building.packages import Package
 from windlass_images.building.running.steps import Steps
 from windlass_images.building.stack import Stack
 from windlass_images.building.versions import DEFAULT_FIRST, MAX_CHOICES
+
+
+def announce(declaration: Declaration, interpreter: Interpreter, report: Report) -> None:
+    """Report that a project's dependencies are about to be installed."""
+    project = declaration.project
+    has_file = declaration.path.is_file()
+    source = declaration.path if has_file else f"the dependencies of {project.directory}"
+    report(f"installing {source} for Python {interpreter.version} on {interpreter.machine}")
+    if declaration.format is Format.UNLOCKED and project.pyproject.find("project.dependencies"):
+        command = "uv lock" if project.pyproject.path.suffix == ".toml" else f"uv lock --script {quote(project.script)}"
+        advice = f"create one with `{command}`" if has_file else "pin them in a requirements.txt that also has `-e .`"
+        report(f"warning: without a lock file, another build may get newer versions; {advice}")
 
 
 async def install_dependencies(
@@ -27,22 +40,23 @@ async def install_dependencies(
     Raises OtherPythonError if one of `other_versions` has a wheel that would have to be compiled, and BuildError.
     """
     project, interpreter = declaration.project, base.interpreter
-    steps.report(f"installing {declaration.path} for Python {interpreter.version} on {interpreter.machine}")
-    if declaration.format is Format.UNLOCKED and project.pyproject.find("project.dependencies"):
-        command = "uv lock" if project.pyproject.path.suffix == ".toml" else f"uv lock --script {quote(project.script)}"
-        steps.report(f"warning: without a lock file, another build may get newer versions; create one with `{command}`")
+    known = {package.directory: package for package in declaration.local}
     with tempfile.TemporaryDirectory(prefix=".", dir=steps.cache.directory) as scratch:
         installer = Installer(declaration, interpreter, Path(scratch), steps.report)
         while True:
             try:
                 local = [
-                    Package(path) for path in await asyncio.to_thread(installer.install) if path != project.directory
+                    known.get(path) or Package(path)
+                    for path in await asyncio.to_thread(installer.install)
+                    if path != project.directory
                 ]
                 break
             except UnbuiltError as unbuilt:
                 if version := await asyncio.to_thread(_version_with_wheel, installer, unbuilt, other_versions):
                     raise OtherPythonError(unbuilt.requirement, version) from None
                 installer.compiled[unbuilt.name] = await _compile(installer, unbuilt, base, steps, debian_packages)
+        for line in await asyncio.to_thread(installer.older_wheels):
+            steps.report(line)
         layers = await asyncio.to_thread(write_environment, installer, local, steps.cache)
     facts = {
         "diff_ids": [[name, layer.diff_id] for name, layer in layers.items()],

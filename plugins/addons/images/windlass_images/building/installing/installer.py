@@ -13,14 +13,15 @@ from typing import Any
 
 import tomli_w
 
+from windlass_images.building import requirements
 from windlass_images.building.declarations import PYLOCK, UV_LOCK, Declaration, Format
 from windlass_images.building.errors import BuildError, Report
 from windlass_images.building.indexes import AS_PIP, index_variables
-from windlass_images.building.installing import requirements
 from windlass_images.building.installing.exporting import export_lock
+from windlass_images.building.installing.stubs import write_stubs
 from windlass_images.building.installing.uv import Uv, UvError, target_options, uv_platform
 from windlass_images.building.interpreter import Interpreter
-from windlass_images.building.packages import Document, Package, normalized
+from windlass_images.building.packages import PYPROJECT, Document, normalized
 from windlass_images.building.sources import read_text
 from windlass_images.building.versions import check_version
 from windlass_images.image import digest_of
@@ -66,6 +67,7 @@ class Installer:
         self._scratch = scratch
         self._only_wheels: set[str] = set()
         self._locked: dict[str, dict[str, Any]] = {}
+        self._stubs: dict[Path, Path] = {}
         settings = (declaration.path, self._project.pyproject.path, self._project.directory / "uv.toml")
         self._uv = Uv(self._project.directory, index_variables(map(read_text, settings)), report)
 
@@ -100,7 +102,8 @@ class Installer:
                 package.read_text("WHEEL") or ""
             ):  # in spite of `NO_COMPILER`
                 raise UnbuiltError(f"{name}=={package.version}", "it has built a wheel for this machine")
-        return [self._local(directory) for directory in directories]
+        originals = {stub: directory for directory, stub in self._stubs.items()}
+        return [self._local(originals.get(directory.resolve(), directory)) for directory in directories]
 
     def installed(self) -> dict[str, Distribution]:
         """Return the installed packages by normalized name."""
@@ -111,6 +114,24 @@ class Installer:
         """Return whether an index has a wheel of a pinned package for a version of Python."""
         interpreter = replace(self.interpreter, minor=minor, patch=None)
         return "==" in requirement and "wheels" in self._look_up(requirement, interpreter, "--only-binary=:all:")
+
+    def older_wheels(self) -> list[str]:
+        """Return a line for each package that was built from source, although the requirements allow one of its wheels."""
+        if self.declaration.format not in (Format.UNLOCKED, Format.REQUIREMENTS):
+            return []
+        built = {name: one.version for name, one in self.installed().items() if one.read_text("uv_build.json")}
+        text, _ = requirements.split_directories(self._text, self._project.directory)
+        text = "\n".join([text, *requirements.declared_requirements(self.declaration.local)])
+        options = (*target_options(self.interpreter), "--only-binary=:all:", f"--format={PYLOCK}", "-")
+        try:
+            output = self._uv.run("pip compile", *options, text=text) if built else ""
+        except UvError:  # so UV_NO_BUILD would not work
+            return []
+        return [
+            f"{one['name']} {built[one['name']]} was built from source; UV_NO_BUILD=1 takes the wheel of {one['version']} instead"
+            for one in tomllib.loads(output).get("packages", ())
+            if one["name"] in built and "wheels" in one
+        ]
 
     def source_of(self, unbuilt: UnbuiltError) -> Mapping[str, Any]:
         """Return a package's source archive, described as in pylock.toml."""
@@ -134,12 +155,9 @@ class Installer:
     @cached_property
     def _text(self) -> str:
         """The requirements, or '' for a declaration that becomes a pylock.toml."""
-        path = self.declaration.path
         if self.declaration.format is Format.EXPORTED:
             return export_lock(self.declaration, self._uv, self._scratch)
-        if self.declaration.format is Format.REQUIREMENTS:
-            return requirements.with_includes_from(read_text(path), path.parent, self._project.directory)
-        return ""
+        return self.declaration.requirements()
 
     @property
     def _strategy(self) -> dict[str, str]:
@@ -157,6 +175,13 @@ class Installer:
             chosen = [f"--script={self._project.script}"] if is_script else ["--no-default-groups", "--no-emit-project"]
             # `--locked` would need a local Python of the project's version. The result is checked against pyproject.toml.
             self._uv.run("export", "--frozen", *chosen, *selection, *output)
+        elif any(package.is_completed for package in self.declaration.local):
+            self._stubs = write_stubs(self.declaration.local, self._scratch)
+            stub = self._stubs[self._project.directory] / PYPROJECT
+            groups = [f"--group={stub}:{name}" for name in self.declaration.groups]
+            self._pip(
+                self._uv, "compile", *replace(self.declaration, groups=()).selection(), *groups, *output, str(stub)
+            )
         elif self._project.pyproject.find("project.dependencies") or selection:
             self._pip(self._uv, "compile", *selection, *output, str(self.declaration.path))
         else:
@@ -198,7 +223,11 @@ class Installer:
 
     def _install_requirements(self) -> list[Path]:
         text, directories = requirements.split_directories(self._text, self._project.directory)
-        extras = {self._project.directory: ""} | {self._local(path): names for path, names in directories.items()}
+        local = [
+            self._project.directory,
+            *map(self._local, directories),
+            *(one.directory for one in self.declaration.local),
+        ]
         arguments = ["--requirements", "-"]
         for name in self.compiled:
             text = requirements.with_hash(text, name, self._digest(name))
@@ -209,10 +238,9 @@ class Installer:
         elif requirements.HASH.search(text):
             arguments.append("--require-hashes")
         else:
-            packages = {Package(directory): names for directory, names in extras.items()}
-            text = "\n".join([text, *requirements.declared_requirements(packages)])
+            text = "\n".join([text, *requirements.declared_requirements(self.declaration.local)])
         self._install(*arguments, text=text)
-        return list(extras)
+        return list(dict.fromkeys(local))
 
     def _local(self, directory: Path) -> Path:
         resolved = directory.resolve()

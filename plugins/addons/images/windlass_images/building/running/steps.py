@@ -56,13 +56,14 @@ class Steps:
         key = ["step", step.commands, stack.diff_ids]
         if not self.no_cache and (entry := self.cache.load(key)):
             return Layer(entry.blobs[0], entry.facts["diff_id"])
-        outcome = await self._run(step, lambda _: stack)
+        outcome = await self.run(step, lambda _: stack)
         if outcome.layer is None:
             raise BuildError(f"{step.title} failed with status {outcome.status}: {outcome.last_line}")
         self.cache.save(key, Entry([outcome.layer.blob], {"diff_id": outcome.layer.diff_id}))
         return outcome.layer
 
-    async def _run(self, step: Step, stack_for: Callable[[int], Stack]) -> Outcome:
+    async def run(self, step: Step, stack_for: Callable[[int], Stack]) -> Outcome:
+        """Run a step without the cache. `stack_for` returns the image whose code belongs to a user."""
         return await self.containers().run(step, stack_for, self.scratch, self.cache.directory)
 
     async def add_packages(self, base: Stack, names: Sequence[str]) -> Stack:
@@ -136,7 +137,7 @@ class Steps:
     async def _run_on_code(self, step: Step, project: "_Code") -> tuple[Outcome, dict[str, str]]:
         """Return the outcome, and the digests of the files that it depends on."""
         digests = await asyncio.to_thread(project.digests, [NAMES, *project.members])  # before an edit can come between
-        outcome = await self._run(step, project.stack)
+        outcome = await self.run(step, project.stack)
         if outcome.opened is None:
             return outcome, digests
         # A tool lists a directory and skips the files whose output is newer. Python lists its packages for any import.
@@ -163,11 +164,14 @@ class _Code:
 
     def key(self, step: Step, members: Mapping[str, Member]) -> object:
         """Return the key of a step that sees the layers so far, and depends on the names of some members."""
-        return [step.commands, self._lower.with_layers(**self._results).diff_ids, _names(members)]
+        return [step.commands, self._lower.with_layers(**self._results).diff_ids, names_digest(members)]
 
     def digests(self, paths: Iterable[str]) -> dict[str, str]:
         """Return a value for each path that changes with its member. Blocks."""
-        return {path: _names(self.members) if path == NAMES else _digest(self.members.get(path)) for path in paths}
+        return {
+            path: names_digest(self.members) if path == NAMES else member_digest(self.members.get(path))
+            for path in paths
+        }
 
     def entry(self, layer: Layer, changed: Sequence[str], inputs: Mapping[str, str]) -> Entry:
         """Return the cache's record of a result. It overrides the code if it has changed a member or a parent of one."""
@@ -187,13 +191,14 @@ class _Code:
         return self._lower.with_layers(**layers)
 
 
-def _names(members: Mapping[str, Member]) -> str:
+def names_digest(members: Mapping[str, Member]) -> str:
     """Return a digest of what a command can see without opening a file: the paths, and where links lead."""
     targets = {path: member.target if isinstance(member, Link) else "" for path, member in members.items()}
     return digest_of(canonical_json(targets))
 
 
-def _digest(member: Member | None) -> str:
+def member_digest(member: Member | None) -> str:
+    """Return a value that changes with a member. Blocks."""
     if not isinstance(member, Path):
         return digest_of(repr(member).encode())
     with member.open("rb") as file:

@@ -191,6 +191,22 @@ async def test_a_procfile_gives_the_command(build, reported, procfile, variables
     assert any("does not run `release`" in line for line in reported) == ("release" in procfile)
 
 
+@pytest.mark.parametrize(
+    ("files", "settings", "program", "count"),
+    [
+        ({"main.py": ""}, {}, "/bin/sh", 1),
+        ({"main.py": ""}, {"procfile": True}, "/bin/sh", 0),
+        ({"main.py": ""}, {"procfile": False}, "python", 0),
+        ({"main.py": "", "Procfile": "web: python main.py"}, {}, "/bin/sh", 0),
+        ({}, {}, "/bin/sh", 0),
+    ],
+)
+async def test_a_procfile_that_replaces_a_command_names_the_option(build, reported, files, settings, program, count):
+    image = await build({"requirements.txt": "", "Procfile": "web: serve"} | files, settings=settings)
+    assert image.config["config"]["Cmd"][0] == program
+    assert sum("--no-procfile" in line for line in reported) == count
+
+
 async def test_a_procfiles_command_receives_the_containers_signals(build):
     image = await build({"requirements.txt": "", "Procfile": "web: /bin/sh -c 'echo $$'"})
     with subprocess.Popen(image.config["config"]["Cmd"], stdout=subprocess.PIPE) as process:
@@ -234,7 +250,7 @@ async def test_a_directory_with_one_script_is_built_from_its_lock(build, project
         ({"pyproject.toml": '[project.scripts]\n"../x" = "a:b"'}, "must have the form"),
         ({"pyproject.toml": '[project]\nrequires-python = ">=3.13"'}, "but the base image has 3.12.4"),
         ({"pyproject.toml": '[project]\ndynamic = ["dependencies"]'}, "does not list the dependencies"),
-        ({"pyproject.toml": '[build-system]\nbuild-backend = "maturin"'}, "needs a Dockerfile"),
+        ({"pyproject.toml": '[build-system]\nbuild-backend = "maturin"'}, "needs its build backend"),
         ({"requirements.txt": "-e ../wheels"}, "is outside the project"),
         ({"pyproject.toml": "[tool.windlass.build]\nrun = []"}, "build.run is not a setting"),
         ({"pyproject.toml": "[tool.windlass.build]\ncommands = 'make'"}, "commands must be a list of shell commands"),

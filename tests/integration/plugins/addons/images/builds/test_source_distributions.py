@@ -75,6 +75,14 @@ async def test_a_pure_package_is_built_here_with_the_same_digest_each_time(
     assert (await build(**options)).digest == first.digest
 
 
+@pytest.mark.parametrize(("requirement", "count"), [("plain", 1), ("plain>1", 0), ("plain<2", 0)])
+async def test_an_older_wheel_is_named_if_the_requirements_allow_it(build, wheels, reported, requirement, count):
+    write_sdist(wheels, "plain", "2")
+    await build({"requirements.txt": requirement})
+    lines = [line for line in reported if "UV_NO_BUILD" in line]
+    assert lines == ["plain 2 was built from source; UV_NO_BUILD=1 takes the wheel of 1 instead"] * count
+
+
 async def test_no_build_code_runs_if_the_user_forbids_it(build, wheels, monkeypatch):
     mark = wheels / "has-run"
     write_sdist(wheels, "plain", "2", build=f"open({str(mark)!r}, 'w')")

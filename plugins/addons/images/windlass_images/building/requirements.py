@@ -2,34 +2,50 @@
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
-from windlass_images.building.declarations import INCLUDE
-from windlass_images.building.packages import Package, normalized
+from windlass_images.building.packages import Package, extras_in, normalized, requirement_name
+from windlass_images.building.sources import read_text
 
 DIRECTORY_LINE = re.compile(
     r"\s*(?:(?:-e|--editable)[=\s]*)?(?:[\w.-]+(?P<own_extras>\[.*\])?\s*@\s*)?(?:file:(?://)?)?"
     r"(?P<path>[./][^\s\[#;]*|[\w-]+/[^\s\[#;]*)(?P<extras>\[.*?\])?\s*([#;].*)?"
 )
+INCLUDE = re.compile(r"^\s*(?:-[rc]|--requirement|--constraint)[=\s]*(\S+)", re.MULTILINE)
+REQUIREMENTS_LINE = re.compile(r"^[ \t]*(?:-r|--requirement)[= \t]*(\S+).*", re.MULTILINE)
+BARE_EDITABLE = re.compile(r"^\s*(?:-e|--editable)[=\s]+(?=[\w-]+(?:\[.*\])?\s*(?:#.*)?$)")
 INDEX_LINE = re.compile(r"^\s*(?:-[if]|--(?:extra-)?index-url|--find-links|--no-index)\b.*", re.MULTILINE)
 HASH = re.compile(r"^[^#\n]*--hash\b", re.MULTILINE)
 
 
-def split_directories(text: str, directory: Path) -> tuple[str, dict[Path, str]]:
+def split_directories(text: str, directory: Path) -> tuple[str, dict[Path, frozenset[str]]]:
     """Return the text without the lines that name a directory, and those directories with their extras."""
     lines = []
-    directories = {}
+    directories: dict[Path, frozenset[str]] = {}
     for line in text.splitlines():
-        found = DIRECTORY_LINE.fullmatch(line)
+        found = DIRECTORY_LINE.fullmatch(BARE_EDITABLE.sub("-e ./", line))
         if found and (path := directory / unquote(found["path"])).is_dir():
-            directories[path] = found["extras"] or found["own_extras"] or ""
+            directories[path] = directories.get(path, frozenset()) | extras_in(
+                found["extras"] or found["own_extras"] or ""
+            )
             lines.append("")  # uv's errors have line numbers
         else:
             lines.append(line)
     return "\n".join(lines), directories
+
+
+def read_requirements(path: Path, directory: Path, outer: Collection[Path] = ()) -> str:
+    """Return a file's text for uv in `directory`. An included file that names a local package becomes part of it."""
+
+    def included(line: re.Match[str]) -> str:
+        other = (directory / line[1]).resolve()
+        text = "" if other in outer else read_requirements(other, directory, [*outer, other])
+        return text if split_directories(text, directory)[1] else line[0]
+
+    return REQUIREMENTS_LINE.sub(included, with_includes_from(read_text(path), path.parent, directory))
 
 
 def with_includes_from(text: str, own_directory: Path, directory: Path) -> str:
@@ -49,8 +65,8 @@ def with_hash(text: str, name: str, digest: str) -> str:
     return pinned.sub(lambda found: f"{found[0]}--hash={digest} ", text)
 
 
-def declared_requirements(extras_by_package: Mapping[Package, str]) -> list[str]:
-    """Return what local packages, with extras such as `[postgres,redis]`, need from an index."""
+def declared_requirements(extras_by_package: Mapping[Package, Collection[str]]) -> list[str]:
+    """Return what local packages, with their extras, need from an index."""
     requirements: list[str] = []
     # An index may have a stranger's package of the same name.
     from_elsewhere: set[str] = set()
@@ -58,7 +74,5 @@ def declared_requirements(extras_by_package: Mapping[Package, str]) -> list[str]
         from_elsewhere.update(
             map(normalized, [package.name, *package.pyproject.get("tool.uv.sources", dict[str, Any]())])
         )
-        requirements += map(str, package.pyproject.get("project.dependencies", list[Any]()))
-        for extra in re.findall(r"[\w-]+", extras):
-            requirements += map(str, package.pyproject.get(f"project.optional-dependencies.{extra}", list[Any]()))
-    return [text for text in requirements if normalized(re.split(r"[^\w.-]", text.strip())[0]) not in from_elsewhere]
+        requirements += package.requirements(extras)
+    return [text for text in requirements if requirement_name(text) not in from_elsewhere]

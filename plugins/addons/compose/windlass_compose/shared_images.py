@@ -5,9 +5,9 @@ from importlib.util import find_spec
 
 from windlass import Obj
 from windlass.plugin.formats import FormatRequest
+from windlass_compose.image_names import builders
 from windlass_compose.naming.catalog import Catalog
 from windlass_compose.naming.docker_tags import docker_node
-from windlass_compose.naming.names import builders
 from windlass_compose.translation.process import DEFAULT_PULL_POLICIES
 
 

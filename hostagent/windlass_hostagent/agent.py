@@ -321,6 +321,8 @@ class HostAgent:
             NodeDevices(self.context, self.pods.pods, reporter.poke).start(group)
             if self.context.volumes is not None:
                 group.create_task(self.context.volumes.run(), name="volumes")
+                switching = self.context.volumes.switch_spares(self.context.runtime, self.pods.status)
+                group.create_task(switching, name="spares")
                 drivers = self.settings.volumes.values()
                 group.create_task(run_volume_drivers(self.context, node, drivers), name="volume-drivers")
             if self._provisioners:

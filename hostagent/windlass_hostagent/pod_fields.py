@@ -32,6 +32,23 @@ def unpacked_volumes(pod: ObjView) -> list[tuple[str, str]]:
     return [pair.partition("=")[::2] for pair in annotations_of(pod).get(UNPACK_VOLUMES, "").split()]
 
 
+def spare_volumes(pod: ObjView) -> dict[str, str]:
+    """Return the secret volume with the spare copy of each hostPath volume. That must be mounted whole and read-only."""
+    pairs = annotations_of(pod).get("windlass.dev/spare-volumes", "").split()
+    if not pairs:
+        return {}
+    volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or ()}
+    for container in declared_containers(pod["spec"]):
+        for mount in container.get("volumeMounts") or ():
+            if not mount.get("readOnly") or mount.get("subPath") or mount.get("subPathExpr"):
+                volumes.pop(mount["name"], None)
+    return {
+        target: archive
+        for archive, _, target in (pair.partition("=") for pair in pairs)
+        if volumes.get(target, {}).get("hostPath") and volumes.get(archive, {}).get("secret")
+    }
+
+
 def used_volumes(pod: ObjView) -> list[Obj]:
     """Return the volumes that some container mounts or uses as a device, and the archives."""
     spec = pod["spec"]
@@ -41,6 +58,7 @@ def used_volumes(pod: ObjView) -> list[Obj]:
         for use in (*(container.get("volumeMounts") or ()), *(container.get("volumeDevices") or ()))
     }
     used.update(archive for archive, _ in unpacked_volumes(pod))
+    used.update(spare_volumes(pod).values())
     return [volume for volume in spec.get("volumes") or () if volume["name"] in used]
 
 

@@ -60,6 +60,7 @@ class Conversion:
 
     Two projects are the same if their `content` is equal. Otherwise the first of `name`, `repository` and `directory`
     that both have decides. `label` is the `KEY=VALUE` of all its objects, and `selector` is `KEY in (...)` for its workloads.
+    If `movable` is `true`, `directory` counts only in a request that deletes data.
     """
 
 

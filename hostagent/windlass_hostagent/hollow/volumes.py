@@ -7,9 +7,11 @@ from pathlib import Path
 from typing import Any
 
 from windlass import Clock, Obj
+from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess, VolumeUsage
-from windlass_hostagent.pods.volumes.manager import VolumeManager, VolumeNode
+from windlass_hostagent.pods.volumes.manager import StatusOf, VolumeManager, VolumeNode
 from windlass_hostagent.pods.volumes.records import PodVolume, PodVolumes
+from windlass_hostagent.pods.volumes.spares import Spare
 from windlass_kinds.rules.claimed_volumes import claim_of
 
 FALLBACK = "windlass-simulated"
@@ -69,6 +71,12 @@ class HollowVolumes(VolumeManager):
             return Published(str(volume.target))  # most pods have only such volumes, and need no directory
         with in_real_time(self._clock):
             return await super()._call_publish(entry, volume)
+
+    async def switch_spares(self, runtime: RuntimeDriver, status_of: StatusOf) -> None:
+        """Do nothing: no container reads the files."""
+
+    def _spares(self, entry: PodVolumes) -> list[Spare]:  # noqa: ARG002
+        return []
 
     async def _unpack(self, entry: PodVolumes) -> None:
         """Do nothing: no container reads the files."""

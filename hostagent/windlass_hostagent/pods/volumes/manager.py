@@ -15,16 +15,18 @@ from windlass.logs import get_logger
 from windlass.objects import annotations_of
 from windlass.plugin.hostfs import beneath, trees
 from windlass.plugin.hostfs.threads import in_own_thread
-from windlass.plugin.interfaces.runtime import Device, Mount
+from windlass.plugin.interfaces.runtime import Device, Mount, RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess, VolumeBroker
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
 from windlass_hostagent.fetch import Key, ObjectFetcher
-from windlass_hostagent.pod_fields import used_volumes
+from windlass_hostagent.pod_fields import spare_volumes, used_volumes
 from windlass_hostagent.pods.volumes.attachments import NodeAttachments
 from windlass_hostagent.pods.volumes.claims import ClaimError, check_claim, check_node, check_volume
 from windlass_hostagent.pods.volumes.objects import WatchedObjects
 from windlass_hostagent.pods.volumes.records import PodVolume, PodVolumes
 from windlass_hostagent.pods.volumes.selinux import relabel_mode
+from windlass_hostagent.pods.volumes.spare_switch import SpareSwitch
+from windlass_hostagent.pods.volumes.spares import SPARES, Spare, spares_of
 from windlass_hostagent.pods.volumes.subpaths import bind_subpath
 from windlass_hostagent.pods.volumes.tokens import PodTokens
 from windlass_hostagent.pods.volumes.translate import (
@@ -48,6 +50,8 @@ STATS_SECONDS = 2.0
 """How long statistics and eviction wait for all volumes together. Slower measurements appear in a later sample."""
 RecordEvent = Callable[[Obj, str, str, str], None]
 Fetch = Callable[[str, str, str], Awaitable[Obj | None]]
+StatusOf = Callable[[str, str, str], Mapping[str, Any] | None]
+"""Returns the latest status of a pod, given its namespace, name and UID."""
 log = get_logger(__name__)
 
 
@@ -96,6 +100,7 @@ class VolumeManager:
         self._pods: dict[str, PodVolumes] = {}
         self._readers: dict[Key, set[tuple[str, str]]] = {}
         self._due = asyncio.Event()
+        self._with_spares: asyncio.Queue[PodVolumes] = asyncio.Queue()
         self.on_claim_published: list[Callable[[], None]] = []
         self.prepare_claim: Callable[[Obj, Obj, Obj], Awaitable[Obj]] | None = None
         """Called with a claim, its PersistentVolume and a pod before the mount. Returns the PersistentVolume."""
@@ -129,6 +134,8 @@ class VolumeManager:
         """Return a container's mounts, after preparing each subPath. Raises RuntimeDriverError."""
         entry = self._entry(pod)
         published = {name: v.published for name, v in entry.volumes.items() if v.published is not None}
+        for spare in self._spares(entry):
+            published[spare.volume] = Published(str(await in_own_thread(spare.source)), readonly=True)
         found, plan = [], plan_mounts(container, published, env)
         await self._unpack(entry)
         for volume, path in nested_mount_points(pod, plan):
@@ -188,6 +195,21 @@ class VolumeManager:
             group.create_task(self._objects.run())
             group.create_task(self._refresh())
             group.create_task(self._follow_clock())
+
+    async def switch_spares(self, runtime: RuntimeDriver, status_of: StatusOf) -> None:
+        """Keep the mounts of the volumes that have spare copies current, until cancelled."""
+
+        def current(entry: PodVolumes) -> tuple[Obj, list[Spare]] | None:
+            metadata = entry.pod["metadata"]
+            if self._pods.get(metadata["uid"]) is not entry:
+                return None
+            status = status_of(metadata["namespace"], metadata["name"], metadata["uid"])
+            return {**entry.pod, "status": status}, self._spares(entry)
+
+        async with asyncio.TaskGroup() as group:
+            while True:
+                switch = SpareSwitch(partial(current, await self._with_spares.get()), runtime, self._node.record_event)
+                group.create_task(switch.run(self._clock))
 
     def published(self, uid: str, name: str) -> Published | None:
         """Return a pod's volume, or None if it is not published."""
@@ -268,11 +290,16 @@ class VolumeManager:
     def _pod_dir(self, uid: str) -> Path:
         return self._node.data_dir / "pods" / uid
 
+    def _spares(self, entry: PodVolumes) -> list[Spare]:
+        return spares_of(entry, self._pod_dir(entry.pod["metadata"]["uid"]))
+
     def _entry(self, pod: Obj) -> PodVolumes:
         uid = pod["metadata"]["uid"]
         entry = self._pods.get(uid)
         if entry is None:
             entry = self._pods[uid] = PodVolumes(pod, {})
+            if spare_volumes(pod):
+                self._with_spares.put_nowait(entry)
         for spec in used_volumes(pod):  # an ephemeral container may be the first to use one
             if spec["name"] not in entry.volumes:
                 entry.volumes[spec["name"]] = self._volume(uid, spec)
@@ -331,6 +358,8 @@ class VolumeManager:
             raise VolumeDriverError(
                 f"no volume plugin matched: no driver on this node supports {volume.source} volumes"
             )
+        if volume.spec["name"] in spare_volumes(pod):  # the driver would create a missing path
+            return Published(volume.spec["hostPath"]["path"], readonly=True)
         if self.broker is not None and volume.source == "hostPath":
             await self.broker.prepare_pod(pod)
         volume.target.parent.mkdir(parents=True, exist_ok=True, mode=0o750)
@@ -468,6 +497,7 @@ class VolumeManager:
         try:
             await asyncio.to_thread(trees.remove, str(folder / VOLUMES))
             await asyncio.to_thread(trees.remove, str(folder / CLAIMS))
+            await asyncio.to_thread(trees.remove, str(folder / SPARES))
         except OSError as error:
             raise VolumeDriverError(str(error), reason="FailedUnMount") from error
 

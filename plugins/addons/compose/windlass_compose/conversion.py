@@ -19,6 +19,7 @@ from windlass_compose.naming.catalog import Catalog
 from windlass_compose.option_volumes import create_option_volumes
 from windlass_compose.origin import origin_of
 from windlass_compose.shared_images import shared_images
+from windlass_compose.spare_copies import describe_dependence, fill_spares
 from windlass_compose.survey.images import pull_images, resolve_images, services_in
 from windlass_compose.survey.inspection import Inspection
 from windlass_compose.survey.ports import read_host_ports
@@ -64,7 +65,7 @@ def load(request: FormatRequest, services: Collection[str] = ()) -> Project:
 
 async def convert(request: FormatRequest) -> Conversion:
     """Return the manifests of a project. Raises WindlassError."""
-    converter = Converter(load(request), request)
+    converter = Converter(load(request), request, wants_spares=True)
     if not request.may_write or request.cleanup is None or request.client is None:
         return await converter.convert()
     from windlass_compose.locking import lock_of_command  # noqa: PLC0415 - the API server has no command
@@ -79,18 +80,21 @@ class Converter:
     """Converts a loaded project, or prepares its images. With `only`, it builds and pulls for just those services.
 
     The services in `adopted` are not built: they get the image that Docker Compose has built.
+    `wants_spares` is for `apply`, whose files may be removed afterwards, unlike those of Compose's commands.
     """
 
     project: Project
     request: FormatRequest
     only: Collection[str] = ()
     adopted: Collection[str] = ()
+    wants_spares: bool = False
 
     async def convert(self, reused: Mapping[str, str] | None = None) -> Conversion:
         """Return the manifests. `reused` has the images of earlier builds by service. Raises WindlassError."""
         if self.request.is_deletion:
             return self._conversion(())
         survey = await self._with_ports(await survey_project(self.project, self.request, self._namespace))
+        survey = replace(survey, wants_spares=self.wants_spares)
         try:
             conversion, translation = await self._convert(survey, reused or {})
         except ComposeError as error:
@@ -101,6 +105,7 @@ class Converter:
         if self.request.may_write:
             warnings = create_option_volumes(self.project.model, self._namespace, survey.docker)
             conversion = replace(conversion, warnings=[*conversion.warnings, *warnings])
+        await self._fill_spares(translation, survey)
         return await self._upload(conversion, translation) if translation.uploads else conversion
 
     async def prepare(self, reused: Mapping[str, str]) -> Sequence[str]:
@@ -187,6 +192,16 @@ class Converter:
             return translate(project.model, namespace=request.namespace, images=images, local=local, survey=survey)
         except TranslationError as error:
             raise ComposeError("\n".join(_located(project, line) for line in str(error).splitlines())) from None
+
+    async def _fill_spares(self, translation: Translation, survey: Survey) -> None:
+        request = self.request
+        if request.client is None:
+            return
+        local = LocalFiles(Path(self.project.directory), {})
+        spared = await fill_spares(request.client, translation, survey, local)
+        note = describe_dependence(translation, spared, local.directory)
+        if note and survey.node and self.wants_spares and request.may_write:
+            request.report(note)
 
     async def _with_ports(self, survey: Survey) -> Survey:
         client, apply_set = self.request.client, self.request.apply_set

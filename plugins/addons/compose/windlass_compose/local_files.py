@@ -35,6 +35,10 @@ class LocalFiles:
         except OSError:
             return Contents.FILES
 
+    def resolve(self, path: str) -> str:
+        """Return a path without symbolic links."""
+        return os.path.realpath(path)
+
     def read(self, path: str, max_bytes: int) -> LocalTree | None:
         """Return a file, or a directory and all below it. Return None if the path does not exist. Raises OSError."""
         if not Path(path).exists():

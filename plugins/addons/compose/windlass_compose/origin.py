@@ -1,4 +1,4 @@
-"""Identify a project. Its name cannot: folders have the same names, and CI checks out every repository at one path."""
+"""Identify a project. As in Compose, its name does, except across Git repositories and for deleting data."""
 
 import os
 import re
@@ -26,6 +26,7 @@ def origin_of(project: Project, request: FormatRequest, manifests: Sequence[Obj]
     services = sorted([*project.model["services"], *project.disabled_services])
     origin = {
         "label": f"{PROJECT_LABEL}={object_name(name)}",
+        "movable": "true",
         "content": digest_of(manifests) if manifests else "",
         "name": name if _has_chosen_name(project, request) else "",
     }

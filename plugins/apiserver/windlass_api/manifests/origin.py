@@ -22,9 +22,10 @@ class Origin:
     label: str = ""
     project: str = ""
     selector: LabelSelector = field(default_factory=lambda: parse_label_selector(""))
+    ignores_directory: bool = False
 
     @classmethod
-    def parse(cls, text: str) -> "Origin":
+    def parse(cls, text: str, *, deletes_data: bool = False) -> "Origin":
         """Return the origin of a JSON object of strings. Raises 400."""
         try:
             given = orjson.loads(text or "{}")
@@ -36,7 +37,8 @@ class Origin:
             return cls()
         record = ".".join(short_hash(given[key], length=10) if given.get(key) else _UNKNOWN for key in PROOFS)
         label, _, project = given.get("label", "").partition("=")
-        return cls(record, label, project, parse_label_selector(given.get("selector", "")))
+        ignores_directory = given.get("movable") == "true" and not deletes_data
+        return cls(record, label, project, parse_label_selector(given.get("selector", "")), ignores_directory)
 
     @property
     def services(self) -> set[str]:
@@ -55,4 +57,6 @@ class Origin:
         """
         proofs = zip(PROOFS, self.record.split("."), labels_of(obj).get(ORIGIN, "").split("."), strict=False)
         equal = {key: ours == theirs for key, ours, theirs in proofs if not {ours, theirs} & {"", _UNKNOWN}}
+        if self.ignores_directory:
+            equal.pop("directory", None)
         return not equal.pop("content", False) and not next(iter(equal.values()), True)

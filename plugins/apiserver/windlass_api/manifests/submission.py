@@ -51,7 +51,8 @@ class Submission:
             only_created=bool(request.flag("onlyCreated")),
         )
         self._apply_set = self._requested_set(request, namespace)
-        self._origin = Origin.parse(request.value("origin") or orjson.dumps(dict(self._conversion.origin)).decode())
+        origin = request.value("origin") or orjson.dumps(dict(self._conversion.origin)).decode()
+        self._origin = Origin.parse(origin, deletes_data=bool(self._apply_set and self._apply_set.delete_data))
 
     def _requested_set(self, request: ApiRequest, namespace: str) -> ApplySet | None:
         name = request.value("applySet") or self._conversion.apply_set

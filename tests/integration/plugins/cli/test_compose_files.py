@@ -97,8 +97,18 @@ def test_a_rejected_project_is_not_built(cluster, monkeypatch):  # noqa: F811
     assert built == ["first", "second"]
 
 
-@pytest.mark.parametrize(("first", "second"), [("one/twin", "two/twin"), ("my_app", "my-app")])
-def test_a_folders_name_does_not_identify_a_project(cluster, first, second):  # noqa: F811
+def test_a_folders_name_identifies_a_project_except_for_deleting_its_data(cluster):  # noqa: F811
+    write("one/twin/compose.yaml", database("db"))
+    write("two/twin/compose.yaml", database("db", "other"))
+    run("apply", "-f", "one/twin")
+    assert "deployment.apps/db configured" in run("apply", "-f", "two/twin")
+    assert "nothing was changed" in invoke("delete", "-f", "one/twin", "--delete-data").stderr
+    assert "deployment.apps/db deleted" in run("delete", "-f", "one/twin", "--no-wait")
+
+
+def test_similar_names_are_different_projects(cluster):  # noqa: F811
+    first = "my_app"
+    second = "my-app"
     write(f"{first}/compose.yaml", database("db"))
     write(f"{second}/compose.yaml", database("db", "other"))
     run("apply", "-f", first)

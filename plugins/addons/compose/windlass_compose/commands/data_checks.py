@@ -49,5 +49,7 @@ def check_not_moved(target: Target, services: Sequence[Service]) -> None:
     nodes = [node["metadata"]["name"] for node in target.scope.run(local_nodes)]
     deployed = target.scope.run(lambda client: read_deployed(client, target.scope.namespace, target.name))
     for key, storage in deployed.storage.items():
+        if storage.has_spare:
+            continue
         if storage.node in nodes and storage.path in missing and os.path.lexists(f"{target.project.directory}/{key}"):
             raise WindlassError(f"{key} has moved from {storage.path}; run `windlass compose up -d --take-over`")

@@ -77,6 +77,7 @@ class Project:
     budget: Budget = field(default_factory=Budget)
     warnings: list[str] = field(default_factory=list)
     errors: list[str] = field(default_factory=list)
+    spares: dict[str, Storage] = field(default_factory=dict)
     editions: dict[str, Edition] = field(default_factory=dict)
 
     def __post_init__(self) -> None:

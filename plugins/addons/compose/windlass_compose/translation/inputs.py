@@ -72,6 +72,10 @@ class LocalReader(Protocol):
         """Return what is at a path."""
         ...
 
+    def resolve(self, path: str) -> str:
+        """Return a path without symbolic links."""
+        ...
+
     def read(self, path: str, max_bytes: int) -> LocalTree | None:
         """Return a file, or a directory and all below it. Return None if the path does not exist. Raises OSError."""
         ...
@@ -93,6 +97,10 @@ class Storage:
     - `node`, `path`: the place of a real path. Without a node, it is on that of the project's anchor claim.
     - `digest`: the content of a real path that is configuration, so that a change redeploys its readers.
     - `is_legacy`: a copy that 0.3.0 made, which everybody can read and nobody can write.
+    - `was_writable`: a service could write to the real path, so it may have data.
+    - `behind_link`: where the real path was at the last apply, if the project was reached through a link.
+    - `release`: changes when the real path follows the project, which redeploys its readers.
+    - `has_spare`: the node mounts a copy while the real path is missing.
     """
 
     kind: Kind
@@ -100,6 +108,10 @@ class Storage:
     path: str = ""
     digest: str = ""
     is_legacy: bool = False
+    was_writable: bool = False
+    behind_link: str = ""
+    release: str = ""
+    has_spare: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -190,6 +202,8 @@ class Survey:
     """The option `traefik`, if the user has given it."""
     retranslated: Collection[str] = ()
     """The services that get the latest edition even if they are unchanged, or `*`."""
+    wants_spares: bool = False
+    """New read-only paths of the project get spare copies."""
     is_blind: bool = False
     """The manifests will be applied, but what is deployed cannot be read, as in the API server."""
 
@@ -206,3 +220,5 @@ class Translation:
     warnings: list[str]
     uploads: Mapping[str, Obj] = field(default_factory=dict)
     """The data of the Secrets whose manifests have none, by name."""
+    spares: Mapping[str, Storage] = field(default_factory=dict)
+    """The real paths whose spare copies belong into Secrets, by their names."""

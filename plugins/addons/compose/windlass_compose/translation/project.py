@@ -54,7 +54,9 @@ def translate(
             break
         editions = {service: edition for service, edition in editions.items() if service not in changed}
     _raise_errors(project)
-    return Translation([*manifests, *workloads], _summarized(project.warnings, "warnings"), project.uploads)
+    return Translation(
+        [*manifests, *workloads], _summarized(project.warnings, "warnings"), project.uploads, project.spares
+    )
 
 
 def _check(project: Project, namespace: str) -> None:

@@ -80,3 +80,24 @@ def test_a_large_copy_is_uploaded_and_deleted_with_its_project(cluster, monkeypa
     run("delete", "-f", "large")
     assert names(cluster, "secrets", "large") == set()
     assert "namespace/large deleted" in run("delete", "-f", "large", "--delete-data", "--no-wait")
+
+
+def test_a_spare_copy_follows_edits_on_its_node_only(cluster, on_node, monkeypatch):  # noqa: F811
+    def applied(text, note=""):
+        write("spared/data/page", text)
+        result = invoke("apply", "-f", "spared", "--prune")
+        assert (result.exit_code, note in result.stderr) == (0, True), result.output
+        (secret,) = cluster.run(lambda client: client.list(SECRETS, "spared"))["items"]
+        return secret.get("data")
+
+    write("spared/compose.yaml", PROJECT.replace(":/data", ":/data:ro"))
+    first = applied("first", "switch to a spare copy")
+    assert invoke("diff", "-f", "spared").exit_code == 0
+    second = applied("second")
+    assert first["part"] != second["part"]
+    node = on_node.pop()
+    assert applied("from a laptop") == second
+    on_node.append(node)
+    monkeypatch.setattr("windlass_compose.spare_copies.MAX_READ_BYTES", 1)
+    assert not applied("too large", "note: keep ")
+    assert len(names(cluster, "replicasets", "spared")) == 1

@@ -14,6 +14,7 @@ from windlass_compose.markers import (
     GUEST_PREFIX,
     SELINUX_RELABEL,
     SERVICE_LABEL,
+    SPARE_VOLUMES,
     START_AFTER,
     STOP_SIGNAL,
     UNPACK_VOLUMES,
@@ -121,7 +122,7 @@ def _move_volumes(guest: Draft, host: Draft) -> None:
     }
     for mount in guest.container.get("volumeMounts", ()):
         mount["name"] = renamed[mount["name"]]
-    for key in guest.annotations.keys() & {FILL_VOLUMES, SELINUX_RELABEL, UNPACK_VOLUMES}:
+    for key in guest.annotations.keys() & {FILL_VOLUMES, SELINUX_RELABEL, SPARE_VOLUMES, UNPACK_VOLUMES}:
         guest.annotations[key] = re.sub(r"[\w-]+", lambda name: renamed.get(name[0], name[0]), guest.annotations[key])
     if guest.node:
         host.pin(guest.node, "volumes")

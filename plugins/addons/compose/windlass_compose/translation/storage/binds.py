@@ -81,8 +81,8 @@ def _stay_with(source: Source, storage: Storage) -> None:
     draft = source.draft
     if storage.node and (draft.can_stay_on(storage.node) or not source.is_host_path):
         draft.pin(storage.node, source.section)
-    if storage.digest:
-        draft.annotations[FILES] = " ".join(sorted({*draft.annotations.get(FILES, "").split(), storage.digest}))
+    for digest in filter(None, (storage.digest, storage.release)):
+        draft.annotations[FILES] = " ".join(sorted({*draft.annotations.get(FILES, "").split(), digest}))
 
 
 def _mount_claim(source: Source, storage: Storage) -> None:

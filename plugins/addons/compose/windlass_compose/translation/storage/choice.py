@@ -11,6 +11,7 @@ from dataclasses import replace
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.inputs import HOST_CLAIM, Contents, Kind, Storage
 from windlass_compose.translation.storage.files import digest_of_file
+from windlass_compose.translation.storage.releases import NO_FILES, behind_link, follow_release
 from windlass_compose.translation.storage.sources import PROJECT_CLAIM, Source, sources_of
 from windlass_compose.translation.storage.unrecorded import mounted_storage, possible_storage, record_unrecorded_claim
 
@@ -24,17 +25,31 @@ def choose_storage(project: Project) -> None:
     by_key: dict[str, list[Source]] = {}
     for source in sorted(sources_of(project), key=lambda source: source.path):  # parents first
         by_key.setdefault(source.key, []).append(source)
+    follow_release(project, by_key)
     written = {source.path for sources in by_key.values() for source in sources if source.is_writable}
     for key, sources in by_key.items():
         path = sources[0].path
         is_written = any(path.is_relative_to(other) or other.is_relative_to(path) for other in written)
         if storage := _choose(project, sources, is_written=is_written):
             if storage.kind is Kind.NODE and sources[0].is_at(storage):
-                is_configuration = not (is_written or sources[0].is_host_path)
-                storage = replace(
-                    storage, digest=digest_of_file(sources[0], storage.digest) if is_configuration else ""
-                )
+                storage = _with_local_facts(sources[0], storage, is_written=is_written)
+            if storage.kind is Kind.NODE and any(source.is_writable for source in sources):
+                storage = replace(storage, was_writable=True, has_spare=False)
             project.storage[key] = storage
+
+
+def _with_local_facts(source: Source, storage: Storage, *, is_written: bool) -> Storage:
+    """Return a real path's entry with what only its own machine can see."""
+    survey = source.draft.project.survey
+    storage = replace(storage, behind_link=behind_link(source.local, storage.path) or storage.behind_link)
+    if is_written or source.is_host_path:
+        return replace(storage, digest="", has_spare=False)
+    earlier = survey.deployed.storage.get(source.key)
+    # A spare changes the template, so only a path that does so anyway can get one.
+    is_new = earlier is None or earlier.release != storage.release
+    gets_spare = survey.wants_spares and is_new and not source.requested and source.contents not in NO_FILES
+    keeps_spare = storage.has_spare and source.contents is not Contents.MISSING
+    return replace(storage, digest=digest_of_file(source, storage.digest), has_spare=gets_spare or keeps_spare)
 
 
 def pin_bound_volumes(draft: Draft) -> None:
@@ -149,7 +164,7 @@ def _follow(project: Project, source: Source, kept: Storage) -> Storage:
     if not source.is_host_path or kept.path != str(source.path) or (survey.node and kept.node):
         setting = " and `x-windlass: {storage: node}` on the mount" if source.section == "volumes" else ""
         source.warn(
-            f"remains {kept.path} on {f'the node {kept.node}' if kept.node else 'its node'}, so edit it there; "
+            f"remains {kept.path} on {f'the node {kept.node}' if kept.node else 'its node'}, so keep it and edit it there; "
             f"to replace it, apply on a node with --take-over{setting}"
         )
     return kept

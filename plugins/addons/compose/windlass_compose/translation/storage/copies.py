@@ -57,6 +57,11 @@ def fill_claim(source: Source, volume: str) -> None:
         _unpack(source, files, source.key, volume)
 
 
+def read_only_archive(tree: LocalTree) -> bytes:
+    """Return a tar.gz that has a file or directory under the name `files`."""
+    return _archive([_read_only(file, 0, is_legacy=False) for file in tree.files], "files")
+
+
 def _read(source: Source) -> LocalTree | None:
     """Return None if the path does not exist. After a rejection, the tree has no files."""
     try:

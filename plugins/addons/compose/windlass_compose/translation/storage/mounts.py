@@ -8,6 +8,7 @@ from windlass_compose.translation.inputs import TranslationError
 from windlass_compose.translation.security import add_device
 from windlass_compose.translation.storage.binds import add_secrets_and_configs, mount_bind
 from windlass_compose.translation.storage.choice import pin_bound_volumes
+from windlass_compose.translation.storage.spares import add_spares
 from windlass_compose.translation.storage.volumes import add_tmpfs, memory, mount_volume
 
 MAX_MOUNTS = 200
@@ -36,6 +37,7 @@ def add_mounts(draft: Draft) -> None:
     add_secrets_and_configs(draft)
     for device in draft.source.get("devices") or ():
         add_device(draft, device)
+    add_spares(draft)
     draft.stops_first |= draft.writes
 
 

@@ -85,7 +85,9 @@ class Source:
 
     def is_at(self, storage: Storage) -> bool:
         """Return whether a real path is this very one, on this machine."""
-        return storage.path == str(self.path) and self.draft.project.survey.is_on(storage)
+        if not self.draft.project.survey.is_on(storage):
+            return False
+        return self.local.resolve(storage.path) == self.local.resolve(str(self.path))
 
     def warn(self, text: str) -> None:
         """Warn about the path, which is the subject of `text`."""

@@ -22,7 +22,7 @@ def record_unrecorded_claim(project: Project) -> None:
     if deployed.storage or claim is None or not project.labels.items() <= labels_of(claim).items():
         return
     project.storage[PROJECT_CLAIM] = Storage(Kind.CLAIM, is_legacy=True)
-    for mount, volume in _mounts(deployed.workloads):
+    for mount, volume in mounts_of(deployed.workloads):
         if volume.get("persistentVolumeClaim", {}).get("claimName") == PROJECT_CLAIM:
             project.storage[f"./{mount.get('subPath', '')}".removesuffix("/")] = Storage(Kind.CLAIM)
 
@@ -31,7 +31,7 @@ def mounted_storage(source: Source) -> Storage | None:
     """Return the copy or host path that a source's service has at its target."""
     draft = source.draft
     workloads = draft.project.survey.deployed.workloads
-    for mount, volume in _mounts(one for one in workloads if labels_of(one).get(SERVICE_LABEL) == draft.object_name):
+    for mount, volume in mounts_of(one for one in workloads if labels_of(one).get(SERVICE_LABEL) == draft.object_name):
         if mount["mountPath"] != source.target:
             continue
         if not source.is_host_path and any(
@@ -62,8 +62,10 @@ def possible_storage(source: Source, *, is_written: bool) -> Storage | None:
     return None if deployed.storage else LEGACY_COPY
 
 
-def _mounts(workloads: Iterable[Obj]) -> Iterator[tuple[Obj, Obj]]:
+def mounts_of(workloads: Iterable[Obj]) -> Iterator[tuple[Obj, Obj]]:
+    """Yield each mount with its volume."""
     for workload in workloads:
         pod = workload["spec"]["template"]["spec"]
         volumes = {volume["name"]: volume for volume in pod.get("volumes", ())}
-        yield from ((mount, volumes[mount["name"]]) for mount in pod["containers"][0].get("volumeMounts", ()))
+        for container in pod["containers"]:
+            yield from ((mount, volumes[mount["name"]]) for mount in container.get("volumeMounts", ()))

@@ -56,7 +56,7 @@ class Recorded:
 )
 def test_no_service_gets_another_revision(release, name, tmp_path):
     project = Recorded(release, name, tmp_path)
-    assert project.apply() == set()
+    assert project.apply(wants_spares=True) == set()
     assert project.apply() == set()
 
 

@@ -30,7 +30,25 @@ from windlass.testing.netns import is_private_network
 BUSYBOX_PATHS = ("/bin/busybox", "/usr/bin/busybox")
 START_SECONDS = 60.0
 NO_FIREWALL = ("--iptables=false", "--ip6tables=false", "--ip-forward=false")
-APPLETS = ("sh", "sleep", "cat", "echo", "httpd", "ls", "true", "false", "wget", "nc", "id", "ip", "ping", "env", "seq")
+APPLETS = (
+    "sh",
+    "sleep",
+    "cat",
+    "echo",
+    "httpd",
+    "ls",
+    "true",
+    "false",
+    "wget",
+    "nc",
+    "id",
+    "ip",
+    "ping",
+    "env",
+    "seq",
+    "tar",
+    "test",
+)
 
 
 def busybox_path() -> Path | None:

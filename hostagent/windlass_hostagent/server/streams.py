@@ -5,7 +5,7 @@ body. Errors after the container was found are sent on the error channel, as kub
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -27,11 +27,19 @@ from windlass.apimachinery.channels import (
 from windlass.apimachinery.status import to_status
 from windlass.errors import BadRequestError, InternalServerError, TooManyRequestsError
 from windlass.logs import get_logger
+from windlass.plugin.interfaces.exec_extras import (
+    ARCHIVE_COMMAND,
+    AS_USER_COMMAND,
+    PROCESSES_COMMAND,
+    ArchiveReading,
+    UserSwitching,
+)
 from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.serving.websocket import PeerGoneError, WebSocketPeer
 from windlass_hostagent.server import dial
 from windlass_hostagent.server.access import check_peer
-from windlass_hostagent.server.lookup import Lookup
+from windlass_hostagent.server.exec_extras import OutputStream, list_processes
+from windlass_hostagent.server.lookup import Lookup, newest
 from windlass_hostagent.server.port_forward import ChannelForward, SpdyForward, parse_ports
 from windlass_hostagent.server.remote_command import RemoteCommand, StreamOptions
 
@@ -79,6 +87,7 @@ class StreamRoutes:
         self._open = 0
         self._routes: dict[tuple[str, int], Serve] = {
             ("exec", 3): self._exec,
+            ("execAs", 3): self._exec_as,
             ("attach", 3): self._attach,
             ("portForward", 2): self._port_forward,
         }
@@ -119,8 +128,36 @@ class StreamRoutes:
         if not command:
             raise BadRequestError("you must specify at least one command for the container")
         container = await self._container(request)
+        if command[0] == PROCESSES_COMMAND:
+            await self._print(peer, list_processes(self._runtime, container), options)
+            return
         begin = partial(self._runtime.exec, container, command, stdin=options.stdin, tty=options.tty)
         await self._run(peer, begin, options, reports_exit_code=True)
+
+    async def _exec_as(self, request: StreamRequest, peer: WebSocketPeer) -> None:
+        """Serve the commands that do not act as the container's user, which the API server has permitted."""
+        runtime = self._runtime
+        options = request.options
+        match request.query.get("command", ()):
+            case [program, user, *command] if program == AS_USER_COMMAND:
+                if not isinstance(runtime, UserSwitching):
+                    raise BadRequestError("the node's runtime cannot run a command as another user")
+                container = await self._container(request)
+                begin = partial(runtime.exec_as, container, user, command, stdin=options.stdin, tty=options.tty)
+                await self._run(peer, begin, options, reports_exit_code=True)
+            case [program, path] if program == ARCHIVE_COMMAND:
+                if not isinstance(runtime, ArchiveReading):
+                    raise BadRequestError("the node's runtime cannot read the files of an exited container")
+                uid = request.value("uid")
+                last = newest(await self._lookup.attempts(request.namespace, request.pod, request.container, uid))
+                if last is None:
+                    raise NotFoundError(f'container not found ("{request.container}")')
+                await self._print(peer, runtime.read_archive(last.id, path), options)
+            case _:
+                raise BadRequestError(f"wrong number of arguments for {request.value('command')}")
+
+    async def _print(self, peer: WebSocketPeer, chunks: AsyncIterator[bytes], options: StreamOptions) -> None:
+        await self._run(peer, partial(asyncio.sleep, 0, result=OutputStream(chunks)), options, reports_exit_code=True)
 
     async def _attach(self, request: StreamRequest, peer: WebSocketPeer) -> None:
         options = request.options

@@ -18,6 +18,7 @@ from windlass.plugin.interfaces.devices import (
     NodeLabeling,
     VariableGuarding,
 )
+from windlass.plugin.interfaces.exec_extras import ArchiveReading, UserSwitching
 from windlass.plugin.interfaces.named_volumes import VolumeNaming
 from windlass.plugin.interfaces.network import (
     DamageWatching,
@@ -81,6 +82,8 @@ KINDS: Mapping[str, DriverKind] = {
             CdiChecking,
             Resizing,
             VolumeNaming,
+            UserSwitching,
+            ArchiveReading,
             DegradationReporting,
         ),
         RuntimeDriverError,

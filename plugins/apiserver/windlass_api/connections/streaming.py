@@ -34,6 +34,7 @@ from windlass.serving.websocket import GOING_AWAY, WebSocketPeer
 from windlass_api.connections.agents import AgentConnections
 from windlass_api.connections.connect_options import STREAM_FLAGS, admitted_options
 from windlass_api.connections.container_logs import choose_container
+from windlass_api.connections.exec_users import check_user, requested_user
 from windlass_api.connections.relay import Relay
 from windlass_api.connections.spdy_channels import VERSIONS, SpdyChannels
 
@@ -60,7 +61,12 @@ class StreamingHandler:
         query = [("command", word) for word in options.get("command") or ()]
         if not query:
             raise BadRequestError("you must specify at least one command for the container")
-        return await self._remote_command(request, pod, ("exec", container), [*query, *_streams(options)])
+        route = "exec"
+        user = requested_user(options["command"])
+        if user:
+            await check_user(request, registry, pod, container, user)
+            route = "execAs"  # an API server that does not check the user never requests it
+        return await self._remote_command(request, pod, (route, container), [*query, *_streams(options)])
 
     async def attach(self, request: ApiRequest, registry: Registry) -> Upgraded:
         """Attach to a container's own streams."""

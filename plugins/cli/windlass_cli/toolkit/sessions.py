@@ -18,6 +18,7 @@ from windlass.apis.resources import PODS
 from windlass.cli.toolkit.kinds import path_of
 from windlass.client import Client, HttpResponse, error_of
 from windlass.commands import Scope, unfiltered_output
+from windlass.plugin.interfaces.exec_extras import AS_USER_COMMAND
 from windlass_cli.toolkit.channels import Channels, open_channels
 
 STDIN, STDOUT, STDERR, STATUS, RESIZE = range(5)
@@ -51,9 +52,11 @@ def run_in_container(  # noqa: PLR0913 - the streams, each by keyword
     async def run(client: Client) -> Obj:
         output = stdout or sys.stdout.buffer
         async with open_channels(client, path, params) as channels:
-            # A caller may try again to attach, so no input is read until the node's empty first message accepts it.
-            if not command and (rejection := await _receive_output(channels, output, until_accepted=True)):
-                return rejection
+            # A caller may try these again, so no input is read until the node's empty first message accepts them.
+            if not command or command[0] == AS_USER_COMMAND:
+                rejection = await _receive_output(channels, output, until_accepted=True)
+                if rejection:
+                    return rejection
             with _raw_terminal() if terminal else nullcontext():
                 return await _session(channels, stdin, output, terminal=terminal)
 

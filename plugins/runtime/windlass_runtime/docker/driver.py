@@ -36,6 +36,7 @@ from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_hostlib.workers import LogFiles, PodUsage
 from windlass_runtime import pod_cgroups
 from windlass_runtime.docker import cdi, mount_check, selinux, signals, translate
+from windlass_runtime.docker.container_files import read_archive
 from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, DockerApiError, DockerEngine, NotFound
 from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
@@ -383,6 +384,16 @@ class DockerDriver(NamedVolumes):
     async def exec(self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool) -> ContainerStream:
         """Start a command and connect to it."""
         return await self._processes.exec(container_id, command, stdin=stdin, tty=tty)
+
+    async def exec_as(
+        self, container_id: str, user: str, command: Sequence[str], *, stdin: bool, tty: bool
+    ) -> ContainerStream:
+        """Start a command as another user."""
+        return await self._processes.exec(container_id, command, stdin=stdin, tty=tty, user=user)
+
+    def read_archive(self, container_id: str, path: str) -> AsyncIterator[bytes]:
+        """Yield a tar archive of a path in a container."""
+        return read_archive(self._engine, container_id, path)
 
     async def attach(self, container_id: str, *, stdin: bool) -> ContainerStream:
         """Connect to the container's first process."""

@@ -113,15 +113,19 @@ class Processes:
         self._engine = engine
 
     async def _begin(
-        self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool
+        self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool, user: str = ""
     ) -> tuple[str, Connection]:
         body = {"Cmd": list(command), "AttachStdin": stdin, "AttachStdout": True, "AttachStderr": True, "Tty": tty}
+        if user:
+            body["User"] = user
         exec_id = (await self._engine.request("POST", f"/containers/{container_id}/exec", body=body))["Id"]
         return exec_id, await open_stream(self._engine, f"/exec/{exec_id}/start", {"Detach": False, "Tty": tty})
 
-    async def exec(self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool) -> DockerStream:
+    async def exec(
+        self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool, user: str = ""
+    ) -> DockerStream:
         """Start a command and connect to it."""
-        exec_id, connection = await self._begin(container_id, command, stdin=stdin, tty=tty)
+        exec_id, connection = await self._begin(container_id, command, stdin=stdin, tty=tty, user=user)
         return DockerStream(
             connection,
             tty=tty,

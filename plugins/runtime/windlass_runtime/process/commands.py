@@ -25,13 +25,15 @@ class Commands:
         if found.state is not ContainerState.RUNNING:
             raise RuntimeDriverError(f"container {container_id[:12]} is not running", reason="NotRunning")
 
-    async def start(self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool) -> ExecStream:
+    async def start(
+        self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool, user: str = ""
+    ) -> ExecStream:
         """Start a command. Raises RuntimeDriverError with the reason if that fails."""
         self._check_running(container_id)
         if not command:
             raise RuntimeDriverError("no command specified", reason="ExecFailed")
         return await start_exec(
-            self._launcher, self._records.container_dir(container_id), command, stdin=stdin, tty=tty
+            self._launcher, self._records.container_dir(container_id), command, stdin=stdin, tty=tty, user=user
         )
 
     async def run(

@@ -415,6 +415,12 @@ class ProcessDriver:
         """Start a command in a running container and connect to it."""
         return await self._commands.start(container_id, command, stdin=stdin, tty=tty)
 
+    async def exec_as(
+        self, container_id: str, user: str, command: Sequence[str], *, stdin: bool, tty: bool
+    ) -> ExecStream:
+        """Start a command as another user."""
+        return await self._commands.start(container_id, command, stdin=stdin, tty=tty, user=user)
+
     async def attach(self, container_id: str, *, stdin: bool) -> AttachStream:
         """Connect to the container's shim."""
         return await self._commands.attach(container_id, stdin=stdin)

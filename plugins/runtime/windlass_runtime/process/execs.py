@@ -33,6 +33,7 @@ def run_exec(
     if not pid or start_time(pid) != run["start"]:
         report.send(b"Ethe container is not running")
         return
+    config = _for_user(config, request.get("user", ""))
     container = os.pidfd_open(pid)
     if config["namespaces"]:
         sys_.enter(container, sys_.CLONE_NEWPID)
@@ -63,6 +64,15 @@ def run_exec(
         cgroups.leave(own)
     with contextlib.suppress(OSError):
         report.send(b"X" + str(code).encode())
+
+
+def _for_user(config: Config, user: str) -> Config:
+    """Return the record for a command of another user, if one is given. Raises OSError."""
+    if not user:
+        return config
+    if not (config["namespaces"] or config.get("can_switch_user")):
+        raise OSError("the node lacks the privilege to run a command as another user")
+    return {**config, **config.get("declared_groups", {}), "user": user}
 
 
 def _wait(child: int, report: socket.socket, own: Path | None) -> None:

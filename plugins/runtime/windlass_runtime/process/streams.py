@@ -157,7 +157,7 @@ class ExecStream:
 
 
 async def start_exec(
-    launcher: Launcher, directory: Path, command: Sequence[str], *, stdin: bool, tty: bool
+    launcher: Launcher, directory: Path, command: Sequence[str], *, stdin: bool, tty: bool, user: str = ""
 ) -> ExecStream:
     """Start a command in a container. Raises RuntimeDriverError with the reason if that fails."""
     ours: dict[int, str] = {}
@@ -166,7 +166,7 @@ async def start_exec(
     if not tty:
         (our_stdin, stdout, stderr), theirs = open_pipes(stdin=stdin)
         ours = {stdout: "stdout", stderr: "stderr"}
-    request = {"kind": "exec", "directory": str(directory), "command": list(command)}
+    request = {"kind": "exec", "directory": str(directory), "command": list(command), "user": user}
     try:
         responses = await launcher.send(request, theirs)
     finally:

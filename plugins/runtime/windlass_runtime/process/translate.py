@@ -211,7 +211,8 @@ def numeric_user(record: Record, passwd_layer: Path | None, group_layer: Path | 
         message = f"with hostUsers: false, user and group IDs must be less than {IDS_PER_POD}, but one is {highest}"
         raise RuntimeDriverError(message, reason=FAILED)
     resolved = {"user": f"{found.uid}:{found.gid}", "supplemental_groups": list(found.groups)}
-    return {**resolved, "strict_groups": True, "is_resolved": True}
+    declared = {"supplemental_groups": groups, "strict_groups": strict}  # for a command of another user
+    return {**resolved, "strict_groups": True, "is_resolved": True, "declared_groups": declared}
 
 
 def stop_signal(text: str) -> int:

@@ -1,10 +1,12 @@
 """`compose cp`, by way of `tar` in the container."""
 
+import io
 import os
 import posixpath
 import shutil
 import sys
 import tarfile
+from collections.abc import Sequence
 from pathlib import Path, PurePosixPath
 from tempfile import TemporaryFile
 from typing import IO
@@ -13,12 +15,15 @@ import click
 
 from windlass import WindlassError
 from windlass.plugin.hostfs.files import staging_directory
+from windlass.plugin.interfaces.exec_extras import ARCHIVE_COMMAND
 from windlass_cli.public import run_in_container
+from windlass_compose.commands.idle_copy import idle_copy, is_in_volume
 from windlass_compose.commands.options import flag, ignored, index_option
 from windlass_compose.commands.target import Target, report
-from windlass_compose.status import Container
+from windlass_compose.status import Container, Service
 
 PERMISSIONS = 0o777
+RESOLVE = 'readlink -f "$0" || echo "$0"'
 
 
 @click.command("cp")
@@ -34,13 +39,82 @@ def cp_command(target: Target, source: str, destination: str, index: int, *, arc
     (origin, read), (service, written) = _split(source), _split(destination)
     if bool(origin) == bool(service):
         raise click.UsageError("exactly one of the paths must be SERVICE:PATH")
+    found, containers = _choose(target, origin or service, index)
+    running = [container for container in containers if container.state == "running"]
     try:
-        if origin:
-            _download(target, target.running(origin, index)[0], read, written, follows=follow_link)
-        for container in target.running(service, index) if service else ():
-            _upload(target, container, read, written, keeps_owners=archive, follows=follow_link)
+        if origin and running:
+            _download(target, running[0], read, written, follows=follow_link)
+        elif origin:
+            _download_stopped(target, found, containers[0], read, written, follows=follow_link)
+        elif running:
+            for container in running:
+                _upload(target, container, read, written, keeps_owners=archive, follows=follow_link)
+        else:
+            with idle_copy(target, found, containers[0]) as idle:
+                _check_kept(target, found, idle, read, written)
+                _upload(target, idle, read, written, keeps_owners=archive, follows=follow_link)
     except (OSError, tarfile.TarError) as error:
         raise WindlassError(f"cannot copy {source} to {destination}: {error}") from None
+
+
+def _choose(target: Target, name: str, index: int) -> tuple[Service, Sequence[Container]]:
+    """Return a service with its containers, or only the one with an `index` above 0. Raises WindlassError if none."""
+    for service in target.select([name]):
+        containers = service.containers[index - 1 : index] if index else service.containers
+        if service.workload["kind"] == "DaemonSet":  # each of its nodes has other files
+            return service, target.running(name, index)
+        if containers:
+            return service, containers
+    raise WindlassError(f'service "{name}" is not running' + (f" container #{index}" if index else ""))
+
+
+def _check_kept(target: Target, service: Service, idle: Container, source: str, path: str) -> None:
+    """Raise OSError if the service's next container would lack a file that is copied to a path."""
+    candidates = (path, posixpath.join(path, posixpath.basename(source.rstrip("/"))))
+    if not any(is_in_volume(service, _resolved(target, idle, candidate)) for candidate in candidates):
+        raise OSError(
+            f"service {service.name} is not running, and its next container keeps only the files in volumes; "
+            "start it first, or mount a volume there"
+        )
+
+
+def _resolved(target: Target, container: Container, path: str) -> str:
+    output = io.BytesIO()
+    _run(target, container, "sh", "-c", RESOLVE, path, stdout=output)
+    return posixpath.normpath(os.fsdecode(output.getvalue()).removesuffix("\n"))
+
+
+def _download_stopped(
+    target: Target, service: Service, container: Container, path: str, destination: str, *, follows: bool
+) -> None:
+    """Copy from a volume or from an exited container. The image's version of a file stands in only if none has run."""
+    if container.pod and container.id and not is_in_volume(service, posixpath.normpath(path)):
+        _download_exited(target, container, path, destination, follows=follows)
+        return
+    with idle_copy(target, service, container) as idle:
+        is_kept = is_in_volume(service, _resolved(target, idle, path))
+        if not is_kept and container.state != "created":
+            raise OSError(
+                f"the container of service {service.name} was removed, with the files outside its volumes; "
+                f"to read those of its image, use `windlass compose run --rm {service.name}`"
+            )
+        _download(target, idle, path, destination, follows=follows)
+
+
+def _download_exited(target: Target, container: Container, path: str, destination: str, *, follows: bool) -> None:
+    name = posixpath.basename(path.rstrip("/")) or "."
+    with TemporaryFile(dir=staging_directory()) as file:
+        _run(target, container, ARCHIVE_COMMAND, path if path.strip("/") else "/.", stdout=file)
+        file.seek(0)
+        with tarfile.open(fileobj=file, mode="r:") as archive:
+            first = archive.next()
+        if follows and first and first.issym():
+            raise OSError(f"-L needs a running container; copy the link's target, {first.linkname}")
+        file.seek(0)
+        if destination == "-":
+            shutil.copyfileobj(file, sys.stdout.buffer)
+        else:
+            _save(file, name, destination)
 
 
 def _split(argument: str) -> tuple[str, str]:
@@ -94,15 +168,16 @@ def _download(target: Target, container: Container, path: str, destination: str,
     with TemporaryFile(dir=staging_directory()) as file:
         _run(target, container, *command, stdout=file)
         file.seek(0)
-        with tarfile.open(fileobj=file, mode="r:") as archive:
-            local = Path(destination)
-            if (
-                destination.endswith("/")
-                and not local.is_dir()
-                and not all(one.isdir() for one in archive.getmembers()[:1])
-            ):
-                raise OSError(f"there is no directory {destination}")
-            extract(archive, name, local.resolve() / name if local.is_dir() else local.resolve())
+        _save(file, name, destination)
+
+
+def _save(file: IO[bytes], name: str, destination: str) -> None:
+    with tarfile.open(fileobj=file, mode="r:") as archive:
+        local = Path(destination)
+        is_directory = all(one.isdir() for one in archive.getmembers()[:1])
+        if destination.endswith("/") and not local.is_dir() and not is_directory:
+            raise OSError(f"there is no directory {destination}")
+        extract(archive, name, local.resolve() / name if local.is_dir() else local.resolve())
 
 
 def extract(archive: tarfile.TarFile, name: str, root: Path) -> None:

@@ -20,6 +20,7 @@ MODULES = {
     "exec": "exec",
     "run": "run",
     "cp": "cp",
+    "top": "top",
     **dict.fromkeys(("pull", "build"), "images"),
     **dict.fromkeys(("ps", "ls", "port", "config", "version"), "listing"),
     **dict.fromkeys(("start", "stop", "restart", "kill"), "lifecycle"),
@@ -31,7 +32,7 @@ INSTEAD = {
     "push": "`windlass compose build` pushes to the cluster; for another registry, use `docker compose push`",
     "watch": "run `windlass compose up -d --build` after a change",
     "scale": "use `windlass compose up -d --scale SERVICE=NUMBER`",
-    **dict.fromkeys(("top", "stats"), "use `windlass top pods -n PROJECT`"),
+    "stats": "use `windlass top pods -n PROJECT`",
     **dict.fromkeys(("pause", "unpause"), "use `windlass compose stop` and `start`"),
 }
 
@@ -40,6 +41,12 @@ def _interrupt_once(*_: object) -> None:
     """Treat SIGTERM as Ctrl-C. `timeout` sends it twice, and a second Ctrl-C would abort the cleanup."""
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     signal.raise_signal(signal.SIGINT)
+
+
+def _show_version(context: click.Context, _option: click.Parameter, is_given: bool) -> None:  # noqa: FBT001
+    if is_given:
+        context.invoke(resolve_name(f"{__package__}.listing:version_command"))
+        context.exit()
 
 
 class ComposeGroup(click.Group):
@@ -80,6 +87,15 @@ class ComposeGroup(click.Group):
 @value("--project-directory", "DIR", "The start of relative paths.  [default: the first file's directory]")
 @value("-O --option options", "NAME=VALUE", "An option of the format, as for `windlass apply`.", multiple=True)
 @value("-n --namespace", "NAME", "The namespace.  [default: the project's name]", default="")
+@click.option(
+    "-v",
+    "--version",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=_show_version,
+    help="Print the version.",
+)
 @click.option("--ansi", hidden=True)
 @click.option("--no-ansi", is_flag=True, hidden=True)
 @ignored("--progress --parallel", has_value=True)

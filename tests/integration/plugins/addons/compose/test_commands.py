@@ -66,6 +66,10 @@ def test_named_services_leave_the_others_alone(project, cluster, monkeypatch):  
     assert listed() == {"my_db": "running", "web": "running"}
 
 
+def test_the_version_is_also_an_option():
+    assert compose("--version") == compose("-v") == compose("version") != ""
+
+
 def test_down_deletes_only_the_projects_own_volumes(project, cluster):  # noqa: F811
     write("compose.yaml", SHOP.replace("/cache]", "/cache, 'kept:/kept']").replace("data: {}", "data: {}, kept: {}"))
     run("apply", "-f", ".")

@@ -22,7 +22,8 @@ def add_spares(draft: Draft) -> None:
         name = f"spare--{digest_of([project.labels, storage.path])}"
         project.archives[name] = project.manifest("v1", "Secret", name)
         project.spares[name] = storage
-        pairs.append(f"{draft.add_volume({'secret': {'secretName': name}})}={volume['name']}")
+        archive = draft.add_volume({"secret": {"secretName": name, "optional": True}})
+        pairs.append(f"{archive}={volume['name']}")
     if pairs:
         draft.annotations[SPARE_VOLUMES] = " ".join(pairs)
 

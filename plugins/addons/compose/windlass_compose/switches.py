@@ -11,15 +11,13 @@ from datetime import datetime
 
 from windlass import Obj
 from windlass.objects import annotations_of
-from windlass_compose.markers import ATTEMPT, DEPENDS_ON, GATE, GATE_FAILED, GATE_OPENED, REVISION
+from windlass_compose.markers import ATTEMPT, CREATED, DEPENDS_ON, GATE, GATE_FAILED, GATE_OPENED, REVISION
 from windlass_compose.rollouts.pods import number_of
 
 FIELD_MANAGER = "windlass-scale"
 """A later apply overrides this manager's changes without a conflict."""
 STOPPED = "compose.windlass.dev/stopped"
 """On a workload, the number of replicas before it was stopped. As a node selector, it matches no node."""
-CREATED = "compose.windlass.dev/created"
-"""On a stopped workload whose version has never been started."""
 EXIT_CODES = "compose.windlass.dev/exit-codes"
 """On a stopped workload, `SERVICE=CODE` for each container that was stopped."""
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"

@@ -5,12 +5,11 @@ from dataclasses import dataclass, field
 
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted
-from windlass_compose.markers import GATE, GATE_FAILED, GATE_OPENED, GATE_WAITING
+from windlass_compose.markers import CREATED, GATE, GATE_FAILED, GATE_OPENED, GATE_WAITING
 from windlass_compose.rollouts.dependencies import Observed, Obstacle, unmet_dependencies
 from windlass_compose.rollouts.pulls import pulling_pods, unfinished_pull
 from windlass_compose.rollouts.replacements import earlier_runs, is_superseded, misplaced_pods, pods_in_the_way
 from windlass_compose.rollouts.restarts import plan_limits, plan_single_runs
-from windlass_compose.switches import is_created
 from windlass_kinds.objects.workloads import is_gated
 
 MAX_MESSAGE = 1000
@@ -46,7 +45,8 @@ def plan_gates(observed: Observed, pulling: Mapping[str, Obj], rejected: Collect
             plan.annotate += limits.annotate
             plan.again_seconds += limits.again_seconds
         plan.stop += misplaced_pods(workload, observed)
-        if is_gated(workload) and not is_created(workload):  # `start` closes the gate of a created one again
+        # A created workload waits for nothing, until `start` closes its gate again.
+        if is_gated(workload) and CREATED not in annotations_of(workload):
             pulls = [pod for pod in pulling_pods(workload, observed.pods_of(workload)) if _name(pod) not in rejected]
             needed.update(map(_name, pulls))
             plan.create += [pod for pod in pulls if _name(pod) not in pulling]

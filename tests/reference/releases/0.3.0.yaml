@@ -46,3 +46,73 @@ moved:
   import ProcessRecord, ProcessTable, supervisor: >-
     import ProcessTable; from windlass.cli.local.processes import supervisor;
     from windlass.cli.local.processes.records import ProcessRecord
+  # Its fake of the backup tasks must report what the real ones do today.
+  '"sizeBytes": 5 if volume': '"startTime": "2020-01-01T00:00:00Z", "sizeBytes": 5 if volume'
+  "async def _run(self, client, task):": |-
+    async def _run(self, client, task):
+            if task["spec"].get("checkOnly"):
+                return {"phase": "Succeeded", "space": {"device": "1", "neededBytes": 5, "spareBytes": 1000}}
+differences:
+  - class: corrected wrong result
+    reason: >-
+      doctor warned of defects of ZooKeeper that the built-in ensemble avoids. They are notes now.
+    tests:
+      unit/cluster/test_ensemble_member.py::test_a_version_with_a_known_defect_gets_a_workaround_and_only_a_warning:
+        "Level.NOTE"
+  - class: the test uses a private name
+    reason: >-
+      It simulates a terminal by replacing `sys` in the module of `down`, which no longer checks for one itself.
+    tests:
+      unit/cluster/test_data_directory.py::test_purge_asks_on_a_terminal:
+        "(False, False) == (True, True)"
+  - class: the test uses a private name
+    reason: >-
+      They patch os.geteuid for the private class Drivers, which now reads the capabilities of the process.
+    tests:
+      unit/cluster/test_prerequisites.py::test_docker_without_root_is_rejected_unless_pods_need_no_network:
+        "DID NOT RAISE"
+      unit/cluster/test_prerequisites.py::test_a_simulating_cluster_reports_that_docker_has_become_usable:
+        "assert '`windlass up` as root' in"
+  - class: the test uses a private name
+    reason: >-
+      Their fake of subprocess.run takes only the arguments that the installer passed then.
+    tests:
+      unit/cli/test_plugins.py::test_install_runs_pip_quietly_by_default:
+        "not enough values to unpack"
+      unit/cli/test_plugins.py::test_install_uses_uv_where_there_is_no_pip_and_never_replaces_windlass:
+        "unexpected keyword argument 'env'"
+  - class: the test uses a private name
+    reason: >-
+      It calls status._add_api.
+    tests:
+      unit/cluster/test_data_directory.py::test_status_shows_failed_checks_and_warnings:
+        "no attribute '_add_api'"
+  - class: the releases conflict
+    reason: >-
+      They expect an exact list, to which 0.4.0 added the condition Writable, the file state.key, an authorizer, a plugin and a
+      node worker.
+    tests:
+      integration/backups/test_cluster_backups.py::test_a_manager_without_the_clusters_keys_reports_that_until_it_is_turned_off:
+        "len(found[\"status\"][\"conditions\"]) == 1"
+      unit/cluster/test_growth.py::test_a_demoted_machine_keeps_only_its_own_key:
+        "'state.key'"
+      unit/dashboard/test_site.py::test_requests_that_rbac_allows_never_reach_the_authorizer:
+        "'windlass-compose' == 'dashboard'"
+      unit/plugin/test_dependencies.py::test_the_list_folds_unlisted_built_ins_and_ends_with_third_parties:
+        "windlass-garbage-collection"
+      unit/plugin/test_reports.py::test_reports_of_live_processes_stay_and_the_others_are_deleted:
+        "assert drivers == ["
+  - class: the releases conflict
+    reason: >-
+      0.4.0 prints a second table after that of 0.3.0.
+    tests:
+      integration/replay/test_command.py::test_a_terminal_gets_a_progress_bar_besides_the_table_and_the_report:
+        "IndexError"
+  - class: the releases conflict
+    reason: >-
+      The same input is rejected, with the wording of 0.4.0.
+    tests:
+      unit/cli/test_overview.py::test_an_unknown_command_gets_advice:
+        "run `windlass compose stop`"
+      integration/compose/test_builds.py::test_an_error_names_the_service:
+        "Actual message: 'services.web.build: "

@@ -70,6 +70,7 @@ from windlass_hostagent.pods.volumes.manager import VolumeManager, VolumeNode
 from windlass_hostagent.pods.watching.watchers import RuntimeNode
 from windlass_hostagent.policies.enforcer import PolicyEnforcer, PolicySources
 from windlass_hostagent.provisioning.docker_volumes import DockerVolumes
+from windlass_hostagent.presence.keeper import PresenceKeeper
 from windlass_hostagent.provisioning.hollow import HollowProvisioner
 from windlass_hostagent.provisioning.provisioner import Provisioner, node_labels, provisioners_of
 from windlass_hostagent.server.access import Access
@@ -84,6 +85,7 @@ from windlass_hostagent.static.mirror import MirrorKeeper
 from windlass_hostagent.stats.exposition import KubeletMetrics
 from windlass_hostagent.workers.runner import WorkerRunner
 from windlass_hostlib.following import NodeAccess, NodeFollowing
+from windlass_hostlib.presence import PresenceProviding
 from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 from windlass_hostlib.reachability.verdicts import write_verdicts
 
@@ -148,6 +150,7 @@ class HostAgent:
         self._runtime = runtime
         self._network = network
         self._clock = clock
+        self._namespaces: Informer | None = None
         self.registered: Obj | None = None
         """The Node as it was when the agent started."""
         self._registry = CollectorRegistry()
@@ -310,6 +313,7 @@ class HostAgent:
             await self._start_dns(group, node)
             self.maintenance.start(group)
             self._start_cpu_weights(group, informer)
+            self._start_presence(group, informer)
             if self.settings.maintenance.static_pods is not None:
                 await self._start_static_pods(group, self.settings.maintenance.static_pods)
             group.create_task(mirrors.run(), name="mirrors")
@@ -340,6 +344,19 @@ class HostAgent:
             weights = CpuWeights(self.context, self._runtime, self.pods.pods)
             pods.on_event(weights.on_event)
             group.create_task(weights.run(self.pods.adopted), name="cpu-weights")
+
+    def _start_presence(self, group: asyncio.TaskGroup, pods: Informer) -> None:
+        context = self.context
+        if isinstance(self._runtime, PresenceProviding) and context.services is not None:
+            keeper = PresenceKeeper(context, self._runtime, pods, context.services, self._follow_namespaces(group))
+            context.before_start = keeper.before_start
+            group.create_task(keeper.run(), name="docker-presence")
+
+    def _follow_namespaces(self, group: asyncio.TaskGroup) -> Informer:
+        if self._namespaces is None:
+            self._namespaces = Informer(self.context.client, NAMESPACES, clock=self._clock)
+            group.create_task(self._namespaces.run(), name="namespaces")
+        return self._namespaces
 
     def _watch_shutdown(self, group: asyncio.TaskGroup, reporter: NodeStatusReporter) -> None:
         """Delay the machine's shutdown until the pods have terminated."""
@@ -479,9 +496,9 @@ class HostAgent:
             context.options = replace(context.options, dns=ClusterDns(servers, config.domain))
 
         dns = NodeDns(self.settings.dns, context.degraded, use)
-        namespaces = Informer(context.client, NAMESPACES, clock=self._clock)
+        namespaces = self._follow_namespaces(group)
         view = InformerView(context.services, context.endpoint_slices, namespaces, context.attached)
-        group.create_task(namespaces.run(), name="namespaces")
+        view.neighbours = context.neighbours
         group.create_task(dns.run(config, view, self._clock), name="dns")
         await wait_event(dns.tried, self._clock, START_SECONDS)
 

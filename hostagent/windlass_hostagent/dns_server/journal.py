@@ -25,6 +25,7 @@ from windlass_hostagent.dns_server.view import (
     UNREADY_FALLBACK,
     AttachedPods,
     InformerView,
+    Neighbours,
     ServiceKey,
     cluster_ips,
     peer_labels,
@@ -116,6 +117,7 @@ class SavedView:
 
     def __init__(self, path: Path) -> None:
         self.attached: AttachedPods = {}
+        self.neighbours: Neighbours = {}
         self._is_ready = False
         self._services: dict[ServiceKey, ObjView] = {}
         self._slices: dict[ServiceKey, list[ObjView]] = {}

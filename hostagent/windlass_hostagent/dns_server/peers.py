@@ -13,7 +13,7 @@ from typing import NamedTuple, Protocol, runtime_checkable
 from windlass import ObjView
 from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.plugin.interfaces.dns import ServiceView
-from windlass_hostagent.dns_server.view import PEER_NAMES, SERVICE_NAME, AttachedPods, peer_labels
+from windlass_hostagent.dns_server.view import PEER_NAMES, SERVICE_NAME, AttachedPods, Neighbours, peer_labels
 from windlass_kinds.core.v1.services.host_names import service_name_for
 
 
@@ -22,6 +22,7 @@ class PeerView(ServiceView, Protocol):
     """What the agent's own views know beyond a `ServiceView`."""
 
     attached: AttachedPods
+    neighbours: Neighbours
 
     def listed_labels(self) -> Collection[str]:
         """Return the label keys in the `peer_names` of all Services."""
@@ -41,6 +42,7 @@ class Scope(NamedTuple):
 
     namespace: str
     labels: frozenset[str]
+    neighbours: frozenset[tuple[str, str]] = frozenset()
 
 
 class Peers:
@@ -55,7 +57,8 @@ class Peers:
             return None
         namespace, labels = self._view.attached.get(address) or self._from_endpoints(address)
         relevant = frozenset(label for label in labels if label in listed)
-        return Scope(namespace, relevant) if relevant else None
+        neighbours = self._view.neighbours.get(address, frozenset())
+        return Scope(namespace, relevant, neighbours) if relevant or neighbours else None
 
     def _from_endpoints(self, address: str) -> tuple[str, Collection[str]]:
         """Infer a pod's labels from the Services that lead to it. The standby and a new agent know nothing else of it."""

@@ -74,6 +74,12 @@ class Resolver:
         if scope and (peers := self._peers_named(labels, scope)):
             targets = [target for service in peers for target in self._targets(service)]
             return _select(_host_records(labels, targets) or self._alias(labels, peers[0]), kind)
+        if scope and scope.neighbours:
+            host = self._host_of(labels, scope)
+            # The target of an ExternalName is encoded.
+            addresses = {address for name, address in scope.neighbours if host in (name, service_name_for(name))}
+            if addresses:
+                return _select(([address_record(labels, address) for address in sorted(addresses)], []), kind)
         if self.is_ours(labels):
             if not self._view.ready():
                 return Answer(SERVFAIL)
@@ -89,11 +95,15 @@ class Resolver:
         return _select((found, []) if found else None, kind)
 
     def _peers_named(self, labels: Labels, scope: Scope) -> list[ObjView]:
-        """Return the Services of a name that has no domain, or the first of the client's search list."""
+        host = self._host_of(labels, scope)
+        return self._peers.named(host, scope) if self._peers and host else []
+
+    def _host_of(self, labels: Labels, scope: Scope) -> str:
+        """Return the host in a name that has no domain, or the first of the client's search list. Otherwise return ''."""
         domain = (scope.namespace, "svc", *self._origin)
         host = labels[: -len(domain)] if labels[-len(domain) :] == domain else labels
         is_host = bool(host) and not self.is_ours(host) and not any("." in label for label in host)
-        return self._peers.named(".".join(host), scope) if self._peers and is_host else []
+        return ".".join(host) if is_host else ""
 
     # -- the zone; every function returns (records, additional), None when the name does not exist
 

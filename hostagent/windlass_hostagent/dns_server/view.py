@@ -16,6 +16,8 @@ ServiceKey: TypeAlias = tuple[str, str]
 """Namespace and name. With an empty name, it stands for the namespace itself."""
 AttachedPods: TypeAlias = Mapping[str, tuple[str, Collection[str]]]
 """The namespace and the label keys of the pod that last had each address on this node."""
+Neighbours: TypeAlias = Mapping[str, frozenset[tuple[str, str]]]
+"""The names and addresses of the Docker containers that the pod with each address reaches."""
 SERVICE_NAME = "kubernetes.io/service-name"
 ADDRESS_FROM = "windlass.dev/address-from"
 """Names the Service whose cluster IPs are returned for a headless one."""
@@ -65,6 +67,7 @@ class InformerView:
         self, services: "Informer", slices: "Informer", namespaces: "Informer", attached: AttachedPods | None = None
     ) -> None:
         self.attached: AttachedPods = {} if attached is None else attached
+        self.neighbours: Neighbours = {}
         self._changed: Callable[[Iterable[ServiceKey]], None] = lambda _keys: None
         self._services = services
         self._slices = slices

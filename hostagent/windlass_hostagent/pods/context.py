@@ -105,6 +105,8 @@ class AgentContext:
     `node` is the last known Node, or None before registration. `services` and `endpoint_slices` cover all namespaces.
     `policies` applies NetworkPolicies to new pods, and is None if they are not enforced.
     `attached` has the namespace and the label keys of the pod that last had each address, for the cluster DNS.
+    `neighbours` has the names and addresses of the Docker containers that the pod with each address reaches.
+    `before_start` gives a pod's created containers their names and networks in Docker.
     """
 
     node_name: str
@@ -137,6 +139,8 @@ class AgentContext:
     features: NodeFeatures = field(default_factory=NodeFeatures)
     resizes: ResizeQueue = field(default_factory=ResizeQueue)
     attached: dict[str, tuple[str, list[str]]] = field(default_factory=dict)
+    neighbours: dict[str, frozenset[tuple[str, str]]] = field(default_factory=dict)
+    before_start: Callable[[Obj], Awaitable[None]] | None = None
     held: HeldContainers = field(default_factory=HeldContainers)
     pauses: Pauses = field(default_factory=Pauses)
     start_checks: list[Callable[[Obj, Obj], Awaitable[str]]] = field(default_factory=list)

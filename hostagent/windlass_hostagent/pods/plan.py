@@ -167,6 +167,9 @@ class _Planner:
 
     def consider(self, container: Obj, policy: str) -> None:
         """Start a container if it should be running, or stop it if it must be replaced."""
+        for earlier in self.observed.history(container["name"])[1:]:
+            if earlier.state is ContainerState.RUNNING:  # as after `docker start`
+                self.kill.append(ContainerKill(earlier, f"Stopping an earlier attempt of container {earlier.name}"))
         last = self.observed.latest(container["name"])
         if last is None:
             self.start.append(ContainerStart(container, 0, restart=False))

@@ -1,13 +1,13 @@
 """The `docker` runtime: a sandbox is a container of the pause image, its containers share its namespaces.
 
-Containers outlive the agent: nothing here stops them, and labels find them again. Docker's own restart policies,
-networks and volumes are not used.
+Containers outlive the agent: nothing here stops them, and labels find them again. Docker's own restart policies
+are not used, and its networks only by `presence`.
 """
 
 import asyncio
 import json
 import os
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import replace
 from pathlib import Path
@@ -20,6 +20,7 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
     ContainerResources,
+    ContainerState,
     ContainerStats,
     ContainerStatus,
     ContainerStream,
@@ -33,6 +34,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
+from windlass_hostlib.presence import Outcome, Presence
 from windlass_hostlib.workers import LogFiles, PodUsage
 from windlass_runtime import pod_cgroups
 from windlass_runtime.docker import cdi, mount_check, selinux, signals, translate
@@ -46,6 +48,10 @@ from windlass_runtime.docker.named_volumes import NamedVolumes
 from windlass_runtime.docker.oom_group import OomGroups
 from windlass_runtime.docker.open_files import default_ulimits
 from windlass_runtime.docker.pod_limits import DockerLimits
+from windlass_runtime.docker.presence.events import changes
+from windlass_runtime.docker.presence.gateways import Gateways
+from windlass_runtime.docker.presence.listing import Listing
+from windlass_runtime.docker.presence.names import sync_names
 from windlass_runtime.docker.processes import Processes
 from windlass_runtime.docker.scratch import Scratch
 from windlass_runtime.docker.stats import StatsReader
@@ -63,6 +69,7 @@ CONCURRENT_STARTS = 8
 START_HOLD_SECONDS = 3.0
 """A start that takes longer may hang, and no longer counts towards CONCURRENT_STARTS."""
 KILL_WAIT_SECONDS = 10.0
+GRACE_LABEL = "io.kubernetes.pod.terminationGracePeriod"
 DETACHED_SECONDS = 2.0
 """If a container still runs this long after its streams have ended, the client has only detached."""
 EVENTS = {"start": "started", "die": "stopped", "destroy": "removed", "oom": "oom"}
@@ -86,6 +93,9 @@ class DockerDriver(NamedVolumes):
         self._oom_groups = OomGroups()
         self._scratch = Scratch(engine, place.node_name)
         self._users = Users(engine, self._scratch)
+        self._gateways = Gateways(engine, place)
+        self._predecessors: dict[str, Sequence[ContainerStatus]] = {}
+        """The earlier attempts of each container that is yet to start."""
         self._image_dir = ""
         self._version = ""
         self._features = RuntimeFeatures()
@@ -126,6 +136,19 @@ class DockerDriver(NamedVolumes):
         if self._state_dir is not None:
             mount_check.remove_leftovers(self._state_dir)
         await self._limits.teardown()
+        await self._gateways.remove_all()
+
+    async def sync_presence(self, wanted: Sequence[Presence]) -> Outcome:
+        """Give pods their names and networks in Docker."""
+        listing = Listing(await self._engine.request("GET", "/containers/json", params={"all": "1"}), self._node_name)
+        problems = await sync_names(self._engine, wanted, listing)
+        outcome = await self._gateways.sync(wanted, listing)
+        outcome.problems += problems
+        return outcome
+
+    def presence_changes(self) -> AsyncGenerator[str]:
+        """Follow Docker's own containers and networks."""
+        return changes(self._engine, self._node_name)
 
     async def set_cpu_weights(self, cpu_millis: Mapping[str, int]) -> None:
         """Set the CPU weights of the cgroups above the pods' cgroups."""
@@ -263,6 +286,10 @@ class DockerDriver(NamedVolumes):
         sandbox = await self._inventory.inspect(sandbox_id)
         if sandbox is None:
             raise RuntimeDriverError(f"sandbox {sandbox_id[:12]} not found", reason="CreateContainerError")
+        attempts = [found for found in await self.list_containers(sandbox_id) if found.name == config.name]
+        for found in attempts:
+            if found.attempt == config.attempt:  # once it is renamed, Docker would not report a conflict
+                return found.id
         place = translate.placement_in(
             sandbox, replace(self._place, seccomp=await read_profile(config.seccomp_profile))
         )
@@ -285,10 +312,15 @@ class DockerDriver(NamedVolumes):
                 body = translate.unstartable(body, f"invalid workingDir: {error}")
                 container_id = await self._create(name, body, "CreateContainerError")
         self._inventory.created(container_id, sandbox_id)
+        self._predecessors[container_id] = [found for found in attempts if found.state is ContainerState.EXITED]
         return container_id
 
     async def start_container(self, container_id: str) -> None:
         """Start a container. Docker ignores the request if it is running."""
+        for earlier in self._predecessors.pop(container_id, ()):
+            # If its exit was the first half of a `docker restart`, it runs again, on the same volumes.
+            self._inventory.touch(earlier.id)
+            await self.stop_container(earlier.id, float(earlier.labels.get(GRACE_LABEL, "0")))
         async with self._slots.take():
             await self._start(container_id, "RunContainerError")
         if self._info.get("CgroupVersion") == "2":
@@ -331,6 +363,7 @@ class DockerDriver(NamedVolumes):
 
     async def remove_container(self, container_id: str) -> None:
         """Remove a container with its anonymous volumes."""
+        self._predecessors.pop(container_id, None)
         self._inventory.touch(container_id)
         try:
             await self._engine.request("DELETE", f"/containers/{container_id}", params={"v": "1", "force": "1"})

@@ -9,7 +9,7 @@ from windlass import Obj
 from windlass.objects import annotations_of, labels_of
 from windlass_compose.commands.target import RUN_LABEL
 from windlass_compose.loading import ComposeError
-from windlass_compose.markers import ALIAS_PREFIX, HOST_ADDRESS, OWN_NAMES, SERVICE_LABEL
+from windlass_compose.markers import ALIAS_PREFIX, DOCKER_PRESENCE, HOST_ADDRESS, OWN_NAMES, SERVICE_LABEL
 from windlass_compose.translation.names import digest_of, is_anonymous_claim
 
 
@@ -25,6 +25,8 @@ def one_off_objects(
         key: text for key, text in labels_of(template).items() if not key.startswith((SERVICE_LABEL, ALIAS_PREFIX))
     }
     annotations = {key: text for key, text in annotations_of(template).items() if key != OWN_NAMES}
+    # No Service selects the pod, so it requests Docker's networks itself.
+    annotations |= {key: text for obj in objects for key, text in annotations_of(obj).items() if key == DOCKER_PRESENCE}
     metadata = place | {"name": name, "labels": labels | {RUN_LABEL: name}, "annotations": annotations}
     spec = template["spec"]
     for kind in ("podAffinity", "podAntiAffinity"):

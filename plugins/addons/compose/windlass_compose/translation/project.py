@@ -15,6 +15,7 @@ from windlass_compose.translation.network.discovery import add_names
 from windlass_compose.translation.network.groups import find_groups, merge_groups, record_guests
 from windlass_compose.translation.network.networks import add_networks, namespace_manifest
 from windlass_compose.translation.network.ports import add_waiting
+from windlass_compose.translation.network.presence import add_presence
 from windlass_compose.translation.placement import add_placement, colocate
 from windlass_compose.translation.process import add_lifecycle, add_process
 from windlass_compose.translation.resources import add_resources
@@ -88,9 +89,11 @@ def _manifests(project: Project, images: Mapping[str, str]) -> tuple[list[Obj], 
     record_guests(workloads)
     record_images(project, workloads)
     record_option(project, workloads)
+    own_namespace = namespace_manifest(project)
+    add_presence(project, own_namespace)
     record_editions(project, workloads)
     manifests = [
-        namespace_manifest(project),
+        own_namespace,
         *record_manifests(project),
         *persistent_volumes,
         *project.claims.values(),

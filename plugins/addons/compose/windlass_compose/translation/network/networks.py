@@ -25,6 +25,7 @@ class Network(NamedTuple):
     """`label` is the key on its members in all projects. With `is_named`, the file gives its name, in order to share it."""
 
     key: str
+    name: str
     label: str
     is_external: bool
     is_internal: bool
@@ -46,7 +47,7 @@ def _network(project: Project, key: str, definition: Obj) -> Network:
     # A copy of a project in another namespace has the same implicit names, and must not meet the original.
     leaves_namespace = is_named or project.namespace == namespace_of(project.model)
     label = f"external.{NETWORK_PREFIX}{object_name(name)}"
-    return Network(key, label, is_external, bool(definition.get("internal")), is_named, leaves_namespace)
+    return Network(key, name, label, is_external, bool(definition.get("internal")), is_named, leaves_namespace)
 
 
 def namespace_manifest(project: Project) -> Obj:

@@ -1,0 +1,1 @@
+"""Gives pods familiar container names, and connects them to the networks of Docker's own containers."""

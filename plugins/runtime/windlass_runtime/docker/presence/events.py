@@ -1,0 +1,39 @@
+"""The daemon's events that can free a name, or change a network."""
+
+import json
+from collections.abc import AsyncGenerator
+from contextlib import aclosing, suppress
+
+from windlass_runtime.docker import translate
+from windlass_runtime.docker.engine import DockerEngine, NotFound
+from windlass_runtime.docker.presence.listing import POD_UID
+from windlass_runtime.docker.presence.neighbours import GATEWAY
+
+FILTERS = {
+    "type": ["container", "network"],
+    "event": ["create", "start", "die", "destroy", "rename", "connect", "disconnect"],
+}
+
+
+async def changes(engine: DockerEngine, node_name: str) -> AsyncGenerator[str]:
+    """Yield as `PresenceProviding.presence_changes`. A sync's own steps are left out, or a failing one would never rest."""
+    async with aclosing(engine.messages("/events", {"filters": json.dumps(FILTERS)})) as messages:
+        async for message in messages:
+            attributes = message.get("Actor", {}).get("Attributes") or {}
+            has_exited = message.get("Action") == "die"
+            if message.get("Action") in ("connect", "disconnect"):
+                if await _is_running(engine, attributes["container"]):
+                    yield ""
+            elif attributes.get(translate.NODE) == node_name:
+                if has_exited:
+                    yield attributes.get(POD_UID, "")
+            elif has_exited or GATEWAY not in attributes:
+                yield ""
+
+
+async def _is_running(engine: DockerEngine, container_id: str) -> bool:
+    """Inspect a container. That also waits for its lock, after which the daemon's list shows the change."""
+    with suppress(NotFound):
+        attrs = await engine.request("GET", f"/containers/{container_id}/json")
+        return bool(attrs["State"]["Running"])
+    return False

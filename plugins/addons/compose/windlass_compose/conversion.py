@@ -17,12 +17,14 @@ from windlass_compose.local_files import LocalFiles
 from windlass_compose.markers import VOLUME_LABEL
 from windlass_compose.naming.catalog import Catalog
 from windlass_compose.option_volumes import create_option_volumes
+from windlass_compose.neighbours import NeighbourCheck
 from windlass_compose.origin import origin_of
 from windlass_compose.shared_images import shared_images
 from windlass_compose.spare_copies import describe_dependence, fill_spares
 from windlass_compose.survey.images import pull_images, resolve_images, services_in
 from windlass_compose.survey.inspection import Inspection
-from windlass_compose.survey.ports import read_host_ports
+from windlass_compose.survey.neighbours import Neighbourhood, read_neighbourhood
+from windlass_compose.survey.ports import read_host_ports, without_ports_of
 from windlass_compose.survey.project import survey_project
 from windlass_compose.translation import (
     SERVICE_LABEL,
@@ -76,6 +78,15 @@ async def convert(request: FormatRequest) -> Conversion:
 
 
 @dataclass(frozen=True, slots=True)
+class Rehearsal:
+    """What an apply would do. The `survey` has Docker's containers as they are now."""
+
+    conversion: Conversion
+    survey: Survey
+    neighbours: NeighbourCheck
+
+
+@dataclass(frozen=True, slots=True)
 class Converter:
     """Converts a loaded project, or prepares its images. With `only`, it builds and pulls for just those services.
 
@@ -106,18 +117,34 @@ class Converter:
             warnings = create_option_volumes(self.project.model, self._namespace, survey.docker)
             conversion = replace(conversion, warnings=[*conversion.warnings, *warnings])
         await self._fill_spares(translation, survey)
+        if self.request.client is not None:
+            neighbours = await self._check_neighbours(survey, conversion)
+            conversion = self._with_warnings(conversion, neighbours.warnings())
         return await self._upload(conversion, translation) if translation.uploads else conversion
 
-    async def prepare(self, reused: Mapping[str, str]) -> Sequence[str]:
-        """Check the project and provide its images, and return the warnings. Raises WindlassError.
+    async def prepare(self, reused: Mapping[str, str]) -> Rehearsal:
+        """Check the project and provide its images. Raises WindlassError.
 
-        Docker Compose may still run the project, so its containers and the ports in use are no conflict.
+        Docker Compose may still run the project, so its containers and their ports are no conflict.
         """
-        survey = await survey_project(self.project, self.request, self._namespace)
+        survey = await self._with_ports(await survey_project(self.project, self.request, self._namespace))
+        stopped = survey
         if survey.docker is not None:
-            survey = replace(survey, docker=as_if_stopped(survey.docker))
-        conversion, _ = await self._convert(survey, reused)
-        return conversion.warnings
+            ports = without_ports_of(survey.docker.containers, survey.ports)
+            stopped = replace(survey, docker=as_if_stopped(survey.docker), ports=ports)
+        conversion, _ = await self._convert(stopped, reused)
+        neighbours = await self._check_neighbours(survey, conversion)
+        return Rehearsal(self._with_warnings(conversion, neighbours.warnings()), survey, neighbours)
+
+    async def _check_neighbours(self, survey: Survey, conversion: Conversion) -> NeighbourCheck:
+        around = Neighbourhood(services=None)
+        if self.request.client is not None and survey.docker is not None:
+            around = await read_neighbourhood(self.request.client, survey.docker)
+        return NeighbourCheck(self.project.model, self._namespace, conversion.objects, around, self.only)
+
+    def _with_warnings(self, conversion: Conversion, warnings: Sequence[str]) -> Conversion:
+        located = (_located(self.project, warning) for warning in warnings)
+        return replace(conversion, warnings=[*conversion.warnings, *located])
 
     async def _convert(self, survey: Survey, reused: Mapping[str, str]) -> tuple[Conversion, Translation]:
         # A key that is rejected should not cost a build or a pull, or leave an image in the cluster.

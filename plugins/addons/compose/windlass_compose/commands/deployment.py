@@ -14,7 +14,7 @@ from windlass.commands import show_results
 from windlass.objects import annotations_of, labels_of
 from windlass.plugin.formats import Conversion
 from windlass_compose.commands.target import Target, report
-from windlass_compose.conversion import Converter
+from windlass_compose.conversion import Converter, Rehearsal
 from windlass_compose.image_names import builders, has_only_an_image, name_of
 from windlass_compose.loading import Project
 from windlass_compose.markers import DOCKER_VOLUME, REVISION, SERVICE_LABEL, services_of
@@ -51,11 +51,10 @@ async def convert(
 
 async def prepare(
     client: Client, target: Target, project: Project, names: Collection[str], *, build: bool | None
-) -> None:
+) -> Rehearsal:
     """Check a project, and build and pull the images that `convert` would."""
     converter, reused = await _choose_images(client, target, project, names, build=build)
-    for warning in await converter.prepare(reused):
-        report(f"warning: {warning}")
+    return await converter.prepare(reused)
 
 
 async def _choose_images(

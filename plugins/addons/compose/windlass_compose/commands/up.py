@@ -32,6 +32,7 @@ from windlass_compose.commands.options import (
     wait_timeout_option,
 )
 from windlass_compose.commands.starting import patch, start
+from windlass_compose.commands.rehearsal import rehearse
 from windlass_compose.commands.target import Target, report
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.locking import ProjectLock
@@ -173,7 +174,7 @@ def _is_set(project: Project, variable: str) -> bool:
 @wait_timeout_option
 @click.option("--build/--no-build", default=None, help="Build images.  [default: those that were never built]")
 @pull_option
-@flag("--prepare", "Only check the project, and build and pull its images. Docker Compose may still run it.")
+@flag("--prepare", "Rehearse: check, build and pull, and report mounts and networks. Change no service.")
 @flag("--force-recreate", "Replace containers even if nothing has changed.")
 @flag("--always-recreate-deps", "Also replace those of the dependencies.")
 @flag("--no-recreate", "Leave existing services as they are.")
@@ -219,7 +220,7 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
     if given["renew_anon_volumes"]:
         target.options["renew-anon-volumes"] = named
     if given["prepare"]:
-        target.scope.run(lambda client: deployment.prepare(client, target, project, chosen, build=given["build"]))
+        target.scope.run(lambda client: rehearse(client, target, project, chosen, build=given["build"]))
         report(f"Project {target.name} is prepared; no service was changed")
         return
     recreated = [name for name in chosen if given["force_recreate" if name in named else "always_recreate_deps"]]

@@ -1,7 +1,7 @@
 """Finds the ports of the nodes that are in use."""
 
 import socket
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from ipaddress import ip_address
 
 from windlass import ForbiddenError, Obj
@@ -12,6 +12,7 @@ from windlass.plugin.hostfs.files import read_or_empty
 from windlass.plugin.interfaces.proxy import NODE_ADDRESSES, balancer_records
 from windlass_compose.markers import HOST_ADDRESS, PROJECT_LABEL, SERVICE_LABEL
 from windlass_compose.survey.machine import local_nodes
+from windlass_compose.translation.docker_facts import Container
 from windlass_compose.translation.inputs import EVERY_ADDRESS, Deployed, HostPort
 from windlass_compose.translation.names import object_name
 from windlass_compose.translation.network.ports import Port, published_range
@@ -40,6 +41,18 @@ async def read_host_ports(
         if port[0] in wanted:
             claims.setdefault(port, []).append(claim)
     return claims
+
+
+def without_ports_of(
+    containers: Sequence[Container], claims: Mapping[Port, Sequence[HostPort]]
+) -> dict[Port, list[HostPort]]:
+    """Return the claims that remain once these containers have stopped. Pure."""
+    bindings = (port.partition("/") for found in containers if found.is_running for port in found.ports)
+    freed = {
+        (number, protocol.upper()) for text, _, protocol in bindings for number in published_range({"published": text})
+    }
+    left = {port: [one for one in found if port not in freed or one.owner != PROGRAM] for port, found in claims.items()}
+    return {port: found for port, found in left.items() if found}
 
 
 async def _all_claims(

@@ -34,7 +34,7 @@ class FakeDocker:
         self.folder = folder
         write(folder / "docker", SCRIPT)
         (folder / "docker").chmod(0o755)
-        self.prints(context="unix:///run/docker.sock\n", ps="", info="[]")
+        self.prints(context="unix:///run/docker.sock\n", ps="", info="[]", network="")
         self.has_volumes()
 
     def prints(self, **outputs):

@@ -58,7 +58,7 @@ def describe_conflict(
 
     rivals = [found for found in containers if any(map(is_shared, found.written)) or ports & set(found.ports)]
     running = [found for found in rivals if found.is_running]
-    commands = list(dict.fromkeys(map(_stop_command, running)))
+    commands = list(dict.fromkeys(map(stop_command, running)))
     if restarting := " ".join(found.name for found in rivals if found.starts_at_boot):
         commands.append(f"docker update --restart=no {restarting}")
     if not commands:
@@ -68,7 +68,7 @@ def describe_conflict(
     return f"Docker {state}, with the same data or ports; first run `{' && '.join(commands)}`"
 
 
-def _stop_command(container: Container) -> str:
+def stop_command(container: Container) -> str:
     """Return a command that keeps the container, since only that shows whose an anonymous volume is."""
     return f"docker stop {container.name}" if container.is_one_off else f"docker compose -p {container.project} stop"
 

@@ -69,8 +69,8 @@ from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.volumes.manager import VolumeManager, VolumeNode
 from windlass_hostagent.pods.watching.watchers import RuntimeNode
 from windlass_hostagent.policies.enforcer import PolicyEnforcer, PolicySources
-from windlass_hostagent.provisioning.docker_volumes import DockerVolumes
 from windlass_hostagent.presence.keeper import PresenceKeeper
+from windlass_hostagent.provisioning.docker_volumes import DockerVolumes
 from windlass_hostagent.provisioning.hollow import HollowProvisioner
 from windlass_hostagent.provisioning.provisioner import Provisioner, node_labels, provisioners_of
 from windlass_hostagent.server.access import Access
@@ -349,7 +349,7 @@ class HostAgent:
         context = self.context
         if isinstance(self._runtime, PresenceProviding) and context.services is not None:
             keeper = PresenceKeeper(context, self._runtime, pods, context.services, self._follow_namespaces(group))
-            context.before_start = keeper.before_start
+            context.presence = keeper
             group.create_task(keeper.run(), name="docker-presence")
 
     def _follow_namespaces(self, group: asyncio.TaskGroup) -> Informer:

@@ -98,10 +98,12 @@ def test_the_stack_is_not_taken_from_under_compose(shell, orders):
     assert "shop" not in shell.run("windlass get namespaces")
 
 
-def test_move_to_windlass(shell, orders):
+def test_move_to_windlass(request, shell, orders):
     shell.run("docker compose up -d; curl -fs --retry 60 --retry-delay 1 --retry-all-errors http://localhost:8080/")
     print(shell.follow_example("move_from_compose.md"))
     order_and_check(shell, orders, "windlass")
+    if request.config.getoption("runtime") == "docker":
+        assert shell.run("docker exec shop-web-1 cat /uploads/windlass").strip() == "windlass"
 
 
 def test_go_back(shell, orders):

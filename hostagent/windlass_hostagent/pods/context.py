@@ -64,6 +64,18 @@ class ImageSource(Protocol):
         ...
 
 
+class PresenceSyncing(Protocol):
+    """What the pods need of `windlass_hostagent.presence.keeper.PresenceKeeper`."""
+
+    async def before_start(self, pod: Obj) -> None:
+        """Wait until a pod's created containers have their names and networks in Docker."""
+        ...
+
+    async def after_stop(self, uid: str) -> None:
+        """Wait until a pod whose sandbox has stopped has left Docker's networks."""
+        ...
+
+
 class NetworkState(Protocol):
     """What the pods need of `windlass_hostagent.node.network.NodeNetwork`."""
 
@@ -106,7 +118,6 @@ class AgentContext:
     `policies` applies NetworkPolicies to new pods, and is None if they are not enforced.
     `attached` has the namespace and the label keys of the pod that last had each address, for the cluster DNS.
     `neighbours` has the names and addresses of the Docker containers that the pod with each address reaches.
-    `before_start` gives a pod's created containers their names and networks in Docker.
     """
 
     node_name: str
@@ -140,7 +151,7 @@ class AgentContext:
     resizes: ResizeQueue = field(default_factory=ResizeQueue)
     attached: dict[str, tuple[str, list[str]]] = field(default_factory=dict)
     neighbours: dict[str, frozenset[tuple[str, str]]] = field(default_factory=dict)
-    before_start: Callable[[Obj], Awaitable[None]] | None = None
+    presence: PresenceSyncing | None = None
     held: HeldContainers = field(default_factory=HeldContainers)
     pauses: Pauses = field(default_factory=Pauses)
     start_checks: list[Callable[[Obj, Obj], Awaitable[str]]] = field(default_factory=list)

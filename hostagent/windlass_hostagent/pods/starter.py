@@ -96,8 +96,8 @@ class Starter:
             if start.existing_id:
                 await check_start(context, pod, start.spec)
             container_id = start.existing_id or await create_container(context, pod, start, sandbox_id, ips)
-            if context.before_start is not None:
-                await context.before_start(pod)
+            if context.presence is not None:
+                await context.presence.before_start(pod)
             async with context.held.until_attached(pod, name, container_id, context.clock):
                 await self._record_start(pod, start, container_id, sandbox_id)
                 await start_container(context, pod, name, container_id)

@@ -17,8 +17,8 @@ from windlass_hostlib.presence import Connection, Outcome, Presence, PresencePro
 from windlass_kinds.core.v1.services.host_names import service_name_for
 
 RETRY_SECONDS = 5.0
-START_SECONDS = 30.0
-"""How long a container's start waits for its name and networks."""
+WAIT_SECONDS = 30.0
+"""How long a pod waits for a sync."""
 log = get_logger(__name__)
 
 
@@ -57,7 +57,13 @@ class PresenceKeeper:
         requesting = self._services.by_index(REQUEST, REQUEST)
         if REQUEST in annotations_of(pod) or any(selects(service, pod) for service in requesting):
             self._invalidate()
-            await wait_event(self._next_sync, self._context.clock, START_SECONDS)
+            await wait_event(self._next_sync, self._context.clock, WAIT_SECONDS)
+
+    async def after_stop(self, uid: str) -> None:
+        """Wait until a pod has left Docker's networks, so that a script can remove them once the pod is deleted."""
+        if uid in self._connected:
+            self._invalidate()
+            await wait_event(self._next_sync, self._context.clock, WAIT_SECONDS)
 
     async def run(self) -> None:
         """Run until cancelled. Nothing is withdrawn before the cluster's state is known."""
@@ -75,8 +81,8 @@ class PresenceKeeper:
             self._next_sync = asyncio.Event()
             try:
                 await self._sync()
-            except (RuntimeDriverError, OSError) as error:
-                log.warning("docker_presence_not_synced", error=str(error))
+            except Exception as error:  # noqa: BLE001 - Docker's other containers must not stop the agent
+                log.warning("docker_presence_not_synced", error=repr(error))
                 self._is_stale = True
             done.set()
             await wait_event(self._due, self._context.clock, RETRY_SECONDS if self._is_stale else None)

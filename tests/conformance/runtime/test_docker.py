@@ -45,6 +45,21 @@ class TestDocker(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
         yield driver
         await driver.close()
 
+    async def test_a_renamed_or_restarted_container_gets_no_twin(self, driver, dockerd):
+        sandbox_id = await driver.run_pod_sandbox(self.sandbox())
+        try:
+            config = self.container("sleep 600")
+            first = await self.run(driver, sandbox_id, config)
+            dockerd.docker("rename", first, "familiar")
+            assert await driver.create_container(sandbox_id, config) == first
+            await driver.stop_container(first, 0)
+            second = await driver.create_container(sandbox_id, replace(config, attempt=1))
+            dockerd.docker("start", first)
+            await driver.start_container(second)
+            assert (await driver.container_status(first)).state is ContainerState.EXITED
+        finally:
+            await driver.remove_pod_sandbox(sandbox_id)
+
     async def test_the_sandboxs_process_has_no_capabilities(self, driver):
         text = await self.printed(driver, "busybox grep ^Cap /proc/1/status", sandbox={"share_process_namespace": True})
         assert {int(line.split()[1], 16) for line in text.splitlines()} == {0}

@@ -6,6 +6,7 @@ from windlass import Obj
 from windlass.plugin.interfaces.runtime import ContainerStatus, SandboxStatus
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.pods.steps.network import detach
 
 
@@ -15,6 +16,8 @@ async def stop_sandbox(context: AgentContext, sandbox: SandboxStatus) -> None:
     fail_point("agent.after_detach_network")
     await context.runtime.stop_pod_sandbox(sandbox.id)
     fail_point("agent.after_stop_sandbox")
+    if context.presence is not None:
+        await context.presence.after_stop(sandbox.labels.get(LABEL_UID, ""))
 
 
 async def remove_sandboxes(

@@ -16,8 +16,8 @@ from windlass_compose.loading import ComposeError, Project, Source, find_files, 
 from windlass_compose.local_files import LocalFiles
 from windlass_compose.markers import VOLUME_LABEL
 from windlass_compose.naming.catalog import Catalog
-from windlass_compose.option_volumes import create_option_volumes
 from windlass_compose.neighbours import NeighbourCheck
+from windlass_compose.option_volumes import create_option_volumes
 from windlass_compose.origin import origin_of
 from windlass_compose.shared_images import shared_images
 from windlass_compose.spare_copies import describe_dependence, fill_spares

@@ -50,7 +50,7 @@ class NeighbourCheck:
 
     def renames(self) -> list[str]:
         """Return the commands that free the names of the project's containers."""
-        return [f"docker rename {holder.name} {holder.name}-old" for holder in self._holders()]
+        return [f"docker rename {holder.name} {holder.name}-old" for holder in self._holders() if self._is_own(holder)]
 
     @property
     def _drafts(self) -> list[Draft]:
@@ -154,9 +154,13 @@ class NeighbourCheck:
         return [one for one in self.around.containers if one.name in wanted and self.around.runtime == "docker"]
 
     def _taken_names(self) -> Iterator[str]:
-        if self._holders():
+        for holder in self._holders():
+            if not self._is_own(holder):
+                yield f"in Docker, the name {holder.name} belongs to another container; rename it, or set another `container_name`"
+        own = list(filter(self._is_own, self._holders()))
+        if own:
             yield (
-                f"`docker exec` and `docker logs` will not reach the services as {_names(self._holders())} while other "
+                f"`docker exec` and `docker logs` will not reach the services as {_names(own)} while Compose's "
                 f"containers have these names; once those have stopped, run `{' && '.join(self.renames())}`"
             )
 

@@ -20,7 +20,6 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
     ContainerResources,
-    ContainerState,
     ContainerStats,
     ContainerStatus,
     ContainerStream,
@@ -312,7 +311,7 @@ class DockerDriver(NamedVolumes):
                 body = translate.unstartable(body, f"invalid workingDir: {error}")
                 container_id = await self._create(name, body, "CreateContainerError")
         self._inventory.created(container_id, sandbox_id)
-        self._predecessors[container_id] = [found for found in attempts if found.state is ContainerState.EXITED]
+        self._predecessors[container_id] = [found for found in attempts if found.attempt < config.attempt]
         return container_id
 
     async def start_container(self, container_id: str) -> None:

@@ -64,6 +64,11 @@ def started(plan):
 SIDECAR = container("proxy", restartPolicy="Always")
 
 
+def test_an_earlier_attempt_that_runs_again_is_stopped():
+    plan = plan_pod(pod(container("main")), seen(status("main"), status("main", attempt=1)), {}, 10.0)
+    assert [kill.container.id for kill in plan.kill] == ["main-0"]
+
+
 def test_a_sidecar_must_have_started_before_what_follows_it():
     one = pod(container("main"), init=[SIDECAR, container("setup")])
     assert started(plan_pod(one, seen(), {}, 10.0)) == ["proxy"]

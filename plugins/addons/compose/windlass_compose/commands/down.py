@@ -12,6 +12,7 @@ from windlass.client import Client
 from windlass.client.manifests import ApplySet, ObjectResult, delete_manifests, raise_for_failures
 from windlass_compose.commands.deployment import claims_of
 from windlass_compose.commands.docker_holds import until_released
+from windlass_compose.commands.docker_names import until_names_are_free
 from windlass_compose.commands.lifecycle import delete_pods, enabled, stop
 from windlass_compose.commands.options import flag, ignored, services_argument, take_over_option, timeout_option
 from windlass_compose.commands.target import RUN_LABEL, Target, report
@@ -106,6 +107,7 @@ def _remove(target: Target, services: Sequence[Service], timeout: int | None, *,
     removed = replace(members, selector=f"{selector},{SERVICE_LABEL}") if others else members
     target.scope.run(lambda client: delete(client, removed))
     until_released(target, lambda held: held in keys or (is_whole and held not in others.split(",")))
+    until_names_are_free(target, keys)
     for service in services:
         report(f"Service {service.name} removed")
     return [result for result in owned if result.kind == "PersistentVolumeClaim"]

@@ -31,8 +31,8 @@ from windlass_compose.commands.options import (
     wait_option,
     wait_timeout_option,
 )
-from windlass_compose.commands.starting import patch, start
 from windlass_compose.commands.rehearsal import rehearse
+from windlass_compose.commands.starting import patch, start
 from windlass_compose.commands.target import Target, report
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.locking import ProjectLock

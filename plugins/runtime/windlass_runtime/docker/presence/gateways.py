@@ -10,6 +10,7 @@ A gateway exists only while a pod does, so that its aliases never compete with t
 import asyncio
 import hashlib
 import json
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -50,7 +51,7 @@ class Gateways:
         """Create, update and remove gateways. Raises RuntimeDriverError."""
         plans = await self._plan(wanted, listing)
         intact = {}
-        for row in (row for row in listing.rows if row["Labels"].get(GATEWAY) == self._place.node_name):
+        for row in filter(self._is_gateway, listing.rows):
             name = name_of(row)
             if name in plans and row["State"] == "running" and endpoints_of(row).keys() == plans[name][1].keys():
                 intact[name] = row["Id"]
@@ -82,7 +83,12 @@ class Gateways:
         """Remove this node's gateways. Raises RuntimeDriverError."""
         filters = json.dumps({"label": [f"{GATEWAY}={self._place.node_name}"]})
         for row in await self._engine.request("GET", "/containers/json", params={"all": "1", "filters": filters}):
-            await self._remove(row["Id"])
+            if self._is_gateway(row):
+                await self._remove(row["Id"])
+
+    def _is_gateway(self, row: Obj) -> bool:
+        """Check the name too, because any container can inherit the label from its image."""
+        return row["Labels"].get(GATEWAY) == self._place.node_name and bool(re.fullmatch(r"windlass-\d+", name_of(row)))
 
     async def _plan(self, wanted: Sequence[Presence], listing: Listing) -> dict[str, tuple[Presence, dict[str, Obj]]]:
         """Return whom each gateway serves, and its networks by name."""

@@ -78,7 +78,8 @@ def connect(gateway: End, sandbox: End, subnets: Sequence[str]) -> str:
     """Route a pod's traffic for the subnets through a gateway. Return the pod's address, or '' if it has none yet."""
     with entered(sandbox.netns_path):
         links = json.loads(run_tool("ip", "-json", "-4", "address"))
-    address = next((str(link["addr_info"][0]["local"]) for link in links if link.get("ifname") == "eth0"), "")
+    entries = (entry for link in links if link.get("ifname") == "eth0" for entry in link["addr_info"])
+    address = next((str(entry["local"]) for entry in entries), "")
     if not address:
         return ""
     for subnet in subnets:

@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import socket
 from operator import methodcaller
 from pathlib import Path
 
@@ -201,6 +202,28 @@ def test_a_takeover_is_prepared_while_docker_runs_and_a_failure_shows_the_way_ba
     database["HostConfig"]["RestartPolicy"]["Name"] = "no"
     docker.prints(container=[database])
     assert "Nothing was taken over. `docker compose -p wiki start`" in error_of(*up)
+
+
+def test_a_rehearsal_reports_the_mounts_and_what_up_would_reject(cluster, docker, monkeypatch):  # noqa: F811
+    monkeypatch.setattr("windlass_compose.survey.ports.local_nodes", survey.local_nodes)
+    prepare = ("compose", "-f", "forum/compose.yaml", "up", "--prepare")
+    database = container("forum-db-1", "forum", [])
+    docker.has_volumes("forum_data")
+    docker.prints(ps="1 forum /forum", container=[database])
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
+        write("forum/compose.yaml", DATABASE.replace("'data:/data']", f"'data:/data', /new], ports: ['{port}:80']"))
+        assert f"port {port}/tcp is in use by a program" in error_of(*prepare)
+        database["HostConfig"]["PortBindings"] = {"80/tcp": [{"HostPort": str(port)}]}
+        docker.prints(container=[database])
+        output = "\n".join(run(*prepare))
+    assert "Mount db:/data: uses the Docker volume forum_data in place" in output
+    assert "Mount db:/new: starts without earlier data" in output
+    assert "  docker compose -p forum stop\n  docker update --restart=no forum-db-1" in output
+    assert cluster.list("persistentvolumeclaims", "forum") == []
+
+    write("forum/compose.yaml", DATABASE.replace("image: db", "image: db, dns_search: ['not a domain']"))
+    assert "dnsConfig.searches" in error_of(*prepare)
 
 
 def container(name, project, mounts):

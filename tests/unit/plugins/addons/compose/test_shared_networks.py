@@ -207,7 +207,9 @@ def test_services_on_dockers_default_bridge_reach_each_other(cluster):
 def test_only_a_named_network_is_worth_a_warning_about_its_label():
     model = model_of({"services": {"web": {"image": "a", **on("web", "default")}}, "networks": {"web": NAMED}})
     annotations = translate(model).manifests[0]["metadata"]["annotations"]
-    assert annotations == {"windlass.dev/adds-labels": "external.network.compose.windlass.dev/web"}
+    network, grant = annotations["windlass.dev/adds-labels"].split()
+    assert network == "external.network.compose.windlass.dev/web"
+    assert grant.startswith("docker.windlass.dev/")
 
 
 def test_other_pods_get_the_responses_of_the_specification(cluster):

@@ -12,10 +12,11 @@ from windlass.client.manifests import ApplySet, apply_manifests
 from windlass.commands import show_results
 from windlass.objects import annotations_of
 from windlass_compose.commands import deployment
+from windlass_compose.commands.second_writers import second_writers
 from windlass_compose.commands.target import Target, report
 from windlass_compose.conversion import Rehearsal
-from windlass_compose.loading import Project
-from windlass_compose.markers import DOCKER_VOLUME
+from windlass_compose.loading import ComposeError, Project
+from windlass_compose.markers import DOCKER_VOLUME, SHARED_WITH
 from windlass_compose.status import WORKLOADS
 from windlass_compose.translation.inputs import Survey
 from windlass_compose.translation.takeover.containers import stop_command
@@ -43,6 +44,9 @@ async def rehearse(
     )
     with redirect_stdout(sys.stderr):
         show_results([result for result in results if result.error or result.warnings], dry_run=True)
+    rivals = list(second_writers(objects, rehearsal.survey))
+    if rivals:
+        raise ComposeError("\n".join(rivals))
     commands = _commands(rehearsal)
     if commands:
         report("To take it over, run these commands, and then `up -d` without --prepare:")
@@ -90,6 +94,8 @@ def _describe_claim(name: str, manifest: Obj, survey: Survey) -> str:
         return f"keeps the claim {name}"
     if DOCKER_VOLUME in annotations_of(manifest):
         return f"uses the Docker volume {annotations_of(manifest)[DOCKER_VOLUME]} in place"
+    if SHARED_WITH in annotations_of(manifest):
+        return f"uses the volume of namespace {annotations_of(manifest)[SHARED_WITH]} in place"
     if survey.docker and survey.docker.doubt:
         return f"gets the new claim {name}; Docker's volumes were not searched"
     return f"starts without earlier data, on the new claim {name}"

@@ -123,7 +123,7 @@ class OtherWriters:
             is_exempt = NODE_LABEL in labels or labels.get(SHARES_DATA) == "true"
             if not is_exempt and any(mount["RW"] for mount in row.get("Mounts") or ()):
                 with suppress(NotFound):
-                    found.append(_writer_of(await self._engine.request("GET", f"/containers/{row['Id']}/json")))
+                    found.append(writer_of(await self._engine.request("GET", f"/containers/{row['Id']}/json")))
         return sorted(found, key=lambda writer: writer.name)
 
     async def sharing(
@@ -156,7 +156,8 @@ def is_absent(error: RuntimeDriverError) -> bool:
     return isinstance(cause, FileNotFoundError | ConnectionRefusedError | PermissionError)
 
 
-def _writer_of(found: Obj) -> Writer:
+def writer_of(found: Obj) -> Writer:
+    """Read the result of inspecting a container."""
     requested = found["HostConfig"].get("Mounts") or ()
     subpaths = {PurePosixPath(one["Target"]): (one.get("VolumeOptions") or {}).get("Subpath", "") for one in requested}
     mounts = []

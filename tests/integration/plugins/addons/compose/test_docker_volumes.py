@@ -222,6 +222,10 @@ def test_a_rehearsal_reports_the_mounts_and_what_up_would_reject(cluster, docker
     assert "  docker compose -p forum stop\n  docker update --restart=no forum-db-1" in output
     assert cluster.list("persistentvolumeclaims", "forum") == []
 
+    mount = {"Type": "bind", "Source": str(docker.folder), "Destination": "/data", "RW": True}
+    docker.prints(ps="1 other /other", container=[container("copy", "other", [mount])])
+    assert "service db would not start: the Docker container copy can write" in error_of(*prepare)
+
     write("forum/compose.yaml", DATABASE.replace("image: db", "image: db, dns_search: ['not a domain']"))
     assert "dnsConfig.searches" in error_of(*prepare)
 
@@ -231,7 +235,8 @@ def container(name, project, mounts):
     host = {"RestartPolicy": {"Name": "always"}, "PortBindings": {"53/udp": [{"HostPort": "5353"}], "1/tcp": None}}
     return {
         "Name": f"/{name}",
-        "Config": {"Labels": labels},
+        "Image": "sha256:1",
+        "Config": {"Labels": labels, "Image": "db"},
         "State": {"Running": True},
         "HostConfig": host,
         "Mounts": mounts,

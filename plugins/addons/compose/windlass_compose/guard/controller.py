@@ -20,12 +20,18 @@ from windlass_compose.guard.requests import WANTED_PREFIX, encode, namespaces_of
 from windlass_compose.markers import PROJECT_LABEL
 from windlass_kinds.objects.volumes import claim_ref
 
+RERUN_SECONDS = 2.0
+"""How long a deleted Job keeps its holds. A task runs again by being deleted and created under the same name."""
+
 
 class DockerHoldController:
     """A key is a namespace."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client = context.client
+        self._clock = context.clock
+        self._jobs = context.informers.informer(JOBS)
+        self._deleted_jobs: dict[str, list[tuple[float, Obj]]] = {}
         self._workloads = [context.informers.informer(resource) for resource in (DEPLOYMENTS, JOBS, DAEMONSETS)]
         self._pods = context.informers.informer(PODS)
         self._claims = context.informers.informer(PERSISTENTVOLUMECLAIMS)
@@ -42,11 +48,13 @@ class DockerHoldController:
 
     async def run(self) -> None:
         """Reconcile until cancelled."""
-        stop_following = self._nodes.on_event(self._on_node)
+        stop_following_nodes = self._nodes.on_event(self._on_node)
+        stop_following_jobs = self._jobs.on_event(self._on_job)
         try:
             await self._loop.run(self.reconcile)
         finally:
-            stop_following()
+            stop_following_nodes()
+            stop_following_jobs()
 
     def _namespace_if_known(self, claim: Obj) -> set[str]:
         return self._namespaces & {claim["metadata"]["namespace"]}
@@ -56,11 +64,26 @@ class DockerHoldController:
             for namespace in self._namespaces:
                 self._loop.queue.add(namespace)
 
-    async def reconcile(self, namespace: str) -> None:
+    def _on_job(self, event_type: str, old: Obj | None, _new: Obj | None) -> None:
+        if event_type == "DELETED" and old is not None:
+            for namespace in _namespace_if_ours(old):
+                self._deleted_jobs.setdefault(namespace, []).append((self._clock.monotonic() + RERUN_SECONDS, old))
+
+    def _just_deleted(self, namespace: str) -> list[tuple[float, Obj]]:
+        """Return the Jobs that may be about to return, each with the time until which it counts."""
+        now = self._clock.monotonic()
+        recent = [(until, job) for until, job in self._deleted_jobs.pop(namespace, ()) if until > now]
+        if recent:
+            self._deleted_jobs[namespace] = recent
+        return recent
+
+    async def reconcile(self, namespace: str) -> float | None:
         """Update a namespace's request on every node."""
         if any(informer.lacks_objects for informer in (*self._workloads, self._pods, self._claims, self._volumes)):
-            return
+            return None
         workloads = [workload for informer in self._workloads for workload in _ours(informer, namespace)]
+        deleted = self._just_deleted(namespace)
+        workloads += [job for _, job in deleted]
         pods = _ours(self._pods, namespace)
         if workloads or pods:
             self._namespaces.add(namespace)
@@ -76,6 +99,7 @@ class DockerHoldController:
                 patch = {"metadata": {"annotations": {WANTED_PREFIX + namespace: wanted}}}
                 with suppress(NotFoundError):
                     await self._client.patch(NODES, node["metadata"]["name"], patch)
+        return min((max(until - self._clock.monotonic(), 0.0) for until, _ in deleted), default=None)
 
 
 def _ours(informer: Informer, namespace: str) -> list[Obj]:

@@ -3,12 +3,14 @@
 from dataclasses import replace
 from pathlib import PurePosixPath
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
-from tests.support.compose import of_kind
+from tests.support.compose import model_of, of_kind
 from tests.unit.plugins.addons.compose.test_takeover import applied, docker, node
 from windlass import ForbiddenError
+from windlass_compose.guard.controller import DockerHoldController
 from windlass_compose.guard.diagnosis import examine
 from windlass_compose.guard.mounts import writes_data
 from windlass_compose.guard.plan import HoldPlan
@@ -18,8 +20,9 @@ from windlass_compose.guard.writers import Mount, Writer, sharing_of
 from windlass_compose.markers import IMAGE_IDS, SERVICE_LABEL
 from windlass_compose.survey import docker as survey
 from windlass_compose.switches import STOPPED
-from windlass_compose.translation import TranslationError
+from windlass_compose.translation import TranslationError, translate
 from windlass_compose.translation.docker_facts import NEW_VOLUMES, Docker
+from windlass_compose.translation.inputs import Survey
 from windlass_compose.wording import wording_of
 
 HELD = Hold("db", frozenset({"shop_data"}))
@@ -81,6 +84,29 @@ def test_a_created_service_holds_the_volume_that_it_will_adopt():
     shop.workload["metadata"]["annotations"][STOPPED] = "1"
     assert shop.holds([shop.workload]) == {"shop/db": HELD}
     assert shop.holds([shop.workload], on=node(runtime="process://1")) == {}
+
+
+async def test_a_task_keeps_its_hold_between_two_runs():
+    shop = Shop()
+    one = node()
+    cached = {"nodes": [one], "persistentvolumeclaims": shop.claims}
+
+    def informer(resource):
+        found = Mock(lacks_objects=False, get=lambda _namespace, name: shop.volumes.get(name))
+        found.list.return_value = cached.get(resource.plural, [])
+        return found
+
+    async def patch(_resource, _name, change):
+        one["metadata"] |= change["metadata"]
+
+    clock = Mock(monotonic=lambda: 0.0)
+    controller = DockerHoldController(Mock(clock=clock, client=Mock(patch=patch), informers=Mock(informer=informer)))
+    controller._on_job("DELETED", shop.workload, None)
+    seconds = await controller.reconcile("shop")
+    assert one["metadata"]["annotations"] == {f"{WANTED_PREFIX}shop": encode({"shop/db": HELD})}
+    clock.monotonic = lambda: seconds
+    assert await controller.reconcile("shop") is None
+    assert one["metadata"]["annotations"] == {f"{WANTED_PREFIX}shop": None}
 
 
 def test_a_claim_cannot_hold_the_volume_of_another():
@@ -149,6 +175,12 @@ def test_a_later_writer_is_reported(status, reason, severities):
 def test_why_names_a_volume():
     shop = Shop()
     assert [wording_of(obj).title for obj in (*shop.claims, *shop.volumes.values())] == ["volume data"] * 2
+
+
+def test_a_renewed_anonymous_volume_needs_no_access_to_docker():
+    model = model_of({"services": {"db": {"image": "db", "volumes": ["/data"]}}}, name="shop")
+    facts = Survey(docker=Docker(node(), doubt="it is stopped", may_hide_data=True), renewed=["db"])
+    assert of_kind(translate(model, survey=facts), "PersistentVolumeClaim")
 
 
 def test_only_a_new_volume_needs_access_to_docker():

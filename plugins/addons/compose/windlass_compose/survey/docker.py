@@ -16,7 +16,8 @@ from windlass.errors import ForbiddenError
 from windlass.objects import annotations_of
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.markers import DOCKER_VOLUME, VOLUME_LABEL
-from windlass_compose.survey.machine import local_nodes
+from windlass_compose.survey.data_root import lacks_project
+from windlass_compose.survey.machine import is_server_elsewhere, local_nodes
 from windlass_compose.translation.docker_facts import NEW_VOLUMES, Container, Docker, DockerVolume, runs_docker
 
 DOCKER_SECONDS = 30
@@ -41,7 +42,7 @@ async def survey_docker(client: Client, project: Project, node_name: str) -> Doc
         if not nodes:
             await client.list(NODES)  # to tell a laptop from a user who may not know
     except ForbiddenError:
-        return _without_rights(project)
+        return _without_rights(client, project)
     node = min(nodes, key=lambda node: node["metadata"]["name"] != node_name, default=None)
     if node is None:
         docker = Docker(doubt="this machine is not a node of the cluster")
@@ -52,15 +53,15 @@ async def survey_docker(client: Client, project: Project, node_name: str) -> Doc
         runs_on_docker = runs_docker(node)
         if runs_on_docker and not (docker.has_responded or docker.doubt):
             docker = Docker(doubt=NO_COMMAND)
-        if docker.doubt and (runs_on_docker or docker.has_responded or _has_docker()):
+        if docker.doubt and (runs_on_docker or docker.has_responded or _may_have(project)):
             docker = replace(docker, may_hide_data=not _allows_new_volumes())
     return replace(docker, node=node, persistent_volumes={volume["metadata"]["name"]: volume for volume in stored})
 
 
-def _without_rights(project: Project) -> Docker:
+def _without_rights(client: Client, project: Project) -> Docker:
     """Return the facts for a user who cannot take a volume over, nor find out whether this machine is a node."""
     doubt = "only an administrator of the cluster can use Docker volumes"
-    if _allows_new_volumes() or not _has_docker():
+    if _allows_new_volumes() or not _may_have(project) or is_server_elsewhere(client):
         return Docker(doubt=doubt)
     local = read_docker(project.model["name"], project.directory, _volume_names(project))
     return Docker(doubt=doubt, may_hide_data=bool(local.doubt or local.volumes))
@@ -78,6 +79,15 @@ def _has_docker() -> bool:
     """Return whether this machine has a daemon, even a stopped one, by signs that every user can see."""
     is_chosen = os.environ.get("DOCKER_HOST", "").startswith("unix://")
     return is_chosen or any(map(os.path.lexists, (DATA_ROOT, SOCKET, DAEMON_SETTINGS)))
+
+
+def _may_have(project: Project) -> bool:
+    """Return whether this machine's Docker may have data of a project, without querying the daemon."""
+    chosen = os.environ.get("DOCKER_HOST", "")
+    if chosen.startswith("unix://") and chosen != f"unix://{SOCKET}":
+        return True  # the data root of that daemon is not known
+    names = _volume_names(project)
+    return _has_docker() and not lacks_project(Path(DAEMON_SETTINGS), Path(DATA_ROOT), project.model["name"], names)
 
 
 def read_docker(project: str, directory: str, volume_names: Collection[str] = ()) -> Docker:

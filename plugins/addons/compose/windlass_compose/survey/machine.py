@@ -4,6 +4,7 @@ import os
 import socket
 from collections.abc import Collection
 from contextlib import suppress
+from urllib.parse import urlsplit
 
 from windlass import ApiError, Obj
 from windlass.apis.resources import NODES
@@ -36,6 +37,18 @@ async def local_nodes(client: Client) -> list[Obj]:
     return [node for node in nodes if _is_local(node, boot_id, machine_id)]
 
 
+def is_server_elsewhere(client: Client) -> bool:
+    """Return whether the API server is known to be on another machine. Blocks."""
+    host = urlsplit(getattr(client.transport, "server", "")).hostname
+    if not host:
+        return False
+    try:
+        found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
+    except OSError:
+        return True  # only a proxy knows the name
+    return not any(_is_own_address(str(entry[4][0])) for entry in found)
+
+
 def _is_local(node: Obj, boot_id: str, machine_id: str) -> bool:
     """Compare both IDs: a container has its host's boot ID, and a cloned machine has its original's machine ID."""
     info = (node.get("status") or {}).get("nodeInfo") or {}
@@ -60,10 +73,14 @@ def _is_reserved(node: Obj) -> bool:
 
 
 def _has_local_address(node: Obj) -> bool:
-    for address in (entry["address"] for entry in node["status"].get("addresses", ()) if entry["type"] == "InternalIP"):
-        with suppress(OSError), socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET) as probe:
-            probe.bind((address, 0))
-            return True
+    entries = node["status"].get("addresses", ())
+    return any(_is_own_address(entry["address"]) for entry in entries if entry["type"] == "InternalIP")
+
+
+def _is_own_address(address: str) -> bool:
+    with suppress(OSError), socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET) as probe:
+        probe.bind((address, 0))
+        return True
     return False
 
 

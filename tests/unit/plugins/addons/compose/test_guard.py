@@ -19,6 +19,7 @@ from windlass_compose.guard.requests import WANTED_PREFIX, Hold, encode
 from windlass_compose.guard.writers import Mount, Writer, sharing_of
 from windlass_compose.markers import IMAGE_IDS, SERVICE_LABEL
 from windlass_compose.survey import docker as survey
+from windlass_compose.survey.machine import is_server_elsewhere
 from windlass_compose.switches import STOPPED
 from windlass_compose.translation import TranslationError, translate
 from windlass_compose.translation.docker_facts import NEW_VOLUMES, Docker
@@ -84,6 +85,8 @@ def test_a_created_service_holds_the_volume_that_it_will_adopt():
     shop.workload["metadata"]["annotations"][STOPPED] = "1"
     assert shop.holds([shop.workload]) == {"shop/db": HELD}
     assert shop.holds([shop.workload], on=node(runtime="process://1")) == {}
+    shop.claims[0]["spec"]["volumeName"] = "not-in-docker"
+    assert shop.holds([shop.workload]) == {}
 
 
 async def test_a_task_keeps_its_hold_between_two_runs():
@@ -216,10 +219,38 @@ async def test_who_may_miss_data(monkeypatch, nodes, forbidden, has_docker, loca
         return nodes
 
     monkeypatch.setattr(survey, "local_nodes", local_nodes)
-    monkeypatch.setattr(survey, "_has_docker", lambda: has_docker)
+    monkeypatch.setattr(survey, "_may_have", lambda _project: has_docker)
     monkeypatch.setattr(survey, "read_docker", lambda *_arguments: local)
     project = SimpleNamespace(model={"name": "shop"}, directory="/shop")
     for consent in ("", "true"):
         monkeypatch.setenv(NEW_VOLUMES, consent)
-        found = await survey.survey_docker(SimpleNamespace(list=listed), project, "")
+        found = await survey.survey_docker(SimpleNamespace(list=listed, transport=None), project, "")
         assert found.may_hide_data == (is_error and not consent)
+
+
+@pytest.mark.parametrize(
+    ("path", "content", "may_have"),
+    [
+        ("root/volumes/blog_data/file", "", False),
+        ("root/volumes/shop_data/file", "", True),
+        ("root/containers/1/config.v2.json", '{"Config": {"Labels": null}}', False),
+        ("root/containers/1/config.v2.json", '{"Config": {"Labels": {"com.docker.compose.project": "shop"}}}', True),
+        ("root/containers/1/config.v2.json", "damaged", True),
+        ("daemon.json", '{"data-root": "/not/mounted"}', True),
+    ],
+)
+def test_the_files_of_a_stopped_daemon_are_searched(monkeypatch, tmp_path, path, content, may_have):
+    for folder in (tmp_path / "root/volumes", tmp_path / "root/containers", (tmp_path / path).parent):
+        folder.mkdir(parents=True, exist_ok=True)
+    (tmp_path / path).write_text(content)
+    monkeypatch.setattr(survey, "DATA_ROOT", str(tmp_path / "root"))
+    monkeypatch.setattr(survey, "DAEMON_SETTINGS", str(tmp_path / "daemon.json"))
+    project = SimpleNamespace(model={"name": "shop", "volumes": {"data": {"name": "shop_data"}}})
+    assert survey._may_have(project) == may_have
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/other.sock")
+    assert survey._may_have(project)
+
+
+@pytest.mark.parametrize(("host", "is_elsewhere"), [("127.0.0.1", False), ("203.0.113.9", True)])
+def test_a_server_on_another_machine_is_recognised(host, is_elsewhere):
+    assert is_server_elsewhere(Mock(transport=Mock(server=f"https://{host}:6443"))) == is_elsewhere

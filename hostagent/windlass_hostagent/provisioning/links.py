@@ -12,6 +12,8 @@ from pathlib import Path
 from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.files import sync_directory
 
+COPY_SECONDS = 24 * 3600
+
 
 def target_of(directory: Path) -> Path | None:
     """Return where a volume's directory points, or None if it is no link to a Docker volume."""
@@ -109,6 +111,9 @@ def _copied(directory: Path) -> Path:
 
 
 def _run(*command: str) -> None:
-    done = subprocess.run(command, capture_output=True, check=False)  # noqa: S603 - no shell
+    try:
+        done = subprocess.run(command, capture_output=True, check=False, timeout=COPY_SECONDS)  # noqa: S603 - no shell
+    except subprocess.TimeoutExpired as error:
+        raise OSError(str(error)) from error
     if done.returncode:
         raise OSError(os.fsdecode(done.stderr).partition("\n")[0] or f"{command[0]} exited with {done.returncode}")

@@ -33,6 +33,18 @@ down-with-volumes:
   services: {app: {volumes: ["data:/data"]}}
   steps: [volume data, compose up -d, compose down --volumes, out: docker volume ls --quiet --filter name=$PROJECT]
 
+new-volume:
+  source: spec/07-volumes.md#name
+  volumes: {data: {}}
+  services: {app: {volumes: ["data:/data"], first: ls /data; touch /data/from-$V}}
+  steps:
+    - V=1 compose up -d && await app 'start 1' && compose down
+    - out: ls "$(in_volume "$(docker volume ls --quiet --filter label=com.docker.compose.project=$PROJECT)")"
+    - docker volume rm ${PROJECT}_data && V=2 compose up -d
+    - see: show app
+    - compose down --volumes
+    - out: docker volume ls --quiet --filter name=$PROJECT
+
 still-running:
   source: cli/up
   volumes: {data: {}}

@@ -8,7 +8,7 @@ import pytest
 from tests.support.compose import model_of, of_kind
 from tests.unit.plugins.addons.compose.test_takeover import ANONYMOUS, STOPPED, applied, docker, volume_of
 from windlass_compose.commands.deployment import claims_of
-from windlass_compose.markers import DOCKER_VOLUME, ENDS_WITH_SERVICE, RETIRED
+from windlass_compose.markers import DOCKER_VOLUME, ENDS_WITH_SERVICE, RETAINED, RETIRED
 from windlass_compose.translation import TranslationError, translate
 from windlass_compose.translation.docker_facts import Docker, DockerVolume, Namesake
 from windlass_compose.translation.inputs import Deployed, Survey
@@ -103,6 +103,14 @@ def test_an_earlier_claim_is_reported_as_invisible_on_a_docker_node():
     (warning,) = applied(Docker(docker_nodes=["one"]), after=first).warnings
     assert "Docker cannot see this data as shop_data" in warning
     assert applied(Docker(docker_nodes=["two"]), after=first).warnings == []
+
+
+def test_the_claim_of_a_volume_that_the_node_adopted_says_that_the_data_stays():
+    first = applied(None)
+    of_kind(first, CLAIM)["data"]["spec"]["volumeName"] = "pvc-1"
+    metadata = {"name": "pvc-1", "annotations": {DOCKER_VOLUME: "shop_data", RETAINED: "it stays"}}
+    first.manifests.append({"kind": "PersistentVolume", "metadata": metadata, "spec": {}})
+    assert of_kind(applied(Docker(), after=first), CLAIM)["data"]["metadata"]["annotations"][RETAINED] == "it stays"
 
 
 def test_a_removed_volume_starts_empty_only_after_down():

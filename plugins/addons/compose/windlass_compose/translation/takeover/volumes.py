@@ -175,6 +175,9 @@ class _Binder:
             if not stored and used in docker.volumes and docker.node:  # an interrupted apply has created only the claim
                 location = self._location(use, docker.volumes[used], docker.node)
             self._bind(use, annotations_of(existing)[DOCKER_VOLUME], name, location)
+        if not location and RETAINED in annotations_of(stored):
+            # The node's PersistentVolume is no member of the project, so `--delete-data` prints the claim's note.
+            self.project.claims[use.claim]["metadata"]["annotations"][RETAINED] = annotations_of(stored)[RETAINED]
 
     def _warn_of_other_data(self, use: _Use, existing: Obj, stored: Obj, used: str) -> None:
         """Warn if Docker or another project finds other data under the volume's name than the claim has."""

@@ -4,9 +4,9 @@ The API server converts Compose files without reading the cluster, and so does t
 """
 
 from windlass import ForbiddenError, ObjView
-from windlass.objects import annotations_of
+from windlass.objects import annotations_of, labels_of
 from windlass.plugin.interfaces.admission import AdmissionRequest
-from windlass_compose.markers import IMAGE_PREFIX, VOLUME_NAME
+from windlass_compose.markers import IMAGE_PREFIX, PROJECT_LABEL, VOLUME_NAME
 
 
 class ImageVolumeAdmission:
@@ -39,7 +39,7 @@ class ImageVolumeAdmission:
 
 
 class VolumeNameAdmission:
-    """Rejects an update that makes a claim stand for another volume."""
+    """Rejects an update that makes a claim stand for another volume of its project."""
 
     name = "ComposeVolumeNames"
     only_listed = True
@@ -53,7 +53,10 @@ class VolumeNameAdmission:
         """Check a write."""
         before = annotations_of(request.old or {}).get(VOLUME_NAME)
         after = annotations_of(request.obj or {}).get(VOLUME_NAME)
-        if before and after and before != after:
+        is_taken_over = labels_of(request.old or {}).get(PROJECT_LABEL) != labels_of(request.obj or {}).get(
+            PROJECT_LABEL
+        )
+        if before and after and before != after and not is_taken_over:
             raise ForbiddenError(
                 f"claim {request.name} has the data of volume {before}, not of {after}; "
                 "apply the file with a current `windlass` command"

@@ -70,8 +70,8 @@ def test_projects_in_one_namespace_do_not_share_a_claim(cluster):  # noqa: F811
     write("blog/compose.yaml", database("blog-db"))
     write("wiki/compose.yaml", database("wiki-db"))
     run("apply", "-n", "team", "-f", "blog")
-    assert 'team/data of the project "blog"' in error_of("apply", "-n", "team", "-f", "wiki", "--force-conflicts")
-    assert names(cluster, "deployments", "team") == {"blog-db"}
+    run("apply", "-n", "team", "-f", "wiki")
+    assert len(names(cluster, "persistentvolumeclaims", "team")) == 2
     write("wiki/compose.yaml", database("wiki-db").replace("data: {}", "data: {external: true}"))
     run("apply", "-n", "team", "-f", "wiki")
     run("apply", "-n", "team", "-f", "blog")
@@ -89,12 +89,14 @@ def test_a_rejected_project_is_not_built(cluster, monkeypatch):  # noqa: F811
     built = []
     monkeypatch.setattr("windlass_compose.builds.build_images", build_images)
     for name in ("first", "second"):
-        write(f"{name}/compose.yaml", database(name).replace("image: db", "build: ."))
+        write(f"{name}/compose.yaml", database("first").replace("image: db", "build: ."))
     assert "namespace/builds created" in run("apply", "-n", "builds", "-f", "first")
     assert 'of the project "first"' in error_of("apply", "-n", "builds", "-f", "second")
     assert built == ["first"]
+    write("second/compose.yaml", database("second").replace("image: db", "build: ."))
     run("apply", "-n", "builds", "-f", "second", "--take-over")
     assert built == ["first", "second"]
+    assert names(cluster, "persistentvolumeclaims", "builds") == {"data"}
 
 
 def test_a_folders_name_identifies_a_project_except_for_deleting_its_data(cluster):  # noqa: F811

@@ -71,6 +71,9 @@ def _choose_claim(project: Project, key: str, taken: dict[str, str]) -> str:
         claim = existing.get(earlier)
         if claim and earlier not in taken and is_own(project, claim) and _may_stand_for(claim, name):
             return earlier
+    is_of_other_project = usual in existing and not is_own(project, existing[usual])
+    if is_of_other_project and project.survey.is_take_over and usual not in taken:
+        return usual  # the user has declared that this project replaces that one
     if usual in existing or usual in taken:
         return object_name(f"{name}/")  # no volume has such a name
     return usual

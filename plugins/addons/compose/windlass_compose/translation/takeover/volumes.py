@@ -194,6 +194,8 @@ class _Binder:
         elif can_move_in and use.source:
             reason = annotations_of(stored).get(NOT_IN_DOCKER, "the claim has a directory of its own")
             project.warn(use.key, f"Docker cannot see this data as {use.volume}: {reason}; {moving_in}")
+        elif use.source and not use.is_external and used not in ("", use.volume):
+            project.warn(use.key, f"Docker has this data as {used}, not as {use.volume}")
         for other in self._namesakes(use):
             if other.volume and not _has_same_data(other.volume, stored, existing["spec"].get("volumeName", "")):
                 namespace = other.claim["metadata"]["namespace"]

@@ -81,6 +81,32 @@ takeover/down-with-volumes:
   - step: 4
     script: docker volume ls --quiet --filter name=$PROJECT
     result: exit 0
+takeover/new-volume:
+  digest: 5ef163554b26
+  steps:
+  - step: 1
+    script: V=1 compose up -d && await app 'start 1' && compose down
+    result: exit 0
+  - step: 2
+    script: ls "$(in_volume "$(docker volume ls --quiet --filter label=com.docker.compose.project=$PROJECT)")"
+    result: |-
+      from-1
+      exit 0
+  - step: 3
+    script: docker volume rm ${PROJECT}_data && V=2 compose up -d
+    result: exit 0
+  - step: 4
+    script: show app
+    result: |-
+      app:start 1
+      app:stop 1
+      app:start 2
+  - step: 5
+    script: compose down --volumes
+    result: exit 0
+  - step: 6
+    script: docker volume ls --quiet --filter name=$PROJECT
+    result: exit 0
 takeover/still-running:
   digest: ef3efbd00605
   steps:

@@ -32,7 +32,7 @@ async def wait_for_docker(client: Client, namespace: str, claim_name: str) -> No
             f"warning: the Docker volume {request.name} lacks the data of claim {claim_name}: {problem}", err=True
         )
     elif problem is not None:
-        earlier = f"any earlier files are in {request.name}-replaced-{claim['metadata']['uid'][:8]}"
+        earlier = f"if that had files, they are in {request.name}-replaced-{claim['metadata']['uid'][:8]}"
         click.echo(f"claim {claim_name} is the Docker volume {request.name}; {earlier}", err=True)
 
 

@@ -59,7 +59,7 @@ def retire_anonymous(target: Target, services: Sequence[Service]) -> None:
                 await client.patch(PERSISTENTVOLUMECLAIMS, name, patch, namespace)
                 report(
                     f"warning: the next `up` gets an empty anonymous volume. The data stays in the claim {name}; "
-                    f"to use it again, first run `windlass annotate pvc {name} -n {namespace} {RETIRED}-`"
+                    f"to use it again, first run `kubectl annotate pvc {name} -n {namespace} {RETIRED}-`"
                 )
 
     target.scope.run(retire)

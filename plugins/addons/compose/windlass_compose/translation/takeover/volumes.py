@@ -185,7 +185,7 @@ class _Binder:
         is_on_docker = project.survey.deployed.node_of(use.claim) in self.docker.docker_nodes
         is_outside = not used and (NOT_IN_DOCKER in annotations_of(stored) or REQUEST not in annotations_of(existing))
         can_move_in = is_on_docker and is_outside and REQUEST in annotations_of(project.claims.get(use.claim, {}))
-        command = f"windlass annotate pvc {use.claim} -n {project.namespace} {MOVE_IN}=true"
+        command = f"kubectl annotate pvc {use.claim} -n {project.namespace} {MOVE_IN}=true"
         moving_in = f"to give Docker the claim's data, stop its services and run `{command}`"
         if use.volume in self.docker.volumes and (use.volume != used or (stored and not self._is_here(stored))):
             advice = f"to use it instead, delete the claim {use.claim} and its data"

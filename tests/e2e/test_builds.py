@@ -81,3 +81,27 @@ def test_an_archive_is_built_in_docker_which_keeps_nothing(build, dockerd, tmp_p
     dockerd.docker("load", f"--input={tmp_path}/image.tar")
     assert dockerd.docker("run", "--rm", "--network=none", "project", "cat", "made").split() == ["text", "0"]
     dockerd.docker("rmi", "project")
+
+
+@pytest.mark.docker
+def test_docker_gets_a_compose_build_but_not_a_preview(cluster, namespace, base, dockerd, tmp_path):
+    def windlass(*arguments):
+        cluster.run("env", f"XDG_CACHE_HOME={tmp_path}/cache", sys.executable, "-m", "windlass.cli", *arguments)
+
+    def text_in(service):
+        return dockerd.docker("run", "--rm", "--network=none", f"{namespace}-{service}", "cat", "text").strip()
+
+    files = {
+        "python.yaml": f"services: {{python: {{build: {{context: ., x-windlass: {{base: {base}}}}}}}}}",
+        "docker.yaml": "services: {docker: {build: {dockerfile: Derived}}}",
+        "Derived": f"FROM {namespace}-python\nCOPY text .\n",
+        "requirements.txt": "",
+        "text": "built",
+    }
+    project = write_files(tmp_path / namespace, files)
+    for service in ("python", "docker"):
+        windlass("compose", "-f", f"{project}/{service}.yaml", "build")
+        assert text_in(service) == "built"
+    write_files(project, {"text": "previewed"})
+    windlass("apply", "--dry-run", "-f", f"{project}/docker.yaml")
+    assert text_in("docker") == "built"

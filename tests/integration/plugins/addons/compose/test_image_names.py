@@ -1,5 +1,7 @@
 """A built image is known by the name that Compose gives it, also where the runtime is not Docker."""
 
+from unittest import mock
+
 import pytest
 
 from tests.integration.plugins.addons.compose.test_commands import compose, project  # noqa: F401
@@ -8,7 +10,7 @@ from tests.integration.plugins.cli.test_pruning import invoke, write
 from tests.support.python_images import python_base
 from tests.support.saved_images import docker_archive
 from windlass_compose.image_names import canonical
-from windlass_compose.naming.catalog import tag_for
+from windlass_compose.naming.catalog import Catalog, Stored, tag_for
 
 WEB = "web: {scale: 0, image: 'app:${TAG:-1}', build: {context: ., x-windlass: {base: ../base.tar}}}"
 WORKER = "worker: {scale: 0, image: 'docker.io/library/app:1'}"
@@ -87,3 +89,13 @@ def test_a_strangers_build_is_not_used(image_of, project, tmp_path):  # noqa: F8
         change()
         compose("-f ../bystander/compose.yaml up -d")
         assert image_of("worker", "bystander") == "docker.io/library/app:1"
+
+
+@pytest.mark.parametrize(
+    ("digest", "year", "chosen"), [("b", "2021", "other"), ("b", "2019", "own"), ("a", "2021", "own")]
+)
+async def test_another_projects_build_wins_only_if_it_is_newer(monkeypatch, digest, year, chosen):
+    other = Stored("other", "web", digest, pushed_at=year)
+    monkeypatch.setattr(Catalog, "_built_elsewhere", mock.AsyncMock(return_value=other))
+    catalog = Catalog(None, "own", [Stored("own", "web", "a", tag_for("app"), pushed_at="2020")])
+    assert (await catalog.find("app")).namespace == chosen

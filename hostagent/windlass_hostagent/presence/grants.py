@@ -42,9 +42,13 @@ def plan_presence(granted: Iterable[Obj], pods: Sequence[Obj]) -> tuple[list[Pre
     wanted: list[Presence] = []
     problems: list[Problem] = []
     holders: dict[str, str] = {}
+    served: set[str] = set()
     for obj in sorted(granted, key=lambda obj: (obj["metadata"]["creationTimestamp"], namespaced_name(obj))):
         key = "/".join([obj["kind"], *namespaced_name(obj)])
         members = _members([obj] if obj["kind"] == "Pod" else [pod for pod in pods if selects(obj, pod)])
+        # Copies of a granted request must not multiply a pod's addresses on a network.
+        members = [member for member in members if member.uid not in served]
+        served.update(member.uid for member in members)
         try:
             names, networks = _parse(annotations_of(obj)[REQUEST])
         except ValueError as error:

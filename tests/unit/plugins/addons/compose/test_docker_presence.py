@@ -47,7 +47,7 @@ def original(uid, attempt=0):
 
 def row(uid, name="", attempt=0, node="one", mode="container:s"):
     found = {POD_UID: uid, labels.NODE: node, labels.NAME: "web", labels.ATTEMPT: str(attempt), labels.SANDBOX_ID: "s"}
-    names = [f"/{name or original(uid, attempt)}"]
+    names = ["/other/link", f"/{name or original(uid, attempt)}"]
     return {"Id": f"{uid}.{attempt}", "Names": names, "Labels": found, "HostConfig": {"NetworkMode": mode}}
 
 
@@ -67,6 +67,13 @@ def test_a_request_covers_only_the_pods_of_its_service():
     )
     assert [member.uid for member in presence.members] == ["1"]
     assert presence.networks == {"edge": ["shop-web-1", "web", "www"], "shop_default": ["shop-web-1", "web"]}
+
+
+def test_a_copied_request_adds_nothing():
+    shop = Shop()
+    copy = shop.service | {"metadata": shop.service["metadata"] | {"name": "copy", "creationTimestamp": "2"}}
+    wanted, _ = plan_presence([copy, shop.service], [shop.pod("1")])
+    assert [presence.key for presence in wanted] == ["Service/shop/web"]
 
 
 def test_a_task_gets_no_name_or_alias():
@@ -110,6 +117,7 @@ def test_replicas_keep_their_numbers_and_close_gaps():
     shop = Shop()
     rows = [row("1", "shop-web-1"), row("2")]
     assert shop.renames([shop.pod("1"), shop.pod("2")], rows) == [("2.0", "shop-web-2")]
+    assert shop.renames([shop.pod("1"), shop.pod("2")], [row("1"), row("2", "shop-web-1")]) == [("1.0", "shop-web-2")]
     for ended in (shop.pod("1", deletionTimestamp="3"), shop.pod("1", phase="Failed")):
         assert shop.renames([ended], rows) == []
         assert shop.renames([ended, shop.pod("2")], rows) == [("1.0", original("1")), ("2.0", "shop-web-1")]

@@ -60,3 +60,10 @@ async def test_the_permission_to_exec_is_not_enough(api, make, resources, expect
     assert await status_of(api, "command=id", user="support", groups=()) == ACCEPTED
     for query in (as_user("1000"), ARCHIVE):
         assert await status_of(api, query, user="support", groups=()) == expected
+
+
+async def test_the_context_of_the_chosen_container_decides(api, make):
+    guarded = {"name": "guarded", "image": "a", "securityContext": {"runAsNonRoot": True}}
+    await ready(api, make, containers=[{"name": "open", "image": "a"}, guarded])
+    assert await status_of(api, f"{as_user('0')}&container=open") == ACCEPTED
+    assert await status_of(api, f"{as_user('0')}&container=guarded") == 403

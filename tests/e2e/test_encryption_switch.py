@@ -1,5 +1,6 @@
-"""Encryption is turned on and off in a dual-stack cluster of two servers, under traffic. The tests run in order."""
+"""Encryption, and then the API's shared address, are switched in a dual-stack cluster of two servers. The tests run in order."""
 
+from ipaddress import ip_address
 from types import SimpleNamespace
 
 import pytest
@@ -87,3 +88,17 @@ def test_it_is_turned_on_and_off_without_restarting_a_pod(sites):
     during = responses()[first:]
     assert (during.count("failed"), len(during) > 10, pods.containers()) == (0, True, containers)
     print(f"{len(during)} requests")
+
+
+def test_the_api_responds_at_its_shared_address_until_that_is_removed(sites):
+    """test_disasters_on_three_machines.py moves the address between control planes."""
+    address = str(ip_address(sites.cp.address) + 5)
+    request = f"kubectl --kubeconfig={sites.cp.data_dir}/admin.kubeconfig --request-timeout=10s get --raw=/livez"
+
+    sites.cp.windlass("up", "--api-address", address)
+    assert f"server: https://{address}:" in (sites.cp.data_dir / "admin.kubeconfig").read_text()
+    wait_until(lambda: sites.worker.sh(request, check=False) == "ok")
+
+    sites.cp.windlass("up", "--no-api-address")
+    wait_until(lambda: f"{address}/" not in sites.cp.sh("ip address"))
+    wait_until(lambda: sites.worker.sh(request, check=False) == "ok")

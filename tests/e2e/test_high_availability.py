@@ -1,4 +1,7 @@
-"""Three control planes and a worker survive the loss of the first machine. tests/apps/test_ensemble.py has more faults."""
+"""Three control planes and a worker lose their first machine, and then their quorum. The tests run in order.
+
+test_disasters_on_three_machines.py and tests/apps/test_ensemble.py have more faults.
+"""
 
 import pytest
 
@@ -22,9 +25,9 @@ VOLUME = {
 pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.zookeeper, pytest.mark.nginx]
 
 
-@pytest.fixture
-def machines(tmp_path):
-    with simulated_machines(tmp_path) as machines:
+@pytest.fixture(scope="module")
+def machines(tmp_path_factory):
+    with simulated_machines(tmp_path_factory.mktemp("machines")) as machines:
         yield machines
 
 
@@ -78,3 +81,16 @@ def test_the_cluster_survives_its_first_machine_and_a_deleted_node_must_join_aga
     assert "default/data" in machines("run", "2", "remove", "machine1").stderr
     assert sorted(machines.roles(2).values()) == ["observer", "voter"]
     assert len(second.get("nodes")["items"]) == 3
+
+
+def test_the_last_control_plane_is_recovered_with_the_objects(machines):
+    numbers = {role: number for number, role in machines.roles(2).items()}
+    survivor = numbers["observer"]
+    machines("kill", numbers["voter"])
+
+    machines("run", survivor, "recover", "--yes")
+
+    cluster = machines.cluster(survivor)
+    assert machines.roles(survivor) == {survivor: "voter"}
+    assert {node["metadata"]["name"] for node in cluster.get("nodes")["items"]} == {f"machine{survivor}", "machine4"}
+    assert "deleted" in cluster.kubectl("delete", "configmap", "before")

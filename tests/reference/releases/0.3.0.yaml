@@ -116,3 +116,17 @@ differences:
         "run `windlass compose stop`"
       integration/compose/test_builds.py::test_an_error_names_the_service:
         "Actual message: 'services.web.build: "
+  - class: the releases conflict
+    reason: >-
+      0.4.0 reads these lock files and builds source packages. The test's input is still rejected, for another reason.
+    tests:
+      integration/images/test_python_builds.py::test_other_lock_files_are_not_ignored_in_silence:
+        "Regex pattern did not match"
+      integration/images/test_python_builds.py::test_a_project_that_cannot_be_built_is_explained:
+        "Failed to download and build `source==1`"
+  - class: corrected wrong result
+    reason: >-
+      A project's build backend never ran. This build still fails, now because its backend cannot be installed.
+    tests:
+      integration/images/test_python_builds.py::test_a_project_that_cannot_be_built_is_explained[files6-needs a Dockerfile]:
+        "needs its build backend"

@@ -62,3 +62,47 @@ differences:
     tests:
       integration/plugins/cli/test_pruning.py::test_a_pipe_needs_a_name:
         "'--take-over' in 'None'"
+  - class: corrected wrong result
+    reason: >-
+      A project's build backend never ran. This build still fails, now because its backend cannot be installed.
+    tests:
+      integration/plugins/addons/images/builds/test_python_builds.py::test_a_project_that_cannot_be_built_is_explained[files6-needs a Dockerfile]:
+        "needs its build backend"
+  - class: corrected wrong result
+    reason: >-
+      `compose up` skipped a finished service, which Docker Compose runs again.
+    tests:
+      integration/plugins/addons/compose/test_commands.py::test_the_previous_version_restarts_after_a_failed_migration:
+        "'migrate has already finished' in"
+  - class: corrected wrong result
+    reason: >-
+      `compose down -v` succeeded although a Docker volume and its data stayed.
+    tests:
+      integration/plugins/addons/compose/test_docker_volumes.py::test_the_compose_commands_report_what_they_take_and_leave:
+        "would find the data in blog_data again"
+  - class: corrected wrong result
+    reason: >-
+      Two projects in one namespace were rejected if their volumes had the same key. Each gets its own, as with Docker Compose.
+    tests:
+      integration/plugins/cli/test_compose_files.py::test_projects_in_one_namespace_do_not_share_a_claim:
+        "persistentvolumeclaim/wiki-data--"
+      integration/plugins/cli/test_compose_files.py::test_a_rejected_project_is_not_built:
+        "persistentvolumeclaim/second-data--"
+  - class: corrected wrong result
+    reason: >-
+      A project was rejected in another directory with the same name, which 0.3.0 and Docker Compose accept.
+    tests:
+      integration/plugins/cli/test_compose_files.py::test_a_folders_name_does_not_identify_a_project[one/twin-two/twin]:
+        "namespace/twin unchanged"
+  - class: the test uses a private name
+    reason: >-
+      It expects the exact list of a node's built-in workers, which has gained compose-guard.
+    tests:
+      unit/core/plugin/test_reports.py::test_reports_of_live_processes_stay_and_the_others_are_deleted:
+        "node_workers/compose-guard"
+  - class: the releases conflict
+    reason: >-
+      restore-cluster's warning now also names --take-over, the option for the behaviour of 0.3.0.
+    tests:
+      e2e/test_guides_operations.py::test_a_lost_cluster_is_restored:
+        "or restore with --take-over"

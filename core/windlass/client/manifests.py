@@ -109,7 +109,7 @@ async def delete_manifests(  # noqa: PLR0913 - as above
     """Delete every object and return a result for each. The options and errors are those of `apply_manifests`.
 
     To delete all members of an ApplySet, pass no files and set its `prune`. `only_created` keeps the listed objects
-    that the files did not create, and the Namespaces that they share.
+    that the files did not create, even those that they declare in full.
     """
     params = _params(namespace, default_namespace, apply_set, dry_run=dry_run)
     params["onlyCreated"] = "true" if only_created else ""

@@ -42,6 +42,7 @@ from windlass_api.manifests import dry_run, namespaces
 from windlass_api.manifests.applyset import CREATED, PART_OF, RECORDS, Identity, is_configured
 from windlass_api.manifests.conflicts import takeover_warnings
 from windlass_api.manifests.creation import creation_record
+from windlass_api.manifests.declared import is_fully_declared
 from windlass_api.manifests.members import Member
 from windlass_api.manifests.ownership import OF_OTHER_FILES, Membership, Ownership, labels_to_keep
 from windlass_api.manifests.releasing import NOT_CREATED, release, set_labels
@@ -68,7 +69,7 @@ class Options:
     """Whether conflicts with manual changes are resolved in favour of the file."""
     take_over: bool = False
     only_created: bool = False
-    """Whether a deletion keeps the objects that the files did not create, or that they share."""
+    """Whether a deletion keeps an object that the files did not create, even if they declare all of it."""
 
 
 class Batch:
@@ -106,7 +107,7 @@ class Batch:
         return await self._each(sorted(manifests, key=rank), self._apply)
 
     async def delete(self, manifests: Sequence[Manifest], kept: Mapping[Identity, str]) -> list[Result]:
-        """Delete the objects in the reverse of the order in which they are applied. `kept` is for `only_created`."""
+        """Delete the objects in the reverse of the order in which they are applied. `kept` says why some may stay."""
         for manifest in manifests:
             self._note_definition(manifest, manifest.obj)
         return await self._each(sorted(manifests, key=rank)[::-1], partial(self._delete, kept))
@@ -258,14 +259,10 @@ class Batch:
         try:
             resource = await self._resolve(manifest)
             path = self._place(result, resource)
-            configured = await self._configured_member(result, resource, path)
-            reason = NOT_CREATED if configured else kept.get(result.identity)
-            if reason and self._options.only_created:
-                if configured:
-                    # It stays marked, so that repeating the command does not delete it.
-                    _, reason = await release(self._subrequests, configured, self._params, stays_member=True)
-                result.action = "kept"
-                result.hint = reason
+            member = await self._member(result, resource, path)
+            reason = NOT_CREATED if is_configured(result.identity, member.obj) else kept.get(result.identity)
+            if reason and not await self._may_delete_adopted(result, member):
+                await self._keep(result, member, reason)
                 return
             params = [*self._params, ("propagationPolicy", "Background")]
             response = await self._subrequests.send(HttpRequest("DELETE", path, params))
@@ -282,13 +279,28 @@ class Batch:
             if reason:
                 result.warnings.append(f"{reason}; --only-created keeps such an object")
 
-    async def _configured_member(self, result: Result, resource: Resource, path: str) -> Member | None:
-        """Return the stored object if files are known to have only configured it."""
-        try:
-            stored = {} if self._options.take_over else await self._subrequests.get(path)
-        except ForbiddenError:
-            return None
-        return Member(result.identity, resource, stored) if is_configured(result.identity, stored) else None
+    async def _member(self, result: Result, resource: Resource, path: str) -> Member:
+        """Return the object to delete. Its content is {} if that does not matter, or cannot be read."""
+        stored: Obj = {}
+        if not self._options.take_over:
+            with suppress(ForbiddenError):
+                stored = await self._subrequests.get(path)
+        return Member(result.identity, resource, stored)
+
+    async def _may_delete_adopted(self, result: Result, member: Member) -> bool:
+        if self._options.only_created or not member.obj:
+            return False
+        return await is_fully_declared(self._subrequests, member, _placed_object(result, is_new=True))
+
+    async def _keep(self, result: Result, member: Member, reason: str) -> None:
+        if is_configured(member.identity, member.obj):
+            # It stays marked, so that repeating the command does not delete it.
+            _, reason = await release(self._subrequests, member, self._params, stays_member=True)
+        result.action = "kept"
+        result.hint = reason
+        if not self._options.only_created:
+            result.hint += "; --take-over deletes it"
+            result.warnings.append("not deleted, because it may hold more than the files declare; see --take-over")
 
     def _check_duplicates(self, result: Result) -> None:
         """Apply `fieldValidation` to repeated keys here: the JSON of the subrequest no longer has them."""

@@ -93,7 +93,7 @@ class Ownership:
         return Membership(self.labels(identity, configured=True), warning="" if is_known else EXISTED_BEFORE)
 
     def foreign_objects(self, field_manager: str) -> dict[Identity, str]:
-        """Return which of the files' objects a deletion with `onlyCreated` keeps, and why.
+        """Return which of the files' objects a deletion may keep, and why.
 
         Files that were never applied from this place delete all that they list, as with kubectl.
         """

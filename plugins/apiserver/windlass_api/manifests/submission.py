@@ -11,10 +11,10 @@ from windlass.api.http.request import ApiRequest
 from windlass.api.resources.handler import context_of
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.types import Obj
-from windlass.errors import ApiError, BadRequestError, ForbiddenError, RequestTimeoutError
+from windlass.errors import BadRequestError, ForbiddenError, RequestTimeoutError
 from windlass.plugin.formats import Conversion
 from windlass.registry.kind_sources import KindSources
-from windlass_api.manifests.applyset import ApplySet, Identity
+from windlass_api.manifests.applyset import ApplySet
 from windlass_api.manifests.batch import Batch, Options
 from windlass_api.manifests.origin import Origin
 from windlass_api.manifests.ownership import Ownership
@@ -99,7 +99,7 @@ class Submission:
                 async with asyncio.timeout_at(deadline):
                     ownership, pruner = await self._check(batch, apply_set)
                     if self._is_deletion and not apply_set.take_over:
-                        kept = await self._objects_of_others(ownership, pruner)
+                        kept = ownership.foreign_objects(self._options.field_manager) | await pruner.shared_namespaces()
             except TimeoutError:
                 raise RequestTimeoutError("nothing was changed, because the request ran out of time") from None
         results = await (
@@ -110,15 +110,6 @@ class Submission:
         if pruner and self._is_deletion and _succeeded(results):
             await pruner.remove_parent()
         return results
-
-    async def _objects_of_others(self, ownership: Ownership, pruner: Pruner) -> dict[Identity, str]:
-        reasons = ownership.foreign_objects(self._options.field_manager)
-        try:
-            reasons |= await pruner.shared_namespaces()
-        except ApiError:
-            if self._options.only_created:  # otherwise, only a warning depends on it
-                raise
-        return reasons
 
     def _pruner(self, ownership: Ownership) -> Pruner:
         options = self._options

@@ -25,6 +25,7 @@ from windlass_api.manifests.subrequests import Subrequests
 CLAIMS = "/api/v1/namespaces/default/persistentvolumeclaims"
 ACCOUNTS = "/api/v1/namespaces/default/serviceaccounts"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
+SERVICES = "/api/v1/namespaces/default/services"
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 EVERYTHING = f"{PRUNE}&deleteData=true"
 CLAIM = manifest("v1", "PersistentVolumeClaim", "data", spec=CLAIM_SPEC)
@@ -179,20 +180,23 @@ async def test_only_created_keeps_what_others_created(api, others):
 
 
 @pytest.mark.parametrize("others", [APP, "applySet=other"])
-async def test_only_created_keeps_a_shared_namespace(api, others):
+async def test_deleting_files_keeps_a_shared_namespace(api, others):
     ours, theirs = web(namespace="shop"), web("other", namespace="shop")
     await submit(api, NAMESPACE, ours, query=APP)
     assert (await deleted(api, NAMESPACE, ours, query="applySet=elsewhere&dryRun=All"))["shop"] == "deleted"
     await submit(api, NAMESPACE, theirs, query=others)
     assert await deleted(api, NAMESPACE, query="applySet=namespace&dryRun=All") == {"shop": "deleted"}
-    assert await deleted(api, NAMESPACE, ours) == {"shop": "kept", "web": "deleted"}
+    results = (await send(api, NAMESPACE, ours, query=APP, method="DELETE")).json["results"]
+    assert {result["name"]: result["action"] for result in results} == {"shop": "kept", "web": "deleted"}
 
 
-async def test_deleting_files_deletes_all_that_they_list(api):
+async def test_deleting_files_deletes_what_they_declare_in_full(api):
+    service = manifest("v1", "Service", "port", spec={"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]})
+    await api.ok("POST", SERVICES, json.loads(service))
     await api.ok("POST", DEPLOYMENTS, json.loads(web()))
     await api.ok("POST", MAPS, json.loads(old_map("manual")))
-    await submit(api, NAMESPACE, config_map("common"), config_map("theirs", "shop"), query="applySet=other")
-    files = (NAMESPACE, web(), config_map("common"), config_map("own", "shop"))
+    await submit(api, config_map("common"), query="applySet=other")
+    files = (service, web(), config_map("common"), config_map("own"))
     await submit(api, *files, query=APP)
     results = (await send(api, *files, old_map("manual"), query=APP, method="DELETE")).json["results"]
     assert [result["action"] for result in results] == ["deleted"] * 5
@@ -200,12 +204,38 @@ async def test_deleting_files_deletes_all_that_they_list(api):
     assert (await api.get(DEPLOYMENTS))["items"] == []
 
 
-async def test_only_created_deletes_no_namespace_that_it_cannot_search(api, intercept):
-    files = (NAMESPACE, config_map("own", "shop"))
+async def test_deleting_files_keeps_what_holds_more_than_they_declare(api):
+    ports = {"ports": [{"port": 80}]}
+    existing = {
+        "/api/v1/nodes": manifest("v1", "Node", "node"),
+        "/api/v1/namespaces": manifest("v1", "Namespace", "shop"),
+        CLAIMS: CLAIM,
+        ACCOUNTS: manifest("v1", "ServiceAccount", "default"),
+        DEPLOYMENTS: web(),
+        MAPS: old_map("map"),
+        SERVICES: manifest("v1", "Service", "port", spec=ports | {"selector": {"app": "web"}}),
+        "/api/v1/namespaces/shop/resourcequotas": manifest(
+            "v1", "ResourceQuota", "quota", spec={"hard": {"pods": "1"}}
+        ),
+    }
+    for collection, document in existing.items():
+        await api.ok("POST", collection, json.loads(document))
+    files = [
+        manifest("v1", "Node", "node", OURS),
+        NAMESPACE,
+        CLAIM,
+        manifest("v1", "ServiceAccount", "default", imagePullSecrets=[{"name": "login"}]),
+        manifest("apps/v1", "Deployment", "web", spec={"minReadySeconds": 5}),
+        manifest("v1", "ConfigMap", "map", data={"more": "b"}),
+        manifest("v1", "Service", "port", spec=ports),
+        manifest("v1", "ResourceQuota", "quota", {"namespace": "shop", **OURS}),
+    ]
     await submit(api, *files, query=APP)
-    intercept(failing(lambda request: request.path == "/api/v1/configmaps"))
-    assert (await send(api, *files, query=f"{APP}&onlyCreated=true", method="DELETE")).status == 503
-    assert (await send(api, *files, query=APP, method="DELETE")).status == 200
+    for result in (await send(api, *files, query=APP, method="DELETE")).json["results"]:
+        assert result["action"] == "kept", result
+        assert "--take-over" in result["warnings"][0]
+    results = (await send(api, *files, query=f"{APP}&takeOver=true", method="DELETE")).json["results"]
+    assert [result["action"] for result in results] == ["deleted"] * len(files)
 
 
 async def test_deleting_files_needs_no_permission_to_read(api):

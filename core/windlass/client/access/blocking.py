@@ -2,6 +2,7 @@
 
 import http.client
 import ssl
+import threading
 import weakref
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, closing, suppress
@@ -42,16 +43,18 @@ class BlockingReader:
         self._server, self._prefix = server, urlsplit(server).path
         self._tls, self._token, self._options = tls, token, options
         self._connection = BlockingConnection(server)
+        self._lock = threading.Lock()
         weakref.finalize(self, self._connection.close)  # `Connection.get` has no matching close
 
     def get(self, request: HttpRequest, timeout_seconds: float) -> HttpResponse:
         """Send a request and read the whole response. Raises the errors of `Transport.request`."""
-        response, headers = self._send(request, timeout_seconds)
-        try:
-            return HttpResponse(response.status, headers, response.read())
-        except FAILURES as error:
-            self._connection.close()
-            raise lost(error) from error
+        with self._lock:  # a command's threads share the connection
+            response, headers = self._send(request, timeout_seconds)
+            try:
+                return HttpResponse(response.status, headers, response.read())
+            except FAILURES as error:
+                self._connection.close()
+                raise lost(error) from error
 
     async def request(self, request: HttpRequest) -> HttpResponse:
         """Send a request and read the whole response."""

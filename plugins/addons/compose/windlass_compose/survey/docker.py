@@ -159,7 +159,15 @@ def _is_missing(path: str) -> bool:
 
 
 def _inspect(kind: str, names: Collection[str]) -> list[Obj]:
-    return json.loads(run_docker(kind, "inspect", "--", *names)) if names else []
+    """Describe volumes or containers, except those that have been removed since they were listed."""
+    try:
+        return json.loads(run_docker(kind, "inspect", "--", *names)) if names else []
+    except ComposeError:
+        listing = ("volume", "ls") if kind == "volume" else ("ps", "--all")
+        existing = set(run_docker(*listing, "--quiet").split())
+        if existing.issuperset(names):
+            raise
+    return _inspect(kind, [name for name in names if name in existing])
 
 
 def run_docker(*arguments: str) -> str:

@@ -279,6 +279,16 @@ def test_volumes_are_read(docker, fields, security, obstacle):
     assert read().volumes == {"shop_data": DockerVolume("shop_data", path, {}, obstacle)}
 
 
+def test_only_a_volume_that_was_just_removed_may_fail_its_inspection(docker):
+    docker.has_volumes("shop_data")
+    (docker.folder / "volume-inspect").unlink()
+    with pytest.raises(ComposeError, match="`docker volume` failed"):
+        read()
+    removal = f'[ "$1" != info ] || : >{docker.folder}/volume-ls\n'
+    write(docker.folder / "docker", SCRIPT.replace("cat ", f"{removal}cat "))
+    assert read().volumes == {}
+
+
 def test_a_docker_that_cannot_be_asked_leaves_a_doubt(docker, monkeypatch, tmp_path):
     assert (read().doubt, read().has_responded) == ("", True)
     (docker.folder / "ps").unlink()

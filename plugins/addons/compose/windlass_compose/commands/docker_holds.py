@@ -13,7 +13,7 @@ from windlass_compose.rollouts.pods import has_condition
 from windlass_compose.status import WORKLOADS
 from windlass_compose.translation.names import object_name
 
-POLL_SECONDS = 0.1
+POLL_SECONDS = 0.2
 WAIT_SECONDS = 20.0
 
 
@@ -24,7 +24,7 @@ def until_held(target: Target) -> None:
         claims = target.scope.items(PERSISTENTVOLUMECLAIMS)
         if not claims:
             return
-        stored = target.scope.run(lambda client: client.list(PERSISTENTVOLUMES))["items"]
+        stored = target.scope.within("").items(PERSISTENTVOLUMES)
         volumes = {volume["metadata"]["name"]: volume for volume in stored}
         plan = HoldPlan(namespace, target.objects(list(WORKLOADS.values())), (), claims, volumes)
 
@@ -53,7 +53,7 @@ def until_released(target: Target, is_removed: Callable[[str], bool]) -> None:
 def _wait(target: Target, is_done: Callable[[Obj], bool], problem: str) -> None:
     deadline = time.monotonic() + WAIT_SECONDS
     while True:
-        nodes = target.scope.run(lambda client: client.list(NODES))["items"]
+        nodes = target.scope.within("").items(NODES)
         late = [node for node in nodes if not is_done(node)]
         if time.monotonic() > deadline or not any(has_condition(node, "Ready") for node in late):
             break

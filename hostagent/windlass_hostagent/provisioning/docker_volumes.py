@@ -24,6 +24,7 @@ from windlass_hostagent.provisioning import links
 from windlass_hostagent.provisioning.claim_names import ClaimNames
 from windlass_kinds.objects.docker_volumes import (
     CREATED_IN,
+    CREATES_VOLUMES,
     DOCKER_PATH,
     DOCKER_VOLUME,
     MOVE_IN,
@@ -275,7 +276,9 @@ def _is_new(pod: Obj | None) -> bool:
 
     After a reboot, Docker's disk may just not be mounted. A backup's holder would store the empty volume as a good one.
     """
-    if pod is None or is_holder_pod(pod):
+    if pod is None:
         return False
+    if is_holder_pod(pod):
+        return annotations_of(pod).get(CREATES_VOLUMES) == "true"
     statuses = (pod.get("status") or {}).get("containerStatuses") or ()
     return not any(status.get("containerID") or status.get("lastState") for status in statuses)

@@ -11,6 +11,8 @@ from windlass.apimachinery.meta import annotations_of
 
 REQUEST = "windlass.dev/docker-volume-request"
 """A claim's annotation with a `DockerVolumeRequest`."""
+CREATES_VOLUMES = "windlass.dev/creates-volumes"
+"""On a holder pod, "true" if a Docker volume that was removed is created again for it, as for any other new pod."""
 MOVE_IN = "windlass.dev/move-into-docker"
 """A claim's annotation. With `true`, its files replace those of the Docker volume, which are set aside."""
 DOCKER_VOLUME = "compose.windlass.dev/docker-volume"

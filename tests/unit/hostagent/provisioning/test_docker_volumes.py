@@ -17,7 +17,14 @@ from windlass_cluster.volumes import describe_retained, docker_links
 from windlass_hostagent.provisioning import links
 from windlass_hostagent.provisioning.docker_volumes import FOLDER, RETAINED, DockerVolumes
 from windlass_hostagent.provisioning.plan import is_shared
-from windlass_kinds.objects.docker_volumes import DOCKER_VOLUME, MOVE_IN, NOT_IN_DOCKER, REQUEST, DockerVolumeRequest
+from windlass_kinds.objects.docker_volumes import (
+    CREATES_VOLUMES,
+    DOCKER_VOLUME,
+    MOVE_IN,
+    NOT_IN_DOCKER,
+    REQUEST,
+    DockerVolumeRequest,
+)
 
 NEW_POD = {"spec": {"containers": []}}
 PROJECT = "com.docker.compose.project"
@@ -247,7 +254,7 @@ async def test_only_a_new_pod_gets_a_removed_volume_again(node, docker):
     await docker.remove_named_volume("shop_data")
     await node.attach(claim)
     for pod in (
-        {"spec": holder_pod_spec("data")},
+        {"metadata": {}, "spec": holder_pod_spec("data")},
         {**NEW_POD, "status": {"containerStatuses": [{"containerID": "1"}]}},
     ):
         with pytest.raises(VolumeDriverError, match="Docker no longer has the volume shop_data"):
@@ -255,6 +262,13 @@ async def test_only_a_new_pod_gets_a_removed_volume_again(node, docker):
     await node.attach(claim, NEW_POD)
     assert docker.files() == {"shop_data": []}
     assert node.events == ["DockerVolumeCreated"]
+
+
+async def test_the_holder_of_compose_create_gets_a_removed_volume_again(node, docker):
+    claim = await node.deploy("rows")
+    await docker.remove_named_volume("shop_data")
+    await node.attach(claim, {"metadata": {"annotations": {CREATES_VOLUMES: "true"}}, "spec": holder_pod_spec("data")})
+    assert docker.files() == {"shop_data": []}
 
 
 async def test_a_removed_volume_that_was_taken_over_is_created_again_unless_it_is_external(node, docker):

@@ -34,6 +34,7 @@ from windlass_compose.commands.options import (
 from windlass_compose.commands.rehearsal import rehearse
 from windlass_compose.commands.starting import patch, start
 from windlass_compose.commands.target import Target, report
+from windlass_compose.commands.volume_creation import create_volumes
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.locking import ProjectLock
 from windlass_compose.markers import REVISION, SERVICE_LABEL, services_of
@@ -228,6 +229,7 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
     up = Up(target, project, chosen, given["build"], recreated, given["no_recreate"], not given["no_start"])
     if given["no_start"]:
         up.apply()
+        create_volumes(target, chosen)
         until_held(target)
         return
     if not (given["detach"] or given["wait"]):

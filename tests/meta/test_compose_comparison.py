@@ -3,6 +3,7 @@
 import re
 
 from tests.reference.compose_behaviour import known, recording, scenarios
+from tests.reference.compose_behaviour.sequences.rules import RULES
 from tests.support.manual import DOCS, sections
 
 PAGE = "compose_differences.md"
@@ -23,9 +24,12 @@ def test_every_scenario_names_its_source_and_reboots_at_most_once():
 
 
 def test_the_manual_lists_the_known_differences():
+    listed = set()
     for section, names in known.KNOWN.items():
         rows = re.findall(r"^\| ([^|]+) \|", sections(PAGE)[section], re.MULTILINE)
-        assert rows[1:] == list(names)
+        assert [row for row in rows[1:] if row in names or row not in RULES] == list(names)
+        listed.update(rows)
+    assert listed >= RULES.keys()
 
 
 def test_every_known_difference_differs_from_the_recording():

@@ -1,16 +1,17 @@
 """Turns a seed into a scenario.
 
-Every project has these services, in a random shape:
+A project has `db` and one or both of the other services, in a random shape:
 
     db    a server with a named volume and a `container_name`
     app   a server whose image is a local tag, is pulled, or is built
-    task  adds a row to that volume, and exits with the status in out/status
+    task  adds a row to that volume, and exits with the status in out/status. It may have the same image
 
 Uniform choices would seldom reach a state such as "stopped, pruned, started". So each kind of step names the kinds that
 are likely to follow it. No step may have a result that depends on timing under Docker Compose.
 """
 
 import random
+import re
 
 from tests.reference.compose_behaviour.images import BUSYBOX
 from tests.reference.compose_behaviour.scenarios import Scenario, patched
@@ -56,7 +57,7 @@ def generate(seed):
     generator = _Generator(seed)
     model = generator.model
     steps = generator.steps()
-    files = {"out/status": "0\n", "note": "copied\n", "app/Dockerfile": f"FROM {BUSYBOX}\nENV BUILD=1\n"}
+    files = {"out/status": "0\n", "note": "copied\n", "source/Dockerfile": f"FROM {BUSYBOX}\nENV BUILD=1\n"}
     return Scenario(f"seed/{seed}", "", model, files, [*steps, CLEAN_UP])
 
 
@@ -71,19 +72,27 @@ class _Generator:
     def __init__(self, seed):
         self.random = random.Random(seed)
         self.number = 0
+        self.absent = None
+        self.absent = self.pick("app", "app", "app", "task", "task", "task", None, None)
+        self.owner = "task" if self.absent == "app" else "app"
+        """The service whose image changes."""
         self.origin = self.pick(LOCAL, PULLED, BUILT)
+        self.image = "$REMOTE" if self.origin == PULLED else "$IMAGE"
         self.version = VERSIONS[0]
         self.volume_key = "data"
         self.model = self._project()
 
     def pick(self, *choices):
+        """Return one of the choices that do not name the absent service."""
+        if self.absent:
+            choices = [one for one in choices if self.absent not in re.findall("[a-z]+", str(one))]
         # Of the module's functions, only random() is guaranteed to repeat its results in other versions of Python.
         return choices[int(self.random.random() * len(choices))]
 
     def steps(self):
         weighted = [kind for kind, (weight, _) in KINDS.items() for _ in range(int(2 * weight))]
         steps = []
-        kind = self.pick("up", "up", "up", "up", "create", "restore")
+        kind = self.pick("up", "up", "up", "up", "up", "create", "restore")
         for number in range(1, STEPS + 1):
             self.number = number
             step = getattr(self, kind)()
@@ -94,7 +103,7 @@ class _Generator:
         return steps
 
     def _project(self):
-        image = "$REMOTE" if self.origin == PULLED else "$IMAGE"
+        migration = {"task": {"condition": "service_completed_successfully"}}
         db = _service(
             "db",
             SERVER,
@@ -105,22 +114,25 @@ class _Generator:
         app = _service(
             "app",
             SERVER,
-            image=image,
-            build="app" if self.origin == BUILT else None,
+            image=self.image,
             restart=self.pick(None, "no", "unless-stopped"),
             volumes=self.pick([], ["data:/data:ro"], ["/anonymous"]),
-            depends_on=self.pick(None, ["db"], {"task": {"condition": "service_completed_successfully"}}),
+            depends_on=self.pick(None, ["db"], migration, migration, migration),
         )
         task = _service(
             "task",
             TASK,
-            image=self.pick(BUSYBOX, image),
+            image=self.image if self.owner == "task" else self.pick(BUSYBOX, self.image, self.image),
             restart=self.pick(None, "no"),
             volumes=["data:/data", "./out:/out"],
             depends_on=self.pick(None, None, ["db"]),
         )
         volume = self.pick({}, {}, {"name": "${PROJECT}_own"})
-        return {"services": {"db": db, "app": app, "task": task}, "volumes": {"data": volume}}
+        services = {"db": db, "app": app, "task": task}
+        services.pop(self.absent, None)
+        if self.origin == BUILT:
+            services[self.owner]["build"] = "source"
+        return {"services": services, "volumes": {"data": volume}}
 
     @property
     def volume(self):
@@ -166,7 +178,7 @@ class _Generator:
         return "out", self.pick(
             "docker logs --tail 1 $PROJECT-database",
             "docker exec $PROJECT-database ls /data",
-            "compose exec -T -u app db id -u",
+            "compose exec -T -u 1000 db id -u",
             "compose ps --all --format '{{.Service}} {{.State}}' | sort",
             "compose top db | grep -c 'while :'",
             "compose wait task >&2",
@@ -205,23 +217,23 @@ class _Generator:
 
     def new_image(self):
         self.version = self.pick(*(other for other in VERSIONS if other != self.version))
-        retag = f"docker tag $IMAGE-{self.version} {self.model['services']['app']['image']}"
+        retag = f"docker tag $IMAGE-{self.version} {self.image}"
         if self.origin == LOCAL:
             return retag
         if self.origin == PULLED:
             usual = ("push", {"Env": [f"BUILD={self.version}"]})
         else:
-            usual = f"sed -i s/BUILD=.*/BUILD={self.version}/ app/Dockerfile"
+            usual = f"sed -i s/BUILD=.*/BUILD={self.version}/ source/Dockerfile"
         return self.pick(usual, usual, usual, retag)
 
     def fetch_image(self):
+        users = [name for name, service in self.model["services"].items() if service.get("image") == self.image]
+        pull = f"compose pull {' '.join(users)}"
         if self.origin == LOCAL:
-            return self.pick("compose pull app", "compose up -d --pull never")
+            return self.pick(pull, "compose up -d --pull never")
         if self.origin == PULLED:
-            return self.pick("compose pull app", "docker pull $REMOTE", "compose up -d --no-deps --pull always app")
-        return self.pick(
-            "compose build", "compose up -d --build", "docker build -t $IMAGE app", "compose pull app task"
-        )
+            return self.pick(pull, "docker pull $REMOTE", f"compose up -d --no-deps --pull always {self.owner}")
+        return self.pick("compose build", "compose up -d --build", "docker build -t $IMAGE source", pull)
 
     def remove_volume(self):
         return self.pick("prune_volumes", f"docker volume rm {self.volume}")

@@ -1,12 +1,18 @@
 """The differences that a sequence may have. Each rule has the name of its row in docs/compose_differences.md.
 
 A rule gets one key of one state, and checks the situation and both values. The rest of that state is still compared,
-and so are the later steps.
+and so are the later steps. Where a difference would last, a script in REMEDIES removes it before the next step.
 """
 
+import re
 from dataclasses import dataclass
 
 from tests.reference.compose_behaviour.scenarios import Scenario
+
+RESULT = "result"
+"""The key of a state that has the step's exit status, after its output if that is compared."""
+SUCCESS = "exit 0"
+FAILURE = "exit 1"
 
 
 @dataclass(frozen=True)
@@ -21,6 +27,19 @@ class Difference:
     def scripts(self):
         """The steps up to this one."""
         return [str(argument) for _, argument in self.scenario.steps[: len(self.windlass)]]
+
+    @property
+    def script(self):
+        return self.scripts[-1]
+
+    @property
+    def services(self):
+        return self.scenario.model["services"]
+
+    @property
+    def results(self):
+        """This step's result under Docker Compose, and under Windlass."""
+        return self.compose[-1][RESULT], self.windlass[-1][RESULT]
 
     @property
     def expected(self):
@@ -43,4 +62,92 @@ def differences(scenario, compose, windlass):
     return [one for one in compared if one.expected != one.found]
 
 
-RULES = {}
+def _last_task_status(one):
+    status = "0"
+    last = None
+    for script, state in zip(one.scripts, one.compose, strict=True):
+        if script.endswith(">out/status"):
+            status = script.split()[1]
+        if "task ran" in state and not script.startswith("compose run"):
+            last = status
+    return last
+
+
+def _old_version_keeps_serving(one):
+    waits = "task" in one.services.get("app", {}).get("depends_on", ())
+    has_failed = "task ran" in one.compose[-1] and _last_task_status(one) != "0" and one.results == (FAILURE, FAILURE)
+    is_old = "app runs" not in one.compose[-1] and "app started" not in one.windlass[-1]
+    return one.key.startswith("app ") and waits and has_failed and is_old
+
+
+def _kept_volumes(one):
+    """Return the keys of the volumes that `docker run` created, that only Compose has deleted, and that are unchanged."""
+    states = [{}, *one.compose]
+    creators = {}
+    for script, before, after in zip(one.scripts, states, one.compose, strict=False):
+        creators |= dict.fromkeys(after.keys() - before.keys(), script)
+    deleted = {key: files for key, files in states[-2].items() if key.startswith("volume ") and key not in states[-1]}
+    return [
+        key for key in deleted if creators[key].startswith("on_volume") and one.windlass[-1].get(key) == deleted[key]
+    ]
+
+
+def _volume_of_docker_is_kept(one):
+    kept = _kept_volumes(one)
+    is_reported = one.script.startswith("compose down --volumes") and one.results == (SUCCESS, FAILURE)
+    return is_reported and bool(kept) and one.key in (RESULT, *kept)
+
+
+def _remove_kept_volumes(one):
+    return "docker volume rm " + " ".join(key.replace("volume ", "${PROJECT}_") for key in _kept_volumes(one))
+
+
+def _wait_returns_earlier_code(one):
+    is_wait = one.key == RESULT and one.script.startswith("compose wait task")
+    return is_wait and one.results == (FAILURE, f"exit {_last_task_status(one)}")
+
+
+def _start_finds_no_container(one):
+    named = re.fullmatch(r"compose start (\w+)", one.script)
+    if not named or {f"{named[1]} runs", f"{named[1]} ran"} & one.compose[-1].keys():
+        return False
+    return one.key == RESULT and one.results == (SUCCESS, FAILURE)
+
+
+def _pull_leaves_it_to_the_build(one):
+    is_built = any("build" in service for service in one.services.values())
+    is_pull = one.key == RESULT and one.script.startswith("compose pull")
+    return is_pull and is_built and one.results == (FAILURE, SUCCESS)
+
+
+def _stopped_service_has_no_container(one):
+    is_logs = one.key == RESULT and one.script.startswith("docker logs")
+    return is_logs and "db runs" not in one.compose[-1] and one.found == FAILURE
+
+
+def _new_key_replaces_nothing(one):
+    service, _, fact = one.key.partition(" ")
+    mount = f"{service} sees /data"
+    if fact != "started" or one.found or mount not in one.compose[-1]:
+        return False
+    for (kind, step), state in reversed(list(zip(one.scenario.steps, one.compose[:-1], strict=False))):
+        if kind == "edit" and None in step.get("volumes", {}).values():
+            return any(volume and "name" in volume for volume in step["volumes"].values())
+        if one.key in state and "compose up" in step and "--no-recreate" not in step:
+            break
+    return False
+
+
+RULES = {
+    "A new key for the same volume": _new_key_replaces_nothing,
+    "A failed migration": _old_version_keeps_serving,
+    "`wait` for a service that has exited": _wait_returns_earlier_code,
+    "`start` of a service without a container": _start_finds_no_container,
+    "`down -v` after a takeover": _volume_of_docker_is_kept,
+    "A failed pull of an image that can be built": _pull_leaves_it_to_the_build,
+    "`docker logs` of a stopped service": _stopped_service_has_no_container,
+}
+REMEDIES = {
+    "A failed migration": lambda _: "compose stop app",
+    "`down -v` after a takeover": _remove_kept_volumes,
+}

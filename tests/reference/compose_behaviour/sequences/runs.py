@@ -12,10 +12,9 @@ from tests.reference.compose_behaviour.projects import Project
 from tests.reference.compose_behaviour.scenarios import Scenario
 from tests.reference.compose_behaviour.sequences import generator, recordings, rules
 from tests.reference.compose_behaviour.sequences.observer import Daemon, Observer, UnsettledError
+from tests.reference.compose_behaviour.sequences.rules import RESULT
 from tests.support.saved_images import docker_archive
 
-RESULT = "result"
-"""The key of a state that has the step's exit status, after its output if that is compared."""
 UNSETTLED = "unsettled"
 
 
@@ -73,6 +72,8 @@ class Run(Project):
             if _has_diverged(found):
                 self._execute(*generator.CLEAN_UP)
                 break
+            for script in {rules.REMEDIES[one.rule](one) for one in found if one.rule in rules.REMEDIES}:
+                self.shell(script)
         return self.outcome
 
     def _leave_out_networks(self):
@@ -81,12 +82,12 @@ class Run(Project):
         (self.directory / "compose.override.yaml").write_text(json.dumps({"services": services}))
 
     def _provide_images(self):
-        app = self.model["services"]["app"]
+        services = self.model["services"].values()
         tag = self.variables["IMAGE"]
         versions = {f"{tag}-{one}": one for one in generator.VERSIONS if f"$IMAGE-{one}" in str(self.scenario.steps)}
-        if app["image"] == "$REMOTE":
+        if any(service.get("image") == "$REMOTE" for service in services):
             self.push({"Env": ["BUILD=1"]})
-        elif "build" not in app:
+        elif not any("build" in service for service in services):
             versions[tag] = 1
         for name, version in versions.items():
             archive = docker_archive(images.image(name, {"Env": [f"BUILD={version}"]}))

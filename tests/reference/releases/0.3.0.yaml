@@ -89,11 +89,8 @@ differences:
         "no attribute '_add_api'"
   - class: the releases conflict
     reason: >-
-      They expect an exact list, to which 0.4.0 added the condition Writable, the file state.key, an authorizer, a plugin and a
-      node worker.
+      They expect an exact list, to which 0.4.0 added the file state.key, an authorizer, a plugin and a node worker.
     tests:
-      integration/backups/test_cluster_backups.py::test_a_manager_without_the_clusters_keys_reports_that_until_it_is_turned_off:
-        "len(found[\"status\"][\"conditions\"]) == 1"
       unit/cluster/test_growth.py::test_a_demoted_machine_keeps_only_its_own_key:
         "'state.key'"
       unit/dashboard/test_site.py::test_requests_that_rbac_allows_never_reach_the_authorizer:
@@ -130,3 +127,9 @@ differences:
     tests:
       integration/images/test_python_builds.py::test_a_project_that_cannot_be_built_is_explained[files6-needs a Dockerfile]:
         "needs its build backend"
+  - class: the test uses a private name
+    reason: >-
+      Its fake of the private class Repository lacks the method `listing`.
+    tests:
+      integration/backups/test_cluster_backups.py::test_a_manager_without_the_clusters_keys_reports_that_until_it_is_turned_off:
+        "in add_repository"

@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -18,8 +19,11 @@ from tests.unit.plugins.apiserver.api.test_manifest_pruning import (
     workload,
 )
 from tests.unit.plugins.apiserver.api.test_manifests import CRD, NAMESPACE, allow, config_map, send
+from windlass import Resource
 from windlass.errors import ConflictError, ErrorDetails, FieldError, UnavailableError
-from windlass_api.manifests.applyset import APPLICATION, CREATED, MARK, PART_OF, ApplySet
+from windlass_api.manifests.applyset import APPLICATION, CREATED, MARK, PART_OF, ApplySet, Identity
+from windlass_api.manifests.declared import LAST_APPLIED, is_fully_declared
+from windlass_api.manifests.members import Member
 from windlass_api.manifests.subrequests import Subrequests
 
 CLAIMS = "/api/v1/namespaces/default/persistentvolumeclaims"
@@ -236,6 +240,14 @@ async def test_deleting_files_keeps_what_holds_more_than_they_declare(api):
         assert "--take-over" in result["warnings"][0]
     results = (await send(api, *files, query=f"{APP}&takeOver=true", method="DELETE")).json["results"]
     assert [result["action"] for result in results] == ["deleted"] * len(files)
+
+
+@pytest.mark.parametrize(("last_applied", "expected"), [('{"spec": {"size": 1}}', True), ("", False), ("[]", False)])
+async def test_a_custom_resources_other_field_must_be_a_known_default(last_applied, expected):
+    stored = {"metadata": {"annotations": {LAST_APPLIED: last_applied}}, "spec": {"size": 1, "colour": "red"}}
+    resource = Resource("example.org", "v1", "widgets", namespaced=True)
+    member = Member(Identity("example.org", "Widget", "default", "one"), resource, stored)
+    assert await is_fully_declared(AsyncMock(), member, {"metadata": {}, "spec": {"size": 1}}) is expected
 
 
 async def test_deleting_files_needs_no_permission_to_read(api):
@@ -481,6 +493,14 @@ async def test_labels_that_no_apply_has_set_delete_nothing(api):
     await api.ok("DELETE", f"{MAPS}/forged")
     await api.ok("POST", MAPS, {"metadata": forged})
     assert await submit(api, ANCHOR) == {"forged": "kept"}
+
+
+async def test_files_with_members_of_0_3_0_and_later_ones_are_one_application(api):
+    for name in ("anchor", "unrecorded"):
+        await apply_as_0_3_0(api, MAPS, old_map(name))
+    await submit(api, ANCHOR, config_map("old"), query=APP)
+    assert not (await labels(api, f"{MAPS}/anchor"))[APPLICATION].startswith(".")
+    assert await submit(api, ANCHOR, old_map("unrecorded")) == {"old": "pruned"}
 
 
 async def test_two_applications_of_0_3_0_stay_apart(api):

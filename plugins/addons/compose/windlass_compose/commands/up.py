@@ -288,6 +288,8 @@ def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
     """Apply the services, and print their logs until they have exited or the user interrupts. Return the exit code."""
     target, source = up.target, given["exit_code_from"]
     aborts = given["abort_on_container_exit"] or source
+    # As in Compose, the dependencies of named services keep running. The log of an attached one would never end.
+    stopped = {*(target.named or up.names), *shown, *filter(None, [source])}
     earlier = [pod for pod in target.objects([PODS]) if pod["status"].get("phase") != "Pending"]
     up.apply()
     logs = Logs(target, target.services(shown) if shown else [], {"tailLines": "0"}, given)
@@ -305,13 +307,13 @@ def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
         await waiting.until_started(client, target, up.names)
         await waiting.poll(target, [*shown, *filter(None, [source])] or up.names, is_over, slowly=True)
         if aborts or given["abort_on_container_failure"]:
-            await asyncio.to_thread(lambda: stop(target, target.services(up.names), given["timeout"]))
+            await asyncio.to_thread(lambda: stop(target, target.services(stopped), given["timeout"]))
 
     try:
         target.scope.run(lambda client: logs.follow(client, earlier, lambda: watch(client)))
     except KeyboardInterrupt:
         report("Stopping. Press Ctrl-C again to leave that to the cluster.")
-        stop(target, target.services(up.names), given["timeout"])
+        stop(target, target.services(stopped), given["timeout"])
         raise
     if not (aborts or given["abort_on_container_failure"]):
         return 0

@@ -66,6 +66,12 @@ def test_each_up_returns_the_code_of_a_new_run(project):
     assert len(containers) == 3
 
 
+def test_the_exit_of_a_named_service_does_not_stop_its_dependencies(project):
+    write("compose.yaml", f"{WEB}  backup: {{image: app, {DONE}, depends_on: [web]}}\n")
+    compose("up --exit-code-from backup backup")
+    assert listed() == {"backup": "exited", "web": "running"}
+
+
 def test_create_starts_nothing_and_stops_only_what_has_changed(project, cluster, monkeypatch):
     write("compose.yaml", TASKS)
     compose("create")

@@ -138,7 +138,14 @@ def _new_key_replaces_nothing(one):
     return False
 
 
+def _build_is_not_in_the_output(one):
+    if one.key != RESULT or not one.script.startswith("compose run"):
+        return False
+    return re.sub(r"(?s)\ASending build context.*\nSuccessfully tagged \S+\n", "", one.expected) == one.found
+
+
 RULES = {
+    "A build during `run`": _build_is_not_in_the_output,
     "A new key for the same volume": _new_key_replaces_nothing,
     "A failed migration": _old_version_keeps_serving,
     "`wait` for a service that has exited": _wait_returns_earlier_code,

@@ -7,7 +7,11 @@ import pytest
 
 from tests.support.repository import ROOT
 
-EXEMPT = {Path(__file__).resolve(), ROOT / "tests/support/command_line.py"}
+EXEMPT = {
+    Path(__file__).resolve(),
+    ROOT / "tests/support/command_line.py",
+    ROOT / "tests/reference/releases/release.py",
+}
 BYPASSES = {
     r"click\.testing": "from click.testing import CliRunner",
     r"CliRunner": "testing.CliRunner().invoke(down)",

@@ -1,6 +1,5 @@
 """Finds, in a rehearsal, the containers for which the node would refuse to start a service."""
 
-import json
 from collections.abc import Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from pathlib import PurePosixPath
@@ -11,7 +10,7 @@ from windlass_compose.guard.mounts import data_mounts
 from windlass_compose.guard.writers import NODE_LABEL, Mount, Writer, allowed_names, sharing_of, writer_of
 from windlass_compose.markers import IMAGE_PREFIX, SHARES_DATA, SHARES_DATA_WITH
 from windlass_compose.status import WORKLOADS
-from windlass_compose.survey.docker import run_docker
+from windlass_compose.survey.docker import inspect_existing, run_docker
 from windlass_compose.translation.inputs import ImageFacts, Survey
 
 
@@ -38,9 +37,9 @@ def second_writers(objects: Sequence[Obj], survey: Survey) -> Iterator[str]:
 
 
 def _running() -> Iterator[Writer]:
-    # The node's own are left out. One of them may be removed before it is inspected.
+    # The node's own are left out.
     ids = run_docker("ps", '--format={{if not (.Label "' + NODE_LABEL + '")}}{{.ID}}{{end}}').split()
-    for found in json.loads(run_docker("container", "inspect", "--", *ids)) if ids else ():
+    for found in inspect_existing("container", ids):
         labels = found["Config"].get("Labels") or {}
         if labels.get(SHARES_DATA) != "true":
             yield writer_of(found)

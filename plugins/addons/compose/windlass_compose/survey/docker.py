@@ -115,7 +115,7 @@ def _read_containers(project: str, directory: str) -> Iterator[Container]:
     lines = run_docker("ps", "--all", f"--filter=label={LABEL}project", f"--format={_ORIGIN_FORMAT}").splitlines()
     rows = (line.split(" ", 2) for line in lines)
     ids = [row[0] for row in rows if row[1:2] == [project] or (directory and row[2:] == [directory])]
-    for found in sorted(_inspect("container", ids), key=lambda found: (len(found["Name"]), found["Name"])):
+    for found in sorted(inspect_existing("container", ids), key=lambda found: (len(found["Name"]), found["Name"])):
         labels, mounts, host = found["Config"]["Labels"], found.get("Mounts") or (), found["HostConfig"]
         yield Container(
             found["Name"].removeprefix("/"),
@@ -137,7 +137,7 @@ def _read_containers(project: str, directory: str) -> Iterator[Container]:
 
 def _read_volumes(names: Collection[str]) -> Iterator[DockerVolume]:
     security = run_docker("info", "--format={{json .SecurityOptions}}") if names else ""
-    for found in _inspect("volume", sorted(names)):
+    for found in inspect_existing("volume", sorted(names)):
         obstacle = ""
         if found["Driver"] != "local":
             obstacle = f"it has the driver {found['Driver']}"
@@ -158,7 +158,7 @@ def _is_missing(path: str) -> bool:
     return False
 
 
-def _inspect(kind: str, names: Collection[str]) -> list[Obj]:
+def inspect_existing(kind: str, names: Collection[str]) -> list[Obj]:
     """Describe volumes or containers, except those that have been removed since they were listed."""
     try:
         return json.loads(run_docker(kind, "inspect", "--", *names)) if names else []
@@ -167,7 +167,7 @@ def _inspect(kind: str, names: Collection[str]) -> list[Obj]:
         existing = set(run_docker(*listing, "--quiet").split())
         if existing.issuperset(names):
             raise
-    return _inspect(kind, [name for name in names if name in existing])
+    return inspect_existing(kind, [name for name in names if name in existing])
 
 
 def run_docker(*arguments: str) -> str:

@@ -11,7 +11,7 @@ from windlass_compose.commands import waiting
 from windlass_compose.commands.down import down_command
 from windlass_compose.commands.exits import exits_of, list_pods
 from windlass_compose.commands.options import flag
-from windlass_compose.commands.target import Target
+from windlass_compose.commands.target import Target, report
 from windlass_compose.status import Container, Service
 
 
@@ -22,7 +22,11 @@ from windlass_compose.status import Container, Service
 def wait_command(context: click.Context, names: Sequence[str], *, down_project: bool) -> None:
     """Wait until the containers of services have exited, and exit with the code of the last one."""
     target: Target = context.obj
-    services = [service for service in target.select(names) if service.containers and not service.is_stopped]
+    selected = [service for service in target.select(names) if service.containers]
+    for service in selected:
+        if service.is_stopped:
+            report(f"warning: service {service.name} is stopped, so it is not awaited; `ps -a` shows its exit code")
+    services = [service for service in selected if not service.is_stopped]
     if not services:
         raise WindlassError(f'no containers for project "{target.name}"')
     code = target.scope.run(lambda client: _wait(client, target, services))

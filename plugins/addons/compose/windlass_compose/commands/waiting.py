@@ -61,6 +61,7 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
     """Return the services when each has started its containers, whatever these do next. Raises WindlassError."""
     services, health = await poll(target, names, lambda _: True), HealthWatch()
     awaited = list(services)
+    reported: set[str] = set()
     async with asyncio.TaskGroup() as group:
         # These end the wait, with the cause, if a service cannot start.
         guards = {
@@ -71,6 +72,7 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
 
         def have_started(services: Sequence[Service]) -> bool:
             _raise_if_withdrawn(awaited, services)
+            _report_blocked(services, reported)
             for service in filter(_has_started, services):
                 _raise_for_start_error(service)
                 if guard := guards.pop(service.key, None):
@@ -102,6 +104,16 @@ async def _guard(client: Client, target: Target, service: Service) -> None:
                 await _guard(client, target, latest)
             elif not _has_started(latest):
                 raise
+
+
+def _report_blocked(services: Sequence[Service], reported: set[str]) -> None:
+    """Report once why a node does not start a service. The user can end that while the command waits."""
+    for service in services:
+        for reason in filter(None, (why_blocked(one.pod) for one in service.containers)):
+            line = f"Service {service.name} waits, because {reason}"
+            if line not in reported:
+                reported.add(line)
+                report(line)
 
 
 def _warn_if_overtaken(before: Sequence[Service], after: Sequence[Service]) -> None:

@@ -76,7 +76,9 @@ def test_create_starts_nothing_and_stops_only_what_has_changed(project, cluster,
     write("compose.yaml", TASKS)
     compose("create")
     assert set(listed().values()) == {"created"}
-    assert "no containers for project" in error_of("wait web")
+    printed = error_of("wait web")
+    assert "no containers for project" in printed
+    assert "service web is stopped" in printed
     compose("stop")
     assert started_by("start") == {"migrate", "backup", "web"}
     assert started_by("create") == set()

@@ -219,6 +219,13 @@ def test_compose_must_have_stopped(container, command):
         assert volume_of(applied(facts, mounts, ports=["8080:80", "81"]))
 
 
+def test_the_advice_keeps_all_of_composes_containers_from_returning_at_a_boot():
+    database = replace(STOPPED, written=["shop_data"], starts_at_boot=True)
+    worker = replace(STOPPED, name="shop-worker-1", starts_at_boot=True)
+    with pytest.raises(TranslationError, match=f"first run `{UPDATE} shop-worker-1`"):
+        applied(docker("shop_data", containers=[database, worker]), ["data:/data"])
+
+
 def test_a_volume_with_options_counts_as_shared():
     facts = docker(containers=[replace(RUNNING, written=["shop_data"])])
     with pytest.raises(TranslationError, match=STOP):

@@ -59,7 +59,10 @@ def describe_conflict(
     rivals = [found for found in containers if any(map(is_shared, found.written)) or ports & set(found.ports)]
     running = [found for found in rivals if found.is_running]
     commands = list(dict.fromkeys(map(stop_command, running)))
-    if restarting := " ".join(found.name for found in rivals if found.starts_at_boot):
+    is_conflict = any(found.is_running or found.starts_at_boot for found in rivals)
+    # The project's other containers would return at a boot too, beside their replacements.
+    restarting = " ".join(found.name for found in containers if found.starts_at_boot)
+    if is_conflict and restarting:
         commands.append(f"docker update --restart=no {restarting}")
     if not commands:
         return ""

@@ -33,6 +33,7 @@ async def wait_for_docker(client: Client, namespace: str, claim_name: str) -> No
         )
     elif problem is not None:
         earlier = f"if that had files, they are in {request.name}-replaced-{claim['metadata']['uid'][:8]}"
+        earlier += ", which `docker volume prune` can delete"
         click.echo(f"claim {claim_name} is the Docker volume {request.name}; {earlier}", err=True)
 
 

@@ -7,6 +7,7 @@ import pytest
 
 from tests.unit.plugins.addons.compose.test_bind_mounts import Cluster
 from windlass_compose.translation import TranslationError
+from windlass_compose.translation.storage import writable_releases
 
 BOTH = {"web": ["./site:/site:ro"], "db": ["./data:/data"]}
 
@@ -85,3 +86,42 @@ def test_a_switched_link_redeploys_readers_and_hides_no_data(shop, second, tmp_p
     shop.apply(BOTH, "one", current)
     assert shop.template() == switched
     assert (shop.place("/site"), shop.place(service="db")) == (current / "site", shop.directory / "data")
+
+
+WRITABLE = {"web": ["./site:/site"]}
+
+
+def test_writable_code_follows_each_release_if_no_service_has_changed_it(shop, second, tmp_path):
+    shop.apply(WRITABLE, "one")
+    shop.write("site/__pycache__/page.pyc")
+    for directory in (second, shutil.copytree(second, tmp_path / "3/shop")):
+        (directory / "site/page").write_text(str(directory))
+        shop.apply(WRITABLE, "one", directory)
+        assert shop.place("/site") == directory / "site"
+        assert f"./site is now {directory}/site" in shop.warnings
+
+
+def test_written_files_stay_if_the_release_has_not_changed_them(shop, second):
+    shop.apply(WRITABLE, "one")
+    shop.write("site/upload")
+    for directory in (shop.directory, second):
+        shop.apply(WRITABLE, "one", directory)
+        assert shop.place("/site") == shop.directory / "site"
+
+
+@pytest.mark.parametrize("doubt", ["written", "nested", "large"])
+def test_new_files_are_neither_skipped_nor_mounted_over_possible_data(shop, second, doubt, monkeypatch):
+    services = WRITABLE | ({"db": ["./site/sub:/data"]} if doubt == "nested" else {})
+    if doubt == "large":
+        monkeypatch.setattr(writable_releases, "MAX_COMPARED_BYTES", 1)
+    shop.apply(services, "one")
+    if doubt == "written":
+        shop.write("site/upload")
+        shop.apply(services, "one")
+    (second / "site/page").write_text("new")
+
+    with pytest.raises(TranslationError, match="where a service may have written data; add --take-over"):
+        shop.apply(services, "one", second)
+
+    shop.apply(services, "one", second, take_over=True)
+    assert shop.place("/site") == shop.directory / "site"

@@ -14,6 +14,7 @@ from windlass_compose.translation.storage.files import digest_of_file
 from windlass_compose.translation.storage.releases import NO_FILES, behind_link, follow_release
 from windlass_compose.translation.storage.sources import PROJECT_CLAIM, Source, sources_of
 from windlass_compose.translation.storage.unrecorded import mounted_storage, possible_storage, record_unrecorded_claim
+from windlass_compose.translation.storage.writable_releases import digest_of_files
 
 IN_CLAIM = (Kind.CLAIM, Kind.WRITABLE_COPY)
 MAX_REMAINS_BYTES = 1 << 20
@@ -42,9 +43,11 @@ def _with_local_facts(source: Source, storage: Storage, *, is_written: bool) -> 
     """Return a real path's entry with what only its own machine can see."""
     survey = source.draft.project.survey
     storage = replace(storage, behind_link=behind_link(source.local, storage.path) or storage.behind_link)
+    earlier = survey.deployed.storage.get(source.key)
+    if is_written and source.is_in_project and (earlier is None or earlier.path != storage.path):
+        storage = replace(storage, deployed_files=storage.deployed_files or digest_of_files(source.local, storage.path))
     if is_written or source.is_host_path:
         return replace(storage, digest="", has_spare=False)
-    earlier = survey.deployed.storage.get(source.key)
     # A spare changes the template, so only a path that does so anyway can get one.
     is_new = earlier is None or earlier.release != storage.release
     gets_spare = survey.wants_spares and is_new and not source.requested and source.contents not in NO_FILES

@@ -1,7 +1,7 @@
 """Follows a project to another directory of its node, as from `releases/1/shop` to `releases/2/shop`.
 
 Compose mounts the new directory's paths, and so hides what the services wrote to the old ones. Here a path follows only
-if no service could ever write to it, or if both paths lead to the same place.
+if no service could ever write to it, or if both paths lead to the same place. `writable_releases` decides the others.
 """
 
 import posixpath
@@ -14,6 +14,7 @@ from windlass_compose.translation.inputs import Contents, Kind, LocalReader, Sto
 from windlass_compose.translation.names import digest_of
 from windlass_compose.translation.storage.sources import Source
 from windlass_compose.translation.storage.unrecorded import mounts_of
+from windlass_compose.translation.storage.writable_releases import choose_release
 
 NO_FILES = (Contents.MISSING, Contents.EMPTY)
 
@@ -33,7 +34,17 @@ def follow_release(project: Project, by_key: Mapping[str, Sequence[Source]]) -> 
         else:
             continue
         is_data = any(_overlap(own, other) for own in (path, storage.path) for other in written)
-        project.storage[key] = _followed(local, storage, path, is_data=is_data)
+        followed = _followed(local, storage, path, is_data=is_data)
+        if is_data and key in by_key and _has_two_versions(by_key[key][0], followed):
+            is_nested = any(_overlap(storage.path, other.path) for name, other in recorded.items() if name != key)
+            followed = choose_release(by_key[key][0], followed, is_nested=is_nested)
+        project.storage[key] = followed
+
+
+def _has_two_versions(source: Source, kept: Storage) -> bool:
+    if not kept.deployed_files or source.is_at(kept):
+        return False
+    return source.contents not in NO_FILES and source.local.contents(kept.path) not in NO_FILES
 
 
 def behind_link(local: LocalReader, path: str) -> str:

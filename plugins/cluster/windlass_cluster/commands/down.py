@@ -81,9 +81,10 @@ def down(  # noqa: PLR0913 - one per option
     if purge and cluster is not None:
         _announce_loss(data_dir, yes=yes)
     elif cluster is not None and not (keep_pods or yes) and (advice := compose_advice("down")):
-        warn(f"this stops every project on the machine (--yes confirms that); {advice}")
+        warn(f"this stops every project on the machine; {advice}")
         # No data is lost, so a script that captures the output is not held up.
         if is_interactive() and is_terminal(sys.stderr):
+            click.echo("--yes skips this question.", err=True)
             confirm("Stop the cluster?")
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)

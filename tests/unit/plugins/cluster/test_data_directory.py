@@ -106,7 +106,7 @@ def test_down_asks_in_the_directory_of_a_compose_project(data_dir, tmp_path, mon
     line = f"down --data-dir {data_dir.root}"
     question = "Stop the cluster? [y/N]: "
     declined = on_terminal(line, (question, "n\n"))
-    assert declined.screen.endswith(f"`windlass compose down`\n{question}n\nAborted!\n")
+    assert declined.screen.endswith(f"`windlass compose down`\n--yes skips this question.\n{question}n\nAborted!\n")
     assert "Windlass is down" in on_terminal(line, (question, "y\n")).screen
     assert "Windlass is down" in on_terminal(f"{line} --yes").screen
     assert "Windlass is down" in on_terminal(line, redirect=("stderr",)).screen

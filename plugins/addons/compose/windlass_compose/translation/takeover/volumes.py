@@ -188,8 +188,10 @@ class _Binder:
         command = f"kubectl annotate pvc {use.claim} -n {project.namespace} {MOVE_IN}=true"
         moving_in = f"to give Docker the claim's data, stop its services and run `{command}`"
         if use.volume in self.docker.volumes and (use.volume != used or (stored and not self._is_here(stored))):
-            advice = f"to use it instead, delete the claim {use.claim} and its data"
-            advice += f"; {moving_in}" if can_move_in and use.source else ""
+            # `docker run -v` creates an empty volume, so its existence does not mean that it has the data.
+            advice = f"it may be empty, so check its files before you delete the claim {use.claim} to use it instead"
+            if can_move_in and use.source:
+                advice += f"; {moving_in}"
             project.warn(use.key, f"the Docker volume {use.volume} is not used, since there is a claim; {advice}")
         elif can_move_in and use.source:
             reason = annotations_of(stored).get(NOT_IN_DOCKER, "the claim has a directory of its own")

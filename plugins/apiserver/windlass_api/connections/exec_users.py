@@ -54,7 +54,7 @@ async def check_user(request: ApiRequest, registry: Registry, pod: ObjView, cont
         namespace=namespace,
         name=pod["metadata"]["name"],
         obj={**pod, "spec": {**spec, "ephemeralContainers": [*earlier, debug]}},
-        old=pod,
+        old=dict(pod),
         user=client,
         dry_run=True,
         reader=backend.reader,

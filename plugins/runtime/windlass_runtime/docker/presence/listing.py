@@ -22,7 +22,7 @@ class Listing:
     """Rows of `GET /containers/json`. `newest` is by pod uid and container, and the running `sandboxes` by pod uid."""
 
     def __init__(self, rows: Sequence[Obj], node_name: str) -> None:
-        self.rows = [row | {"Labels": row.get("Labels") or {}} for row in rows]
+        self.rows: list[Obj] = [row | {"Labels": row.get("Labels") or {}} for row in rows]
         self.containers: list[Obj] = []
         self.newest: dict[tuple[str, str], Obj] = {}
         self.sandboxes: dict[str, Obj] = {}

@@ -12,6 +12,7 @@ from contextlib import aclosing, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from weakref import WeakValueDictionary
 
 from windlass import Clock, NodeContext, Obj, RuntimeDriverError
 from windlass.aio import every
@@ -93,6 +94,7 @@ class DockerDriver(NamedVolumes):
         self._scratch = Scratch(engine, place.node_name)
         self._users = Users(engine, self._scratch)
         self._gateways = Gateways(engine, place)
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._predecessors: dict[str, Sequence[ContainerStatus]] = {}
         """The earlier attempts of each container that is yet to start."""
         self._image_dir = ""
@@ -140,10 +142,14 @@ class DockerDriver(NamedVolumes):
     async def sync_presence(self, wanted: Sequence[Presence]) -> Outcome:
         """Give pods their names and networks in Docker."""
         listing = Listing(await self._engine.request("GET", "/containers/json", params={"all": "1"}), self._node_name)
-        problems = await sync_names(self._engine, wanted, listing)
+        problems = await sync_names(self._engine, wanted, listing, self._lock_of)
         outcome = await self._gateways.sync(wanted, listing)
         outcome.problems += problems
         return outcome
+
+    def _lock_of(self, container_id: str) -> asyncio.Lock:
+        """Keep a rename and a removal apart. If they overlap, Docker goes on listing the removed container."""
+        return self._locks.setdefault(container_id, asyncio.Lock())
 
     def presence_changes(self) -> AsyncGenerator[str]:
         """Follow Docker's own containers and networks."""
@@ -365,7 +371,8 @@ class DockerDriver(NamedVolumes):
         self._predecessors.pop(container_id, None)
         self._inventory.touch(container_id)
         try:
-            await self._engine.request("DELETE", f"/containers/{container_id}", params={"v": "1", "force": "1"})
+            async with self._lock_of(container_id):
+                await self._engine.request("DELETE", f"/containers/{container_id}", params={"v": "1", "force": "1"})
         except NotFound:
             log.debug("container_already_removed", container=container_id)
         except DockerApiError as error:

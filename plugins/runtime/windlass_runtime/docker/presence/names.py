@@ -1,6 +1,7 @@
 """Renames the containers of pods. Labels identify them, so a name can pass from a container to its successor."""
 
-from collections.abc import Sequence
+import asyncio
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from windlass import Obj, RuntimeDriverError
@@ -61,14 +62,17 @@ def plan_renames(wanted: Sequence[Presence], listing: Listing) -> tuple[list[tup
     return renames, problems
 
 
-async def sync_names(engine: DockerEngine, wanted: Sequence[Presence], listing: Listing) -> list[Problem]:
-    """Rename the containers, and return what has failed."""
+async def sync_names(
+    engine: DockerEngine, wanted: Sequence[Presence], listing: Listing, lock_of: Callable[[str], asyncio.Lock]
+) -> list[Problem]:
+    """Rename the containers, each under its lock, and return what has failed."""
     renames, problems = plan_renames(wanted, listing)
     for row, name in renames:
         path = f"/containers/{row['Id']}/rename"
         try:
             with suppress(NotFound):
-                await engine.request("POST", path, params={"name": name}, seconds=RENAME_SECONDS)
+                async with lock_of(row["Id"]):
+                    await engine.request("POST", path, params={"name": name}, seconds=RENAME_SECONDS)
         except RuntimeDriverError as error:
             problems.append(Problem(row["Labels"][POD_UID], "FailedDockerName", f"cannot rename to {name}: {error}"))
     return problems

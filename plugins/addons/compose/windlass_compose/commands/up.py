@@ -220,6 +220,7 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
     target.removes_orphans = given["remove_orphans"] or _is_set(project, "COMPOSE_REMOVE_ORPHANS")
     if given["renew_anon_volumes"]:
         target.options["renew-anon-volumes"] = named
+        given["force_recreate"] = True  # as in Compose, also for a service without such a volume
     if given["prepare"]:
         target.scope.run(lambda client: rehearse(client, target, project, chosen, build=given["build"]))
         report(f"Project {target.name} is prepared; no service was changed")

@@ -72,6 +72,14 @@ def test_the_exit_of_a_named_service_does_not_stop_its_dependencies(project):
     assert listed() == {"backup": "exited", "web": "running"}
 
 
+def test_renewing_anonymous_volumes_also_recreates_a_service_that_has_none(project):
+    write("compose.yaml", WEB)
+    compose("up -d")
+    before = listed("ID")
+    compose("up -d -V")
+    assert listed("ID")["web"] != before["web"]
+
+
 def test_create_starts_nothing_and_stops_only_what_has_changed(project, cluster, monkeypatch):
     write("compose.yaml", TASKS)
     compose("create")

@@ -3,11 +3,13 @@
 import re
 
 from windlass import Obj
+from windlass.objects import annotations_of
 from windlass_compose.host_paths import is_system_path
-from windlass_compose.markers import SERVICE_LABEL
+from windlass_compose.markers import SERVICE_LABEL, VOLUME_NAME
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.inputs import HOST_CLAIM, Kind, Storage
 from windlass_compose.translation.network.ports import has_private_port
+from windlass_compose.translation.storage.identity import is_own
 from windlass_compose.translation.storage.volumes import claim
 
 HOSTNAME, OS, ARCHITECTURE = "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"
@@ -136,4 +138,11 @@ def _stay_on(draft: Draft, node: str) -> None:
 
 def _local_claims(draft: Draft) -> set[str]:
     sources = (volume.get("persistentVolumeClaim") for volume in draft.pod.get("volumes", ()))
-    return {source["claimName"] for source in sources if source} & draft.project.claims.keys()
+    mounted = {source["claimName"] for source in sources if source}
+    return {name for name in mounted if name in draft.project.claims or _was_created_by(draft.project, name)}
+
+
+def _was_created_by(project: Project, name: str) -> bool:
+    """Recognize a volume that has since been declared external, which must not replace its services."""
+    existing = project.survey.deployed.claims.get(name)
+    return existing is not None and is_own(project, existing) and VOLUME_NAME in annotations_of(existing)

@@ -56,6 +56,19 @@ def test_another_name_is_another_volume_until_it_is_changed_back(name):
     assert deploy(claims, {"data": {"name": name}}) == second
 
 
+def test_declaring_a_volume_external_changes_no_pod():
+    mounts = {"db": ["data:/data"], "backup": ["data:/data", "dumps:/dumps"], "upload": ["dumps:/dumps"]}
+    services = {name: {"image": "app", "volumes": volumes} for name, volumes in mounts.items()}
+    claims = {}
+    pods = []
+    for data in (None, {"name": "shop_data", "external": True}):
+        model = model_of({"services": services, "volumes": {"data": data, "dumps": None}}, name="shop")
+        translation = translate(model, namespace="shop", survey=Survey(Deployed(claims=claims), docker=docker()))
+        claims.update(of_kind(translation, CLAIM))
+        pods.append([one["spec"]["template"] for one in of_kind(translation, "Deployment").values()])
+    assert pods[0] == pods[1]
+
+
 def test_similar_keys_are_different_volumes():
     assert len(deploy({}, {"a-b": None, "a_b": None, "A-b": None, "a.b": None, "other": {"name": "a-b"}})) == 5
 

@@ -107,7 +107,7 @@ def test_a_compose_project_is_taken_over_and_built_again(machine):
     machine.wait_for(FETCH_SHOP, "second")
     describe = "cd /shop; windlass compose exec -T web sh -c 'ls /orders; ulimit -Sn; ulimit -Hn'"
     assert machine.run(describe).split() == ["tea", "2000", "3000"]
-    list_containers = "docker ps --quiet --filter name=k8s_web_web-"
+    list_containers = "docker ps --quiet --filter name=shop-web-1"
     containers = machine.run(list_containers)
     machine.run("cd /shop; windlass compose up -d --build --wait")
     assert machine.run(list_containers) == containers != ""

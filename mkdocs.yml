@@ -12,97 +12,82 @@ validation:
   unrecognized_links: warn
   anchors: warn
 
+# Links to pages that have moved, for alerts and scripts that name these paths.
+exclude_docs: |
+  /backup.md
+  /troubleshooting.md
+
 nav:
+  - index.md
   - Start:
-      - index.md
-      - getting_started.md
-      - installation.md
-      - concepts.md
-  - Run applications:
-      - web_application.md
-      - run.md
-      - executor.md
-      - move_from_compose.md
-      - compose.md
-      - compose_storage.md
-      - compose_data_safety.md
-      - compose_networks.md
-      - manifests.md
-      - everyday_commands.md
-      - dashboard.md
-      - images.md
-      - builds.md
-      - registries.md
-      - tools.md
-  - Resources:
-      - storage.md
-      - csi.md
-      - scheduling.md
-      - gpus.md
-      - queues.md
-      - resizing.md
-  - Networking:
-      - networks.md
-      - cni.md
-      - load_balancers.md
-      - ingress.md
-      - certificates.md
-  - Run a cluster:
-      - clusters.md
-      - multi_node.md
-      - high_availability.md
-      - growing.md
-      - zookeeper.md
-      - containerd.md
-  - Operations:
-      - production.md
-      - monitoring.md
-      - history.md
-      - notifications.md
-      - backup.md
-      - volume_backups.md
-      - disaster_recovery.md
-      - upgrading.md
-      - troubleshooting.md
-  - Security:
-      - security.md
-      - access_control.md
-      - user_namespaces.md
-      - audit.md
-      - key_rotation.md
-  - Testing:
-      - testing.md
-      - testing_webhooks.md
-      - testing_plugins.md
-      - comparing_policies.md
-  - Plugins:
-      - writing_plugins.md
-      - extension_points.md
-      - plugins.md
-      - operators.md
-      - custom_kinds.md
-      - extending_the_api.md
-      - server_plugins.md
-      - drivers.md
-      - node_plugins.md
-      - stores_and_auth.md
-      - framework.md
+      - start/index.md
+      - start/getting_started.md
+      - start/installation.md
+      - start/concepts.md
+      - start/everyday_commands.md
+      - start/dashboard.md
+      - start/limits.md
+  - Manifests:
+      - manifests/index.md
+      - manifests/submitting.md
+      - manifests/images.md
+      - manifests/storage.md
+      - manifests/networks.md
+      - manifests/ingress.md
+      - manifests/scheduling.md
+      - manifests/limits.md
+  - Compose:
+      - compose/index.md
+      - compose/projects.md
+      - compose/volumes.md
+      - compose/move_from_compose.md
+      - compose/web_application.md
+      - compose/limits.md
+  - Python jobs:
+      - python/index.md
+      - python/run.md
+      - python/builds.md
+      - python/gpus.md
+      - python/queues.md
+      - python/limits.md
+  - Operate:
+      - operate/index.md
+      - operate/clusters.md
+      - operate/production.md
+      - operate/multi_node.md
+      - operate/high_availability.md
+      - operate/monitoring.md
+      - operate/history.md
+      - operate/backups.md
+      - operate/upgrading.md
+      - operate/troubleshooting.md
+      - operate/security.md
+      - operate/access_control.md
+      - operate/limits.md
+  - Extend:
+      - extend/index.md
+      - extend/tutorial.md
+      - extend/plugins.md
+      - extend/operators.md
+      - extend/api_server.md
+      - extend/drivers.md
+      - extend/testing.md
+      - extend/comparing_policies.md
+      - extend/framework.md
+      - extend/limits.md
   - Reference:
-      - cli.md
-      - configuration.md
-      - metrics.md
-      - compose_keys.md
-      - compose_differences.md
-      - api.md
-      - plugin_hooks.md
-      - plugin_types.md
-      - supporting_names.md
-      - compatibility.md
-      - distributions.md
-      - limitations.md
-      - benchmarks.md
-  - Project:
-      - architecture.md
+      - reference/index.md
+      - reference/cli.md
+      - reference/configuration.md
+      - reference/metrics.md
+      - reference/compose_keys.md
+      - reference/api.md
+      - reference/plugin_hooks.md
+      - reference/plugin_types.md
+      - reference/supporting_names.md
+      - reference/compatibility.md
+      - reference/benchmarks.md
+      - reference/architecture.md
       - Decisions:
           - decisions/0001-compiled-decoder.md
           - decisions/0002-forked-shims.md
@@ -128,3 +113,4 @@ nav:
           - decisions/0023-history-beside-the-store.md
           - decisions/0024-wireguard.md
           - decisions/0025-forked-servers.md
+      - reference/limits.md

@@ -1,6 +1,6 @@
 """What each scheduling policy allocates and refuses on the openb traces, beside the published figures.
 
-docs/comparing_policies.md says where to get the traces. One run takes about half a minute.
+docs/extend/comparing_policies.md says where to get the traces. One run takes about half a minute.
 
 A cell has the percentage of GPUs allocated at a load of 130%. In parentheses is the most that the policy has refused
 beyond `best-fit` at any load up to 90%, in percent of the GPUs. Both are means over the seeds.

@@ -1,4 +1,4 @@
-"""The kopf operator of docs/testing.md, for `testing.py` to time."""
+"""The kopf operator of docs/extend/testing.md, for `testing.py` to time."""
 
 import kopf
 from kopf.testing import KopfRunner

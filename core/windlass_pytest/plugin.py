@@ -1,6 +1,6 @@
 """Windlass' pytest fixtures. This is a separate package, because every pytest run in the environment imports it.
 
-It imports Windlass only when a test requests a cluster, so other tests are not slowed down. See docs/testing.md.
+It imports Windlass only when a test requests a cluster, so other tests are not slowed down. See docs/extend/testing.md.
 """
 
 import logging

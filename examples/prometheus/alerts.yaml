@@ -1,4 +1,4 @@
-# Alerts for a Windlass cluster. Add this file to `rule_files`; docs/monitoring.md has the scrape jobs.
+# Alerts for a Windlass cluster. Add this file to `rule_files`; docs/operate/monitoring.md has the scrape jobs.
 groups:
   - name: windlass-control-plane
     rules:
@@ -89,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} stored objects cannot be decoded."
-          description: Run `windlass status`, which names them. Delete them as docs/troubleshooting.md shows, or restore a backup.
+          description: Run `windlass status`, which names them. Delete them as docs/operate/troubleshooting.md shows, or restore a backup.
 
   - name: windlass-backups
     rules:

@@ -83,7 +83,8 @@ class AgentSchema(Schema):
         },
     )
     registries = fields.Nested(
-        RegistriesSchema, metadata={"description": "How the node reaches [image registries](registries.md)."}
+        RegistriesSchema,
+        metadata={"description": "How the node reaches [image registries](../manifests/images.md#registries)."},
     )
 
 

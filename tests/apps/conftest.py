@@ -1,6 +1,6 @@
 """Real applications on a server like a user's: a network namespace with a stock Docker daemon and a CA on the side.
 
-Each module's cluster is started by the commands of docs/web_application.md. `make test-apps` fills build/apps first.
+Each module's cluster is started by the commands of docs/compose/web_application.md. `make test-apps` fills build/apps first.
 """
 
 import os
@@ -69,7 +69,7 @@ def cluster(request, guide, log_root):
     cluster = guide.cluster
     cluster.run("iptables", "-P", "FORWARD", "DROP")  # Docker sets it only where forwarding was off, as on a new server
     try:
-        start, _ = steps_of(opening("web_application.md"))[0]
+        start, _ = steps_of(opening("compose/web_application.md"))[0]
         guide.run(start)
         yield cluster
     finally:

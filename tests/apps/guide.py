@@ -1,4 +1,4 @@
-"""Run the commands of docs/web_application.md as they are written, so that the guide is tested too."""
+"""Run the commands of docs/compose/web_application.md as they are written, so that the guide is tested too."""
 
 import re
 import shlex
@@ -20,7 +20,7 @@ class Guide:
 
     def follow(self, heading):
         """Run the shell blocks of a section, and return their output."""
-        return self.run(script_of(sections("web_application.md")[heading]))
+        return self.run(script_of(sections("compose/web_application.md")[heading]))
 
     def run(self, script):
         """Run commands in the example's folder, adapted to a machine without the internet and to the runtime under test."""

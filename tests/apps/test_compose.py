@@ -60,7 +60,7 @@ def worker(cluster):
 @pytest.fixture(scope="module")
 def traffic(cluster, guide, authority, worker):
     _provide_public_files(cluster, guide)
-    Shell(cluster.environment, guide.folder).follow_example("web_application.md")
+    Shell(cluster.environment, guide.folder).follow_example("compose/web_application.md")
     wait_reloaded(cluster)
     with Traffic(authority.root()) as traffic:
         yield traffic
@@ -212,7 +212,7 @@ def test_the_volume_returns_to_its_backup(guide, traffic, tmp_path):
     def count():
         return guide.run(f"curl -fs --retry 60 --retry-delay 1 --retry-all-errors https://{HOST}/notes").count("later")
 
-    backup = script_of(sections("web_application.md")["Back up the volume"])
+    backup = script_of(sections("compose/web_application.md")["Back up the volume"])
     print(guide.run(backup.replace("/mnt/backups", str(tmp_path))))
     guide.run(f"curl --fail --data later https://{HOST}/notes")
     assert count() == 1

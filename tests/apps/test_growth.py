@@ -1,4 +1,4 @@
-"""docs/growing.md on three machines that are network namespaces, while a StatefulSet with a volume runs."""
+"""docs/operate/high_availability.md on three machines that are network namespaces, while a StatefulSet with a volume runs."""
 
 import json
 import os

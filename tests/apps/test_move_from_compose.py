@@ -1,4 +1,4 @@
-"""A Django, PostgreSQL, Redis and nginx stack follows docs/move_from_compose.md. The tests run in order on one machine."""
+"""A Django, PostgreSQL, Redis and nginx stack follows docs/compose/move_from_compose.md. The tests run in order on one machine."""
 
 import json
 import os
@@ -15,7 +15,7 @@ from tests.support.manual import Shell, opening, steps_of
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.docker
-PAGE = "move_from_compose.md"
+PAGE = "compose/move_from_compose.md"
 PUBLIC_IMAGES = {
     "postgres:17": ["ENV PGDATA=/var/lib/postgresql/data", 'CMD ["start-postgres"]', "STOPSIGNAL SIGINT"],
     "redis:7": ["VOLUME /data", "WORKDIR /data"],
@@ -100,7 +100,7 @@ def test_the_stack_is_not_taken_from_under_compose(shell, orders):
 
 def test_move_to_windlass(request, shell, orders):
     shell.run("docker compose up -d; curl -fs --retry 60 --retry-delay 1 --retry-all-errors http://localhost:8080/")
-    print(shell.follow_example("move_from_compose.md"))
+    print(shell.follow_example("compose/move_from_compose.md"))
     order_and_check(shell, orders, "windlass")
     if request.config.getoption("runtime") == "docker":
         assert shell.run("docker exec shop-web-1 cat /uploads/windlass").strip() == "windlass"

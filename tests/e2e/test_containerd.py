@@ -1,4 +1,4 @@
-"""`windlass up --runtime containerd`, as docs/containerd.md describes it. The tests run in order on one cluster."""
+"""`windlass up --runtime containerd`, as docs/operate/clusters.md describes it. The tests run in order on one cluster."""
 
 import os
 import re
@@ -47,7 +47,7 @@ def node(tmp_path_factory, registry):
     machine = Machine("node1", data_dir, options=f"--port={cluster.port} --config={root}/windlass.toml")
     shell = OperatorsShell(environment, root, {"machine1": "node1"}, machines=[machine])
     try:
-        printed = shell.follow_example("containerd.md")
+        printed = shell.follow_example("operate/clusters.md#containerd-and-other-cri-runtimes")
         shell.run(re.search(r"windlass delete .*", printed)[0])  # as `windlass hello` suggests
         yield cluster
     finally:

@@ -17,7 +17,7 @@ from tests.support.waiting import wait_until
 from tests.support.workloads import core, service
 
 ROUTE = "/windlass.dev/diagnosis"
-PAGE = "troubleshooting.md"
+PAGE = "operate/troubleshooting.md"
 
 
 def names(problem, namespace, case):
@@ -158,7 +158,7 @@ def test_the_commands_of_the_troubleshooting_page_work_without_kubectl(cluster, 
     shell = Shell(
         {**cluster.environment, "WINDLASS_DATA_DIR": str(cluster.data_dir)}, tmp_path, varying=(r", \d+ restarts?",)
     )
-    shell.follow_example("troubleshooting.md")
+    shell.follow_example("operate/troubleshooting.md")
     output = shell.follow(PAGE, "Check the machine")
     assert re.search(r"^problems: ", output, re.MULTILINE)
     assert re.search(r"^ok +nodes ", output, re.MULTILINE)

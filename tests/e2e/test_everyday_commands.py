@@ -237,7 +237,9 @@ def test_getting_started_works_without_kubectl(cluster, namespace, tmp_path):
     address = cluster.get("node", "node1")["status"]["addresses"][0]["address"]
     replacements = {"10.243.0.1": address, "30080": "30931", "\nwindlass down\n": "\n"}
     shell = Shell({**cluster.environment, "KUBECONFIG": str(tmp_path / "kubeconfig")}, tmp_path, replacements)
-    output = {name: shell.follow("getting_started.md", name) for name in list(sections("getting_started.md"))[1:]}
+    output = {
+        name: shell.follow("start/getting_started.md", name) for name in list(sections("start/getting_started.md"))[1:]
+    }
     assert re.search(r"^web-\w+-\w+$", output["Deploy an application"], re.MULTILINE)
     assert len(re.findall(r"^\[pod/web-.*/web\] listening$", output["Look at it"], re.MULTILINE)) == 2
     assert "+  replicas: 3" in output["Change it"]

@@ -29,7 +29,7 @@ def machine(tmp_path_factory):
         machine = Cluster(home / "data", 6443, environment)
         try:
             replacements = {"$ windlass up": "$ windlass up --node-name node1", "/var/lib/windlass": f"{home}/data"}
-            Shell(environment, home, replacements).follow_example("getting_started.md")
+            Shell(environment, home, replacements).follow_example("start/getting_started.md")
             yield machine
         finally:
             machine.down("--purge", "--force", "--grace", "0")
@@ -51,40 +51,40 @@ def python_image(machine):
 
 def test_compose(shell):
     shell.varying += (r"(?<=setup-)\w+",)
-    shell.follow_example("compose.md")
+    shell.follow_example("compose/projects.md")
 
 
 def test_compose_storage(shell):
-    shell.follow_example("compose_storage.md")
+    shell.follow_example("compose/volumes.md")
 
 
 def test_an_external_secret(shell):
-    shell.follow("compose_storage.md", "Secrets and configs")
+    shell.follow("compose/volumes.md", "Secrets and configs")
 
 
 def test_compose_networks(shell):
-    shell.follow_example("compose_networks.md")
+    shell.follow_example("compose/projects.md#networks-and-ports-in-compose-files")
 
 
 def test_concepts(shell):
-    shell.follow_example("concepts.md")
+    shell.follow_example("start/concepts.md")
 
 
 def test_images(shell):
-    shell.follow_example("images.md")
+    shell.follow_example("manifests/images.md")
 
 
 def test_manifests(shell):
-    shell.follow_example("manifests.md")
+    shell.follow_example("manifests/submitting.md")
 
 
 def test_everyday_commands(shell):
-    shell.follow_example("everyday_commands.md")
+    shell.follow_example("start/everyday_commands.md")
 
 
 def test_tools(shell):
     shell.replacements = {"$ kubectl": f"$ {shutil.which('kubectl')}", "$ python": f"$ {sys.executable}"}
-    shell.follow_example("tools.md")
+    shell.follow_example("manifests/submitting.md#helm-and-other-tools")
 
 
 @pytest.mark.registry
@@ -94,7 +94,7 @@ def test_registries(shell, tmp_path):
         registry.push("team/tools", "1", image.image_config, [packed(tar) for tar in image.layers])
         shell.replacements = {"registry.example.com": registry.host, "=deploy": f"={USER}"}
         shell.environment["PASSWORD"] = PASSWORD
-        shell.follow_example("registries.md")
+        shell.follow_example("manifests/images.md#registries")
 
 
 def test_builds(shell, python_image, tmp_path):
@@ -105,14 +105,14 @@ def test_builds(shell, python_image, tmp_path):
             if file.suffix != ".pyc":
                 wheel.write(file.locate(), file)
     shell.environment |= {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(tmp_path)}
-    shell.follow_example("builds.md")
+    shell.follow_example("python/builds.md")
 
 
 def test_run(shell, python_image):
-    shell.follow_example("run.md")
+    shell.follow_example("python/run.md")
 
 
 def test_executor(shell, python_image):
     """A worker that is slow to start is reported, before or after the result."""
     shell.replacements = {"$ python": f"$ {sys.executable}", "[168, 1229, 9592]": "...\n[168, 1229, 9592]\n..."}
-    shell.follow_example("executor.md")
+    shell.follow_example("python/run.md#run-functions-from-python")

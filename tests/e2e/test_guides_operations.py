@@ -53,44 +53,44 @@ def shell(machine):
 
 
 def test_a_cluster_starts_and_stops(machine, shell):
-    shell.follow_example("clusters.md")
+    shell.follow_example("operate/clusters.md")
     machine.windlass("up")
 
 
 def test_the_metrics_are_read_with_a_token(shell):
-    shell.follow_example("monitoring.md")
+    shell.follow_example("operate/monitoring.md")
 
 
 def test_a_deleted_job_is_in_the_history(shell):
-    shell.follow_example("history.md")
+    shell.follow_example("operate/history.md")
 
 
 def test_a_volume_is_backed_up_and_restored(shell):
     create_repository(shell.folder / "repository")  # whose key is quicker to derive than restic's
     shell.replacements["openssl rand -base64 32 > password.txt"] = f"echo '{PASSWORD}' > password.txt"
-    shell.follow_example("volume_backups.md")
+    shell.follow_example("operate/backups.md#volume-backups")
 
 
 def test_a_lost_cluster_is_restored(machine, shell, dockerd):
     machine.down("--purge")
     dockerd.docker("image", "prune", "--all", "--force")
     shell.replacements["password.txt\nrestoring"] = "password.txt -- --node-name machine1\nrestoring"
-    shell.follow_example("disaster_recovery.md")
+    shell.follow_example("operate/backups.md#disaster-recovery")
 
 
 def test_the_ca_is_replaced(machine, shell):
     before = (machine.data_dir / "pki/ca.crt").read_text()
-    shell.follow_example("key_rotation.md")
+    shell.follow_example("operate/access_control.md#replace-the-ca-and-keys")
     assert before not in (machine.data_dir / "pki/ca.crt").read_text()
 
 
 def test_the_cluster_is_converted_to_zookeeper(shell):
-    shell.follow_example("growing.md")
+    shell.follow_example("operate/high_availability.md#growing-a-cluster")
 
 
 def test_a_server_takes_its_first_backup(machine, shell):
     machine.down("--purge")
-    shell.follow_example("production.md")
+    shell.follow_example("operate/production.md")
 
 
 @pytest.mark.windlass(plugins=[notify], nodes=0)
@@ -102,6 +102,8 @@ def test_a_new_target_gets_the_test_mail(windlass_cluster, tmp_path):
     with MailServer() as server:
         replacements = {"127.0.0.1:2525": server.address, "windlass plugins install": ":"}
         shell = OperatorsShell(environment, tmp_path, replacements, machines=[Machine("laptop", tmp_path / "data")])
-        shell.follow_example("notifications.md")
+        shell.follow_example("operate/monitoring.md#notifications")
     (mail,) = server.received
-    assert f"Subject: {mail['Subject']}\n\n{mail.get_content().strip()}\n" in opening("notifications.md")
+    assert f"Subject: {mail['Subject']}\n\n{mail.get_content().strip()}\n" in opening(
+        "operate/monitoring.md#notifications"
+    )

@@ -39,35 +39,35 @@ def shell(tmp_path_factory):
 
 
 def test_a_plugin_in_one_file(shell):
-    shell.follow_example("writing_plugins.md")
+    shell.follow_example("extend/tutorial.md")
 
 
 def test_custom_kinds(shell):
-    shell.follow_example("custom_kinds.md")
+    shell.follow_example("extend/operators.md#custom-kinds")
 
 
 def test_operators(shell):
-    shell.follow_example("operators.md")
+    shell.follow_example("extend/operators.md#controllers-as-handlers")
     assert list((shell.folder / "backups").iterdir()) == []
 
 
 def test_routes(shell):
-    shell.follow_example("extending_the_api.md")
+    shell.follow_example("extend/api_server.md#extending-the-api")
 
 
 def test_server_plugins(shell):
-    shell.follow_example("server_plugins.md")
+    shell.follow_example("extend/api_server.md#plugins-in-the-api-server")
 
 
 def test_device_drivers(shell):
-    shell.follow_example("node_plugins.md")
+    shell.follow_example("extend/drivers.md#devices-dns-and-container-events")
 
 
 def test_authorizers(shell):
-    shell.follow_example("stores_and_auth.md")
+    shell.follow_example("extend/api_server.md#stores-authenticators-and-authorizers")
 
 
 def test_installing_on_the_cluster(shell):
     example = "examples/plugins/cost-aware"
     shutil.copytree(ROOT / example, shell.folder / example)  # building it leaves files
-    shell.follow_example("plugins.md")
+    shell.follow_example("extend/plugins.md")

@@ -81,42 +81,42 @@ def simulated(windlass_cluster_factory, tmp_path):
 
 
 def test_scheduling(simulated):
-    simulated.follow_example("scheduling.md")
-    simulated.follow("scheduling.md", "Explaining a placement")
-    simulated.follow("scheduling.md", "Priorities")
+    simulated.follow_example("manifests/scheduling.md")
+    simulated.follow("manifests/scheduling.md", "Explaining a placement")
+    simulated.follow("manifests/scheduling.md", "Priorities")
 
 
 def test_queues(simulated):
-    simulated.follow_example("queues.md")
+    simulated.follow_example("python/queues.md")
 
 
 def test_storage(shell):
-    shell.follow_example("storage.md")
-    shell.follow("storage.md", "Snapshots and clones")
+    shell.follow_example("manifests/storage.md")
+    shell.follow("manifests/storage.md", "Snapshots and clones")
 
 
 def test_networks(shell):
-    shell.follow_example("networks.md")
+    shell.follow_example("manifests/networks.md")
 
 
 def test_resizing(shell):
-    shell.follow_example("resizing.md")
+    shell.follow_example("manifests/scheduling.md#resizing-a-running-pod")
 
 
 def test_load_balancers(shell):
     shell.varying = (r"(?<=8000:)\d+",)
-    shell.follow_example("load_balancers.md")
+    shell.follow_example("manifests/networks.md#services-of-type-loadbalancer")
 
 
 def test_user_namespaces(shell):
     shell.varying = (r"\b1\d{9}\b",)
-    shell.follow_example("user_namespaces.md")
+    shell.follow_example("operate/security.md#user-namespaces")
 
 
 def test_gpus(machine, shell, tmp_path):
     write_nvidia(machine.data_dir.parent / "cdi", tmp_path)
     machine.wait(lambda: machine.get("node", "node1")["status"]["allocatable"].get("nvidia.com/gpu") == "2")
-    shell.follow_example("gpus.md")
+    shell.follow_example("python/gpus.md")
 
 
 def test_csi(machine, shell, tmp_path):
@@ -129,7 +129,7 @@ def test_csi(machine, shell, tmp_path):
     try:
         machine.wait(lambda: name in str([node["spec"] for node in machine.get("csinodes")["items"]]))
         shell.varying = (r"(loop\.windlass\.dev,)?nas\.example\.com",)  # not every machine has loop devices
-        shell.follow_example("csi.md")
+        shell.follow_example("manifests/storage.md#csi-drivers")
         shell.run("windlass delete pod gallery --now")  # only the driver can unmount its volume
     finally:
         driver.stop()
@@ -137,20 +137,20 @@ def test_csi(machine, shell, tmp_path):
 
 def test_security(shell):
     shell.replacements |= failing("windlass apply -n guests -f host-files.yaml")
-    shell.follow_example("security.md")
+    shell.follow_example("operate/security.md")
 
 
 def test_access_control(shell):
     shell.replacements |= failing("windlass get secrets -n kube-system --kubeconfig ann.kubeconfig")
-    shell.follow_example("access_control.md")
-    shell.follow("access_control.md", "Replace a lost or expired kubeconfig")
-    shell.follow("access_control.md", "Remove a user")
+    shell.follow_example("operate/access_control.md")
+    shell.follow("operate/access_control.md", "Replace a lost or expired kubeconfig")
+    shell.follow("operate/access_control.md", "Remove a user")
 
 
 @pytest.mark.nginx
 @pytest.mark.pebble
 def test_ingress_and_certificates(machine, shell, tmp_path):
-    shell.follow_example("ingress.md")
+    shell.follow_example("manifests/ingress.md")
     with run_pebble(tmp_path / "pebble", 80) as pebble:
         (tmp_path / "root.pem").write_text(pebble.root())
         shell.replacements |= {
@@ -158,9 +158,9 @@ def test_ingress_and_certificates(machine, shell, tmp_path):
             '"https://acme-v02.api.letsencrypt.org/directory"': f'"{pebble.directory}"\nca_file = "{pebble.ca_file}"',
             "$ curl": "$ curl --cacert root.pem --resolve shop.example.com:443:127.0.0.1",
         }
-        shell.follow_example("certificates.md")
+        shell.follow_example("manifests/ingress.md#automatic-certificates")
 
 
 def test_audit(machine, shell, tmp_path):
     shell.replacements |= {**settings(machine, "windlass-audit"), "/var/log/windlass": str(tmp_path)}
-    shell.follow_example("audit.md")
+    shell.follow_example("operate/security.md#audit-log")

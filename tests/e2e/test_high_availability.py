@@ -39,7 +39,7 @@ def test_the_cluster_survives_its_first_machine_and_a_deleted_node_must_join_aga
 
     machines("create")
     shell = machines.shell({})
-    shell.follow_example("high_availability.md")
+    shell.follow_example("operate/high_availability.md")
     machines("worker")
     assert machines.roles(2) == {1: "voter", 2: "voter", 3: "voter"}
     labelled = second.get("nodes", "-l", "node-role.kubernetes.io/control-plane")["items"]
@@ -69,7 +69,7 @@ def test_the_cluster_survives_its_first_machine_and_a_deleted_node_must_join_aga
     second.wait(lambda: succeeds("wait", "pod/after", "--for=condition=Ready", "--timeout=15s"), 240)
     assert succeeds("get", "configmap/before")
     assert "before" in second.windlass("get", "configmaps", "--kubeconfig", str(laptop)).stdout
-    assert "tolerates no further failure" in shell.follow("high_availability.md", "When a machine fails")
+    assert "tolerates no further failure" in shell.follow("operate/high_availability.md", "When a machine fails")
     machines("run", "2", "images", "push", archive, "again:1", "--data-dir", second.data_dir)
 
     second.kubectl("delete", "node", "machine4")

@@ -61,7 +61,7 @@ INTERNAL = {
     ("windlass.testing.conformance.runtime_devices", "RuntimeDevicesConformance"),
 }
 """Names in public modules that only built-in code uses. They are neither documented nor frozen."""
-REFERENCE_PAGES = ("docs/plugin_types.md", "docs/supporting_names.md")
+REFERENCE_PAGES = ("docs/reference/plugin_types.md", "docs/reference/supporting_names.md")
 SHOWN_IMPORT = re.compile(
     r"^\s*from (windlass(?:(?:_kinds|_hostlib|_oci|_scheduler|_cluster|_cli|_images)?\.[\w.]+|_dashboard|_diagnosis)?) import (\([^)]*\)|.*)",
     re.MULTILINE,

@@ -20,7 +20,7 @@ ROW = re.compile(r"^\| (\d+) \| ((?:`\w+`(?:, )?)+) \|", re.MULTILINE)
 def test_the_page_and_the_linter_have_the_same_layers():
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
     held = next(contract["layers"] for contract in contracts if contract["name"].startswith("core's layers"))
-    rows = ROW.findall((ROOT / "docs/architecture.md").read_text())
+    rows = ROW.findall((ROOT / "docs/reference/architecture.md").read_text())
     assert [number for number, _ in rows] == [str(number) for number in range(len(held), 0, -1)]
     assert [set(re.findall(r"\w+", rooms)) for _, rooms in rows] == [
         set(re.findall(r"windlass\.(\w+)", layer)) for layer in held
@@ -28,7 +28,9 @@ def test_the_page_and_the_linter_have_the_same_layers():
 
 
 def test_the_page_names_the_essential_plugins_and_kinds():
-    section = (ROOT / "docs/architecture.md").read_text().partition("## What is essential")[2].partition("\n## ")[0]
+    section = (
+        (ROOT / "docs/reference/architecture.md").read_text().partition("## What is essential")[2].partition("\n## ")[0]
+    )
     rows = dict(re.findall(r"^\| `([\w-]+)` \| (.*) \|$", section, re.MULTILINE))
     assert rows.keys() == set(ESSENTIAL)
     assert set(re.findall(r"[A-Z]\w+", rows["windlass-kinds"])) == {kind.kind for kind in register_kinds()}
@@ -45,7 +47,10 @@ def test_modules_form_no_import_cycle():
 def test_the_page_and_the_linter_have_every_package():
     found = {path.parent.name for pattern in PACKAGE_FILES for path in ROOT.glob(pattern)}
     add_ons = {f"windlass_{path.parent.name}" for path in ROOT.glob("plugins/addons/*/pyproject.toml")}
-    assert set(re.findall(r"`(windlass(?:_[a-z]+)?)`", (ROOT / "docs/architecture.md").read_text())) == found - add_ons
+    assert (
+        set(re.findall(r"`(windlass(?:_[a-z]+)?)`", (ROOT / "docs/reference/architecture.md").read_text()))
+        == found - add_ons
+    )
     tools = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]
     assert set(tools["mypy"]["packages"]) == found
     assert set(tools["importlinter"]["root_packages"]) == found - FORMER_NAMES

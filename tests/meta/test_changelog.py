@@ -15,4 +15,4 @@ def test_a_release_with_breaking_changes_links_its_upgrade_steps():
     breaking = [release for release, text in RELEASES.items() if "### Breaking changes" in text]
     assert breaking
     for release in breaking:
-        assert "(docs/upgrading.md#after-an-upgrade-from-" in RELEASES[release], release
+        assert "(docs/operate/upgrading.md#after-an-upgrade-from-" in RELEASES[release], release

@@ -9,7 +9,7 @@ import pytest
 
 from tests.meta.citations import IDENTIFIER, ROOT, collect_citations
 
-PAGE = ROOT / "docs/compatibility.md"
+PAGE = ROOT / "docs/reference/compatibility.md"
 LINES = (ROOT / "tests/meta/behaviours.csv").read_text().splitlines()
 BEHAVIOURS = list(csv.DictReader((line for line in LINES if not line.startswith("#")), ("id", "feature", "files")))
 

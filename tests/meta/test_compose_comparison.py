@@ -6,7 +6,7 @@ from tests.reference.compose_behaviour import known, recording, scenarios
 from tests.reference.compose_behaviour.sequences.rules import RULES
 from tests.support.manual import DOCS, sections
 
-PAGE = "compose_differences.md"
+PAGE = "compose/limits.md"
 SCENARIOS = scenarios.load()
 RECORDED = recording.load(SCENARIOS)
 

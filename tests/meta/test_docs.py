@@ -26,7 +26,7 @@ from windlass_run.options import Options
 from windlass_scheduler.framework.profiles import load_frameworks
 
 ROOT = Path(__file__).parents[2]
-MANUAL = [ROOT / "README.md", *sorted(ROOT.glob("docs/**/*.md"))]
+MANUAL = [ROOT / "README.md", ROOT / "docs/index.md", *sorted(ROOT.glob("docs/*/*.md"))]
 PAGES = sorted({*MANUAL, *ROOT.glob("*.md"), *ROOT.glob("bench/*.md"), *ROOT.glob("examples/**/README.md")})
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 HERE_DOCUMENT = re.compile(r"<<-? ?'?(\w+)'?[^\n]*\n(.*?)^\1$", re.MULTILINE | re.DOTALL)
@@ -66,6 +66,13 @@ def test_every_relative_link_resolves():
             if not target.exists() or (fragment and fragment not in anchors(target)):
                 broken.append(f"{page.relative_to(ROOT)}: {link}")
     assert broken == []
+
+
+@pytest.mark.parametrize(
+    ("page", "heading"), [("troubleshooting.md", "the-store-is-damaged-or-unavailable"), ("backup.md", "restore")]
+)
+def test_a_path_that_released_alerts_and_scripts_use_leads_to_its_page(page, heading):
+    assert heading in anchors(ROOT / "docs" / page)
 
 
 def test_the_manual_builds_in_strict_mode(tmp_path):

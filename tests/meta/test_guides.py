@@ -4,25 +4,24 @@ import re
 from functools import cache
 
 import pytest
-import yaml
 
-from tests.support.manual import opening, steps_of
+from tests.support.manual import DOCS, opening, steps_of
 from tests.support.repository import ROOT
 from tests.support.transcripts import matches, steps
 
-NOT_GUIDES = {"index.md", "extension_points.md"}
-"""Tables of contents."""
-NAVIGATION = yaml.safe_load((ROOT / "mkdocs.yml").read_text(encoding="utf-8"))["nav"]
-GROUPS = {group: pages for entry in NAVIGATION for group, pages in entry.items()}
-GUIDES = sorted(
-    {page for group, pages in GROUPS.items() if group not in ("Reference", "Project") for page in pages} - NOT_GUIDES
-)
+SECTIONS = ("start", "manifests", "compose", "python", "operate", "extend")
+GUIDES = [
+    f"{section}/{page.name}"
+    for section in SECTIONS
+    for page in sorted((DOCS / section).glob("*.md"))
+    if page.name not in ("index.md", "limits.md")
+]
 
 
 @cache
 def followed():
     texts = (path.read_text(encoding="utf-8") for path in ROOT.glob("tests/**/test_*.py"))
-    return {page for text in texts for page in re.findall(r'follow_example\(\s*"(\w+\.md)"', text)}
+    return {page for text in texts for page in re.findall(r'follow_example\(\s*"(\w+/\w+\.md)', text)}
 
 
 @pytest.mark.parametrize("page", GUIDES)

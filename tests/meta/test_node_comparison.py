@@ -16,13 +16,13 @@ DOCS = Path(__file__).parents[2] / "docs"
 def test_every_scenario_is_recorded_and_counted():
     everything = scenarios.load()
     assert list(recording.load(everything)) == [one.name for one in everything]
-    assert f"{len(everything)} scenarios" in (DOCS / "compatibility.md").read_text()
+    assert f"{len(everything)} scenarios" in (DOCS / "reference/compatibility.md").read_text()
 
 
 @pytest.mark.parametrize("runtime", RUNTIMES)
 def test_the_manual_lists_the_known_differences(runtime):
     names = {one.name for one in KNOWN if re.fullmatch(one.runtime, runtime)}
-    table = (DOCS / "limitations.md").read_text().partition("## Differences from a kubelet")[2]
+    table = (DOCS / "reference/limits.md").read_text().partition("## Differences from a kubelet")[2]
     assert names == set(re.findall(rf"^\| ([^|]+) \| (?:all|`{runtime}`) \|", table, re.MULTILINE))
     assert len(names) <= 5
 

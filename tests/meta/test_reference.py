@@ -18,7 +18,10 @@ def test_generated_page_is_up_to_date(name):
 
 
 def test_every_public_name_is_in_the_reference():
-    texts = ((pages.DOCS / name).read_text(encoding="utf-8") for name in ("plugin_types.md", "supporting_names.md"))
+    texts = (
+        (pages.DOCS / name).read_text(encoding="utf-8")
+        for name in ("reference/plugin_types.md", "reference/supporting_names.md")
+    )
     words = set(re.findall(r"\w+", " ".join(texts)))
     assert {(module, name) for module, name in public_surface.importable_names() if name not in words} == set()
 
@@ -41,7 +44,7 @@ def types_named_by(classes, public):
 
 def test_the_types_that_a_protocol_names_are_described_with_their_fields():
     """This inspects the objects, where the generator reads the source."""
-    text = (pages.DOCS / "plugin_types.md").read_text(encoding="utf-8")
+    text = (pages.DOCS / "reference/plugin_types.md").read_text(encoding="utf-8")
     modules = {module for module, _ in public_surface.importable_names()}
     exported = (getattr(import_module(module), name) for module, name in public_surface.importable_names())
     values = set(filter(isclass, exported))
@@ -63,7 +66,10 @@ def test_the_types_that_a_protocol_names_are_described_with_their_fields():
 
 @pytest.mark.parametrize(
     ("page", "pattern"),
-    [("configuration.md", r'"(WINDLASS_[A-Z_]+)"'), ("api.md", r'= "([\w.-]*windlass\.dev/[\w-]*)"')],
+    [
+        ("reference/configuration.md", r'"(WINDLASS_[A-Z_]+)"'),
+        ("reference/api.md", r'= "([\w.-]*windlass\.dev/[\w-]*)"'),
+    ],
     ids=["environment variables", "annotations and labels"],
 )
 def test_every_name_in_the_source_is_documented(page, pattern):

@@ -1,4 +1,4 @@
-"""The differences that Windlass keeps. docs/limitations.md gives the reason for each, under the same name.
+"""The differences that Windlass keeps. docs/reference/limits.md gives the reason for each, under the same name.
 
 Two more differences are outside the comparison. A Node that is created with the condition Ready gets no `not-ready`
 taint, so that a cluster without the node lifecycle controller can schedule pods. A pod that a controller owns may keep

@@ -24,7 +24,7 @@ OWNER = {"apiVersion": "v1", "kind": "Node", "name": "n1", "uid": "$n1", "contro
 TAINTS = [{"key": "dedicated", "effect": "NoSchedule"}]
 DISK = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
 
-# The differences that Windlass keeps. docs/limitations.md gives the reason for each, under the same name.
+# The differences that Windlass keeps. docs/reference/limits.md gives the reason for each, under the same name.
 PEERS, NO_ROLES, UNUSED = "Other Nodes", "Roles of nodes", "Unused permissions"
 SHARED, DELETED, STRICTER = "Shared objects", "Deleted pods", "Stricter writes"
 ORDER, AUDIENCES = "Order of checks", "Token audiences"

@@ -1,8 +1,8 @@
 """Run the commands of a page of the manual as they are written, on a PATH without kubectl.
 
 shell = Shell(cluster.environment, tmp_path, replacements={"10.243.0.1": address})
-output = shell.follow("getting_started.md", "Deploy an application")
-shell.follow_example("storage.md")
+output = shell.follow("start/getting_started.md", "Deploy an application")
+shell.follow_example("manifests/storage.md")
 """
 
 import os
@@ -16,6 +16,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
+from tests.meta.reference.markdown import anchor
 from tests.support.cluster import COMMAND_TIMEOUT
 from tests.support.transcripts import matches, steps
 from tests.support.waiting import wait_until
@@ -30,14 +31,24 @@ ONLY_READS = re.compile(
 """These are repeated until their output matches, because the cluster has more time to settle when a person types."""
 
 
+def text_of(page):
+    """Return a page. `PAGE#ANCHOR` is one of its second-level sections, with the headings of a page of its own."""
+    name, _, wanted = page.partition("#")
+    text = (DOCS / name).read_text(encoding="utf-8")
+    if not wanted:
+        return text
+    [section] = [part for part in text.split("\n## ")[1:] if anchor(part.partition("\n")[0]) == wanted]
+    return "# " + section.replace("\n###", "\n##")
+
+
 def sections(page):
     """Return the text of a page's second-level sections, by heading."""
-    return dict(part.split("\n", 1) for part in (DOCS / page).read_text().split("\n## ")[1:])
+    return dict(part.split("\n", 1) for part in text_of(page).split("\n## ")[1:])
 
 
 def opening(page):
     """Return the start of a page, up to the end of the first second-level section that shows commands."""
-    parts = re.split(r"(?=\n## )", (DOCS / page).read_text())
+    parts = re.split(r"(?=\n## )", text_of(page))
     last = next((index for index, part in enumerate(parts) if SCRIPT.search(part)), 0)
     return "".join(parts[: last + 1])
 

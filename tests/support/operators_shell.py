@@ -1,7 +1,7 @@
 """Follow the guides for operators, whose examples start clusters and can span several machines.
 
 shell = OperatorsShell(environment, tmp_path, machines=[Machine("machine1", data_dir, enter), ...])
-shell.follow_example("high_availability.md")
+shell.follow_example("operate/high_availability.md")
 
 A block runs on the machines that the text before it last named, as in "on `machine2` and then `machine3`", or else on the
 first. Each command has a shell of its own.

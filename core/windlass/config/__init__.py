@@ -34,7 +34,7 @@ INHERITED_VARIABLE = "WINDLASS_INHERITED_CONFIG"
 
 @dataclass(frozen=True, slots=True)
 class PluginsConfig:
-    """The section `[plugins]`. The metadata of its fields is shown in docs/configuration.md."""
+    """The section `[plugins]`. The metadata of its fields is shown in docs/reference/configuration.md."""
 
     required: tuple[str, ...] = field(
         default=(), metadata={"description": "Plugins without which a process does not start."}

@@ -6,7 +6,7 @@ returns a sequence of registrations, or None. A plugin module implements any of 
 A registration's `build` receives one argument, the context that the hook names. The plugin's settings are in its
 `config`, and the services of the process are its other attributes. Only a scheduler plugin receives plain options.
 
-docs/plugin_hooks.md is generated from these docstrings.
+docs/reference/plugin_hooks.md is generated from these docstrings.
 """
 
 # mypy: disable-error-code="empty-body"
@@ -51,13 +51,13 @@ def add_hooks(pluginmanager: pluggy.PluginManager) -> None:
             pluginmanager.add_hookspecs(Hooks)
             Hooks.relay = pluginmanager.hook  # later: Hooks.relay.price_of(node_name="node1")
 
-    Built-in: `windlass_dashboard.plugin`, for the pages in docs/dashboard.md. Example: `examples/plugins/require-labels`.
+    Built-in: `windlass_dashboard.plugin`, for the pages in docs/start/dashboard.md. Example: `examples/plugins/require-labels`.
     """
 
 
 @hookspec
 def register_kinds() -> Sequence[KindDefinition]:
-    """Return a `KindDefinition` for each kind to serve. Runs in the API server. See docs/custom_kinds.md.
+    """Return a `KindDefinition` for each kind to serve. Runs in the API server. See docs/extend/operators.md.
 
     Built-in: `windlass.registry.plugin`, `windlass_kinds.apps.plugin`. Example: `examples/plugins/websites`.
     """
@@ -65,7 +65,7 @@ def register_kinds() -> Sequence[KindDefinition]:
 
 @hookspec
 def register_stores() -> Sequence[DriverRegistration]:
-    """Return `Store` builders, each named after its URL scheme. Runs in the API server. See docs/stores_and_auth.md.
+    """Return `Store` builders, each named after its URL scheme. Runs in the API server. See docs/extend/api_server.md.
 
     `build` receives a `StoreContext`.
 
@@ -75,7 +75,7 @@ def register_stores() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_authenticators() -> Sequence[DriverRegistration]:
-    """Return `Authenticator` builders. Runs in the API server. See docs/stores_and_auth.md.
+    """Return `Authenticator` builders. Runs in the API server. See docs/extend/api_server.md.
 
     They are called in order until one returns a user. `build` receives an `AuthenticatorContext`. It returns None if
     the authenticator is not configured.
@@ -86,7 +86,7 @@ def register_authenticators() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_authorizers() -> Sequence[DriverRegistration]:
-    """Return `Authorizer` builders. Runs in the API server. See docs/stores_and_auth.md.
+    """Return `Authorizer` builders. Runs in the API server. See docs/extend/api_server.md.
 
     They are called in order until one has an opinion. If none has, the request is forbidden. `build` receives a
     `DriverContext`.
@@ -108,7 +108,7 @@ def register_admission_plugins() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_routes() -> Sequence[DriverRegistration]:
-    """Return HTTP routes. Runs in the API server. See docs/extending_the_api.md.
+    """Return HTTP routes. Runs in the API server. See docs/extend/api_server.md.
 
     `build` receives an `HttpContext`. It returns a mapping of URI templates to Falcon resources, or None.
 
@@ -125,7 +125,7 @@ def register_routes() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_middleware() -> Sequence[DriverRegistration]:
-    """Return HTTP middleware. Runs in the API server. See docs/extending_the_api.md.
+    """Return HTTP middleware. Runs in the API server. See docs/extend/api_server.md.
 
     `build` receives an `HttpContext`. It returns a Falcon middleware component, or None.
 
@@ -144,7 +144,7 @@ def register_middleware() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_api_resources() -> Sequence[ServerRegistration[Sequence[VirtualResource | Subresource]]]:
-    """Return builders of resources and subresources. Runs in the API server. Provisional. See docs/server_plugins.md.
+    """Return builders of resources and subresources. Runs in the API server. Provisional. See docs/extend/api_server.md.
 
     Their handlers compute each response, and the server stores nothing for them. They appear in discovery, OpenAPI,
     authorization, admission and the audit log like any other resource. `build` receives a `ServerContext`.
@@ -158,7 +158,7 @@ def register_api_resources() -> Sequence[ServerRegistration[Sequence[VirtualReso
 def register_kind_sources() -> Sequence[ServerRegistration[KindSource]]:
     """Return `KindSource` builders, for kinds that come and go. Runs in the API server. Provisional.
 
-    `build` receives a `ServerContext`. See docs/server_plugins.md.
+    `build` receives a `ServerContext`. See docs/extend/api_server.md.
 
     Built-in: `windlass_api.crds.plugin`, `windlass_api.aggregation.plugin`.
     """
@@ -166,7 +166,7 @@ def register_kind_sources() -> Sequence[ServerRegistration[KindSource]]:
 
 @hookspec
 def register_commit_wrappers() -> Sequence[ServerRegistration[CommitWrapper]]:
-    """Return `CommitWrapper` builders. Runs in the API server. Provisional. See docs/server_plugins.md.
+    """Return `CommitWrapper` builders. Runs in the API server. Provisional. See docs/extend/api_server.md.
 
     A wrapper reserves something before a write is committed, and releases it if the commit fails. The first one is the
     outermost. `build` receives a `ServerContext`.
@@ -177,7 +177,7 @@ def register_commit_wrappers() -> Sequence[ServerRegistration[CommitWrapper]]:
 
 @hookspec
 def register_server_controllers() -> Sequence[ServerRegistration[Controller]]:
-    """Return controllers that run inside the API server. Provisional. See docs/server_plugins.md.
+    """Return controllers that run inside the API server. Provisional. See docs/extend/api_server.md.
 
     Each runs in every API server process, without leader election, once the cache is loaded. It is restarted if it
     raises. Work that needs a single leader belongs in `register_controllers`. `build` receives a `ServerContext`.
@@ -188,7 +188,7 @@ def register_server_controllers() -> Sequence[ServerRegistration[Controller]]:
 
 @hookspec
 def register_manifest_formats() -> Sequence[DriverRegistration]:
-    """Return `ManifestFormat` builders. Runs in the API server and the `windlass` command. See docs/manifests.md.
+    """Return `ManifestFormat` builders. Runs in the API server and the `windlass` command. See docs/manifests/submitting.md.
 
     A format converts another tool's files to objects, for `apply`, `diff`, `delete` and the manifests endpoint.
     `build` receives a `DriverContext`.
@@ -232,7 +232,7 @@ def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
 
 @hookspec
 def register_controllers() -> Sequence[ControllerRegistration]:
-    """Return a `ControllerRegistration` for each controller. Runs in the manager. See docs/operators.md.
+    """Return a `ControllerRegistration` for each controller. Runs in the manager. See docs/extend/operators.md.
 
     `build` receives a `ControllerContext` and returns an object with `async run()`. The manager runs it under leader
     election, and restarts it with back-off if it raises.
@@ -318,7 +318,7 @@ def register_volume_drivers() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_dns_drivers() -> Sequence[DriverRegistration]:
-    """Return `DnsDriver` builders. Runs in the host agent, which uses the first. See docs/node_plugins.md.
+    """Return `DnsDriver` builders. Runs in the host agent, which uses the first. See docs/extend/drivers.md.
 
     `build` receives a `NodeContext`.
 
@@ -328,7 +328,7 @@ def register_dns_drivers() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_device_drivers() -> Sequence[DriverRegistration]:
-    """Return `DeviceDriver` builders. Runs in the host agent. See docs/node_plugins.md.
+    """Return `DeviceDriver` builders. Runs in the host agent. See docs/extend/drivers.md.
 
     `build` receives a `NodeContext`. It returns None if the node has no such devices.
     A driver may also implement:
@@ -349,7 +349,7 @@ def register_device_drivers() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_container_listeners() -> Sequence[DriverRegistration]:
-    """Return `ContainerListener` builders. Runs in the host agent. See docs/node_plugins.md.
+    """Return `ContainerListener` builders. Runs in the host agent. See docs/extend/drivers.md.
 
     `build` receives a `NodeContext`. It may return None.
 
@@ -371,7 +371,7 @@ def register_image_providers() -> Sequence[DriverRegistration]:
 def register_node_workers() -> Sequence[DriverRegistration]:
     """Return `NodeWorker` builders, for work on pods' volumes and containers. Runs in the host agent. Provisional.
 
-    `build` receives a `NodeContext`. It may return None. See docs/node_plugins.md.
+    `build` receives a `NodeContext`. It may return None. See docs/extend/drivers.md.
 
     Built-in: `windlass_backups.plugin`. Example: `examples/plugins/on-the-node/periodic_command.py`.
     """
@@ -390,7 +390,7 @@ def register_prerequisites() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_commands() -> "Sequence[click.Command | CommandRegistration]":
-    """Return commands for `windlass`. See docs/plugins.md for their options and for names that are taken.
+    """Return commands for `windlass`. See docs/extend/plugins.md for their options and for names that are taken.
 
     Built-in: `windlass_cluster.plugin`, `windlass_hostagent.plugin`.
     """

@@ -82,8 +82,13 @@ class BackupSchema(Schema):
 class StoresSchema(Schema):
     """Settings of the stores, read by the API server, `windlass backup` and `windlass restore`."""
 
-    zookeeper = fields.Nested(ZooKeeperSchema, metadata={"description": "The connection to [ZooKeeper](zookeeper.md)."})
+    zookeeper = fields.Nested(
+        ZooKeeperSchema,
+        metadata={"description": "The connection to [ZooKeeper](../operate/high_availability.md#zookeeper)."},
+    )
     backup = fields.Nested(
         BackupSchema,
-        metadata={"description": "Turns on [scheduled backups](backup.md#scheduled-backups), for any store."},
+        metadata={
+            "description": "Turns on [scheduled backups](../operate/backups.md#scheduled-backups), for any store."
+        },
     )

@@ -97,7 +97,9 @@ def test_a_compose_project_is_taken_over_and_built_again(machine):
     assert "`docker build` failed" in machine.error_of("cd /shop; windlass compose up --prepare --build")
     machine.wait_for(FETCH_SHOP, "first")
 
-    guide = [command for command, _ in steps_of(opening("move_from_compose.md")) if not command.startswith("curl")]
+    guide = [
+        command for command, _ in steps_of(opening("compose/move_from_compose.md")) if not command.startswith("curl")
+    ]
     assert "Docker volume shop_orders taken over" in machine.run("\n".join(["cd /shop", *guide]))
     machine.wait_for(FETCH_SHOP, "first")
     assert machine.run(read_id) == original

@@ -34,7 +34,9 @@ def test_a_service_keeps_its_volume_to_itself(cluster, dockerd, namespace, tmp_p
     dockerd.docker("rm", "-f", "rival")
     wait_until(lambda: dockerd.docker("ps", "-q", f"--filter=volume={volume}"))
 
-    Shell(cluster.environment, tmp_path, {"shop": namespace}).follow_example("compose_data_safety.md")
+    Shell(cluster.environment, tmp_path, {"shop": namespace}).follow_example(
+        "compose/volumes.md#protecting-compose-data"
+    )
     hold = dockerd.docker("ps", "-aq", f"--filter=volume={volume}", "--filter=name=windlass-hold").strip()
     dockerd.docker("rm", hold)
     wait_until(lambda: dockerd.docker("ps", "-aq", f"--filter=volume={volume}", "--filter=name=windlass-hold"))

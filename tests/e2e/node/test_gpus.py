@@ -1,4 +1,4 @@
-"""docs/gpus.md, with character devices in place of GPUs."""
+"""docs/python/gpus.md, with character devices in place of GPUs."""
 
 import pytest
 

@@ -45,7 +45,7 @@ def user(cluster, namespace, tmp_path):
 
 
 def test_the_first_example_of_the_guide(user, tmp_path):
-    text = sections("run.md")["Run a script"]
+    text = sections("python/run.md")["Run a script"]
     [(name, script)] = FILE.findall(text)
     (tmp_path / name).write_text(script)
     (tmp_path / "base.tar").write_bytes(runnable_base())

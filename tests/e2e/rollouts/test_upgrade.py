@@ -73,7 +73,7 @@ def test_a_higher_version_reaches_every_machine(fleet, tmp_path):
     wheel = windlass_wheel(tmp_path, "99.0")
     shell = fleet.machines.shell({"windlass-0.6.0-py3-none-any.whl": f"{wheel} --settle-seconds 1", "0.6.0": "99.0"})
     with fleet.undisturbed():
-        printed = shell.follow_example("upgrading.md")
+        printed = shell.follow_example("operate/upgrading.md")
     (backup,) = fleet.data_dir(1).glob("before-upgrade-*.backup")
     assert backup.name in printed
     times = [time_of(fleet, number, state) for number in fleet.numbers for state in ("Applying", "Applied")]

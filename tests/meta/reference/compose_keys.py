@@ -1,4 +1,4 @@
-"""docs/compose_keys.md, from the translation's table."""
+"""docs/reference/compose_keys.md, from the translation's table."""
 
 from collections import defaultdict
 

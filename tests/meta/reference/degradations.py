@@ -1,4 +1,4 @@
-"""The table of docs/networks.md. Its reasons are those that the source reports."""
+"""The table of docs/manifests/networks.md. Its reasons are those that the source reports."""
 
 import ast
 
@@ -14,7 +14,7 @@ MEANINGS = {
     "NftablesUnavailable": "`nft` is missing or unusable. Services use a slower proxy, and NetworkPolicies are not enforced.",
     "NoEncryption": "WireGuard does not work on this node.",
     "NoNftablesRules": "The bridge's nftables table could not be created. Pods cannot reach addresses outside the cluster.",
-    "NotRoot": "The node lacks [privileges](clusters.md#privileges), so its pods have no network of their own, "
+    "NotRoot": "The node lacks [privileges](../operate/clusters.md#privileges), so its pods have no network of their own, "
     "no Services and no cluster DNS.",
     "PoliciesNotEnforced": "The node cannot apply NetworkPolicies.",
     "RangeOverlap": "The range of the pods or the Services overlaps a network of the host. The host's network has priority.",

@@ -19,7 +19,7 @@ def with_links(text):
         title = public_types.classes().get(match[1])
         return f"[{match[0]}](plugin_types.md#{anchor(title)})" if title else match[0]
 
-    return re.sub(r"\bdocs/(\w+\.md)", r"[\1](\1)", re.sub(r"`(\w+)`", link, text))
+    return re.sub(r"\bdocs/(\w+/\w+\.md)", r"[\1](../\1)", re.sub(r"`(\w+)`", link, text))
 
 
 def render():

@@ -1,4 +1,4 @@
-"""The tables of docs/ingress.md. The names, values and defaults are recorded while the controller reads an Ingress."""
+"""The tables of docs/manifests/ingress.md. The names, values and defaults are recorded while the controller reads an Ingress."""
 
 from unittest import mock
 
@@ -115,7 +115,7 @@ SETTINGS = {
     "hsts": "Whether hosts with a certificate send `Strict-Transport-Security`, for a year and for subdomains.",
     "default-certificate": "The TLS Secret for hosts without a usable one.",
     "access-log": "Whether requests are logged.",
-    "probe-nodes": "Whether pods on [unreachable nodes](multi_node.md#when-a-node-fails) are skipped.",
+    "probe-nodes": "Whether pods on [unreachable nodes](../operate/multi_node.md#when-a-node-fails) are skipped.",
 }
 RANGES = "addresses or CIDR ranges"
 VALUES = {

@@ -13,15 +13,15 @@ from tests.meta.reference import (
 
 DOCS = public_types.ROOT / "docs"
 PAGES = {
-    "cli.md": commands.render,
-    "compose_keys.md": compose_keys.render,
-    "configuration.md": settings.render,
-    "ingress.md": ingress_annotations.render,
-    "metrics.md": metrics.render,
-    "networks.md": degradations.render,
-    "plugin_hooks.md": hooks.render,
-    "plugin_types.md": public_types.render,
-    "supporting_names.md": public_types.render_supporting,
+    "reference/cli.md": commands.render,
+    "reference/compose_keys.md": compose_keys.render,
+    "reference/configuration.md": settings.render,
+    "manifests/ingress.md": ingress_annotations.render,
+    "reference/metrics.md": metrics.render,
+    "manifests/networks.md": degradations.render,
+    "reference/plugin_hooks.md": hooks.render,
+    "reference/plugin_types.md": public_types.render,
+    "reference/supporting_names.md": public_types.render_supporting,
 }
 BEGIN, END = "<!-- Generated from the code by `make docs`. Do not edit. -->", "<!-- End of the generated part. -->"
 

@@ -16,13 +16,19 @@ MAX_EXAMPLE_LINES = 12
 
 
 def guides():
-    return [path for path in sorted(ROOT.glob("docs/*.md")) if path.name not in GENERATED]
+    return [path for path in sorted(ROOT.glob("docs/*/*.md")) if path.name not in GENERATED]
+
+
+def link_to(guide):
+    """Return a link from a page of the reference."""
+    name = guide.relative_to(ROOT / "docs")
+    return f"[{name}](../{name})"
 
 
 def sources():
     """Yield (where, source) for the code that users read: first the guides, then the templates, then the examples."""
     for path in guides():
-        yield from ((f"[{path.name}]({path.name})", block) for block in BLOCK.findall(path.read_text()))
+        yield from ((link_to(path), block) for block in BLOCK.findall(path.read_text()))
     for path in sorted(ROOT.glob("core/windlass/cli/templates/*/*.py.tmpl")):
         source = Template(path.read_text()).safe_substitute(TEMPLATE_WORDS)
         yield f"`windlass plugins new --type {path.parent.name}`", source
@@ -69,7 +75,7 @@ def examples():
 def linked_anchors():
     """Return the first guide that links to each entry of the plugin API."""
     links = (
-        (anchor, f"[{path.name}]({path.name})")
+        (anchor, link_to(path))
         for path in reversed(guides())
         for anchor in re.findall(r"plugin_types\.md#([\w-]+)", path.read_text())
     )

@@ -1,4 +1,4 @@
-"""The differences from Docker Compose that Windlass keeps. docs/compose_differences.md explains each under the same name.
+"""The differences from Docker Compose that Windlass keeps. docs/compose/limits.md explains each under the same name.
 
 `known.yaml` maps a section of that page to names, a name to scenarios, and a scenario to Windlass's results by step.
 """

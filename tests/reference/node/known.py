@@ -1,4 +1,4 @@
-"""The differences from a real node that Windlass keeps. docs/limitations.md gives the reason for each, under the same name."""
+"""The differences from a real node that Windlass keeps. docs/reference/limits.md gives the reason for each, under the same name."""
 
 import re
 from typing import NamedTuple

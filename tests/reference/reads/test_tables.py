@@ -14,7 +14,7 @@ GENERATED = re.compile(
 )
 """The age and creation time of a new object, cluster IPs, node ports and UIDs."""
 GO_STRUCT = "&LabelSelector{"
-"""kube-apiserver prints the selector of a binding's parameters as a Go value. docs/limitations.md lists this difference."""
+"""kube-apiserver prints the selector of a binding's parameters as a Go value. docs/reference/limits.md lists this difference."""
 
 
 def printed(answer):

@@ -1,4 +1,4 @@
-"""The way back in docs/upgrading.md, for a cluster with an ingress, a volume and running pods."""
+"""The way back in docs/operate/upgrading.md, for a cluster with an ingress, a volume and running pods."""
 
 import shlex
 from pathlib import Path
@@ -52,7 +52,7 @@ def test_the_previous_release_runs_on_the_same_data(cluster, outside, release, t
         cluster.run(*program, "images", "import", tmp_path / "image.tar")
         cluster.run(*program, "restart")  # which wakes the processes that hold the ports
         claim = cluster.objects()["PersistentVolumeClaim/data-db-0"]
-        for line in script_of(sections("upgrading.md")["Go back"]).splitlines():
+        for line in script_of(sections("operate/upgrading.md")["Go back"]).splitlines():
             command, *arguments = shlex.split(line, comments=True)
             if command.endswith("/pip"):
                 program = (previous,)

@@ -5,7 +5,7 @@
    allow_deprecated` names it.
 3. From `removed`, it is unknown, and the error names its replacement.
 
-Only this table needs editing; `make docs` copies it to docs/plugin_hooks.md.
+Only this table needs editing; `make docs` copies it to docs/reference/plugin_hooks.md.
 """
 
 from collections.abc import Sequence

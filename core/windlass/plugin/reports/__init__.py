@@ -1,4 +1,4 @@
-"""Read the PluginReports that all processes publish; see docs/plugins.md."""
+"""Read the PluginReports that all processes publish; see docs/extend/plugins.md."""
 
 from windlass.plugin.reports.comparing import Finding, compare_reports, mark_stale
 

@@ -1,6 +1,6 @@
 """Seeded fault injection for a whole control plane. Use `simulate(seeds)` to test a controller or scheduler plugin.
 
-See `docs/testing_plugins.md`. `SimulatedNodes` also works on its own, to run any number of nodes in one event loop.
+See `docs/extend/testing.md`. `SimulatedNodes` also works on its own, to run any number of nodes in one event loop.
 """
 
 from windlass.testing.simulation.nodes import NodeShape, SimulatedNodes

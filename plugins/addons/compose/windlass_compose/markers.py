@@ -1,4 +1,4 @@
-"""The labels and annotations in the manifests. Kubernetes ignores the annotations, and docs/api.md describes them."""
+"""The labels and annotations in the manifests. Kubernetes ignores the annotations, and docs/reference/api.md describes them."""
 
 from windlass import ObjView
 from windlass.objects import labels_of

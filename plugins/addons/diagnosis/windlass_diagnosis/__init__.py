@@ -5,7 +5,7 @@ same result. It keeps no state and has no permissions of its own: each request r
 and passes every object to the checks for its resource (`checks`). Status and Events only show where to look, because
 they outlast the fault. Where it can, a check confirms the cause in the current objects.
 
-Other plugins add checks and wording with the names below; see docs/extending_the_api.md.
+Other plugins add checks and wording with the names below; see docs/extend/api_server.md.
 """
 
 from importlib import import_module

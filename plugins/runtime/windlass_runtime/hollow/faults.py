@@ -7,7 +7,7 @@ from typing import Any
 from windlass.plugin.interfaces.runtime import ContainerStats, ContainerStatus
 
 PREFIX = "hollow.windlass.dev/"
-"""The prefix of the annotations that docs/api.md lists."""
+"""The prefix of the annotations that docs/reference/api.md lists."""
 IMAGE_USER = "65532"
 """Not root, so that `runAsNonRoot` without `runAsUser` succeeds."""
 

@@ -14,7 +14,7 @@ KUBELET_DIR = "/var/lib/kubelet"
 
 
 class CsiSchema(Schema):
-    """Settings for [CSI drivers](csi.md)."""
+    """Settings for [CSI drivers](../manifests/storage.md#csi-drivers)."""
 
     kubelet_dir = fields.String(
         validate=validate.Regexp("^/+[^/.]", error=f"must be an absolute path such as {KUBELET_DIR}"),

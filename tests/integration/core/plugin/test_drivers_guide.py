@@ -1,4 +1,4 @@
-"""The examples of docs/drivers.md pass as they stand there."""
+"""The examples of docs/extend/drivers.md pass as they stand there."""
 
 import os
 import subprocess
@@ -6,7 +6,8 @@ import sys
 
 import pytest
 
-from tests.meta.reference.usage import BLOCK, ROOT
+from tests.meta.reference.usage import BLOCK
+from tests.support.manual import text_of
 from windlass.cli.scaffold import Scaffold
 
 
@@ -17,7 +18,7 @@ def test_the_examples_pass_their_conformance_suites(tmp_path):
     for kind in kinds:
         Scaffold(kind, f"my-{kind}").write(tmp_path)
     examples.mkdir()
-    for number, block in enumerate(BLOCK.findall((ROOT / "docs/drivers.md").read_text())):
+    for number, block in enumerate(BLOCK.findall(text_of("extend/drivers.md#runtime-network-and-volume-drivers"))):
         (examples / f"test_{number}.py").write_text(block)
     done = subprocess.run(
         [sys.executable, "-m", "pytest", "--asyncio-mode=auto", "-rp"],

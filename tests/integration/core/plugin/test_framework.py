@@ -1,4 +1,4 @@
-"""examples/framework: an orchestrator without Kubernetes' workload kinds, run as docs/framework.md describes."""
+"""examples/framework: an orchestrator without Kubernetes' workload kinds, run as docs/extend/framework.md describes."""
 
 import json
 import os
@@ -20,7 +20,7 @@ from tests.support.waiting import wait_until
 from windlass.testing.ports import free_port
 
 EXAMPLE = ROOT / "examples/framework"
-GUIDE = sections("framework.md")
+GUIDE = sections("extend/framework.md")
 INSTALLATION = re.search(r"```sh\n(.*?)```", GUIDE["Run the example"], re.DOTALL)[1]
 """Not run: the fixtures install the core and the example without a package index."""
 SERVER = """
@@ -124,20 +124,20 @@ def check_installation(core):
 def test_the_guide_runs_scripts_on_two_workers_with_the_core_alone(core, reader):
     check_installation(core)
     assert "needs the whole of Windlass" in reader.run("windlass hello || true")
-    reader.follow_example("framework.md")
+    reader.follow_example("extend/framework.md")
     wait_until(lambda: len(reader.get("workers")) == 2)
 
-    reader.follow("framework.md", "Trigger a script")
+    reader.follow("extend/framework.md", "Trigger a script")
     assert "How many finished Runs to keep" in reader.run("kubectl explain script.spec")
     report = reader.wait_for_run("report", "Running")
     assert "Filesystem" in reader.wait_for_run("disk", "Succeeded")["status"]["output"]
     wait_until(lambda: {run["spec"].get("worker") for run in reader.get("runs")} >= {"one", "two"})
-    results = reader.follow("framework.md", "Read the results")
+    results = reader.follow("extend/framework.md", "Read the results")
     assert results.split()[:4] == ["NAME", "WORKER", "PHASE", "AGE"]
     assert "@every 2s" in results
     assert "report" in reader.run("(kubectl get scripts --watch --request-timeout 1s 2>&1 || true)")
 
-    status = reader.follow("framework.md", "Replace the policy")
+    status = reader.follow("extend/framework.md", "Replace the policy")
     assert "pack" in status
     assert "warning" not in status
     assert reader.wait_for_run("report", "Running")["metadata"]["uid"] == report["metadata"]["uid"]
@@ -147,7 +147,7 @@ def test_the_guide_runs_scripts_on_two_workers_with_the_core_alone(core, reader)
     reader.run(f"hash -p {Path(sys.executable).with_name('windlass')} windlass")
     assert "warning" not in reader.run("windlass up && windlass status")
     assert "script.scripts.example.org/disk" in reader.run("windlass restart && windlass apply -f scripts.yaml")
-    assert "script.scripts.example.org/disk" in reader.follow("framework.md", "Grow into the whole")
+    assert "script.scripts.example.org/disk" in reader.follow("extend/framework.md", "Grow into the whole")
     assert "objects" in reader.run("windlass backup backup.file")
     assert "warning" not in reader.run("windlass plugins list")
     assert "[manager]" in reader.run("windlass config show")
@@ -157,7 +157,7 @@ def test_the_guide_runs_scripts_on_two_workers_with_the_core_alone(core, reader)
     reader.run("windlass down && windlass up")
     assert len(reader.get("scripts")) == 2
     reader.run("hash -r")  # the core stops what the whole has started
-    assert "its data removed" in reader.follow("framework.md", "Clean up")
+    assert "its data removed" in reader.follow("extend/framework.md", "Clean up")
     assert not (reader.folder / "data").exists()
 
 

@@ -7,7 +7,7 @@ import pytest
 from tests.support.repository import ROOT
 from windlass.testing.netns import private_network
 
-PAGE = ROOT / "docs/writing_plugins.md"
+PAGE = ROOT / "docs/extend/tutorial.md"
 BLOCK = re.compile(r"^```(sh|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 ENVIRONMENT = "python3 -m venv"
 """Begins the one block that is not run: the test has an environment, which needs no package index."""

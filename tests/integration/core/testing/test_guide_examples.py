@@ -19,23 +19,23 @@ def shell(tmp_path):
 
 
 def test_a_first_test(shell):
-    shell.follow_example("testing.md")
+    shell.follow_example("extend/testing.md#test-your-operator-or-chart")
 
 
 def test_a_webhook(shell):
-    shell.follow_example("testing_webhooks.md")
+    shell.follow_example("extend/testing.md#test-your-webhooks")
 
 
 def test_a_plugin_in_the_test_cluster(shell):
-    shell.follow_example("testing_plugins.md")
+    shell.follow_example("extend/testing.md#testing-plugins")
 
 
 def test_a_volume_driver(shell):
-    shell.follow_example("drivers.md")
+    shell.follow_example("extend/drivers.md#runtime-network-and-volume-drivers")
 
 
 def test_comparing_policies(shell):
-    shell.follow_example("comparing_policies.md")
+    shell.follow_example("extend/comparing_policies.md")
 
 
 def test_the_dashboard_prints_a_login_link(windlass_cluster, shell):
@@ -45,4 +45,4 @@ def test_the_dashboard_prints_a_login_link(windlass_cluster, shell):
     )
     shell.environment["KUBECONFIG"] = str(windlass_cluster.kubeconfig)
     shell.replacements, shell.varying = {command: until_the_link}, (r"(?<=:)\d+", r"(?<=#login=)\S+")
-    shell.follow_example("dashboard.md")
+    shell.follow_example("start/dashboard.md")

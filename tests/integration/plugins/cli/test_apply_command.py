@@ -153,7 +153,7 @@ def curl_example(page):
 
 def test_the_curl_example_of_the_readme_works_as_written(cluster):
     example = curl_example("README.md")
-    assert curl_example("docs/manifests.md") == example
+    assert curl_example("docs/manifests/submitting.md") == example
     done = shell(example)
     assert done.returncode == 0, done.stderr
     assert {result["action"] for result in json.loads(done.stdout)["results"]} == {"created"}

@@ -1,4 +1,4 @@
-"""The example of docs/installation.md, without a package index: the libraries are those of the tests."""
+"""The example of docs/start/installation.md, without a package index: the libraries are those of the tests."""
 
 import os
 import sys
@@ -29,5 +29,5 @@ def test_uv_installs_the_command(tmp_path):
         "$ windlass version": f"$ PYTHONPATH={sysconfig.get_path('purelib')} windlass version",
     }
     shell = Shell(environment, tmp_path, replacements, varying=(r"\d+\.\d+\.\d+\S*(?: \(commit \w+\))?",))
-    shell.follow_example("installation.md")
+    shell.follow_example("start/installation.md")
     assert (tmp_path / "bin/windlass").resolve() == tmp_path / "tools/windlass/bin/windlass"

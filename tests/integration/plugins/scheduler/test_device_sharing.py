@@ -6,7 +6,7 @@ from types import ModuleType
 
 import pytest
 
-from tests.support.repository import ROOT
+from tests.support.manual import text_of
 from windlass import hookimpl
 from windlass.errors import InvalidError
 from windlass.plugin.interfaces.scheduler import SUCCESS, SchedulerPluginRegistration
@@ -15,7 +15,7 @@ from windlass_kinds.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, 
 
 GPU = "nvidia.com/gpu"
 NODES = [NodeOptions("gpus", devices={GPU: 2})]
-GUIDE = (ROOT / "docs" / "node_plugins.md").read_text()
+GUIDE = text_of("extend/drivers.md#devices-dns-and-container-events")
 
 
 def pod(name, share, count=1):

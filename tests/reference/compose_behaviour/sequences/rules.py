@@ -1,4 +1,4 @@
-"""The differences that a sequence may have. Each rule has the name of its row in docs/compose_differences.md.
+"""The differences that a sequence may have. Each rule has the name of its row in docs/compose/limits.md.
 
 A rule gets one key of one state, and checks the situation and both values. The rest of that state is still compared,
 and so are the later steps. Where a difference would last, a script in REMEDIES removes it before the next step.

@@ -24,7 +24,7 @@ from windlass.plugin.files import PluginFile
 from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass.store.memory import MemoryStore
 
-PAGE = ROOT / "docs/server_plugins.md"
+PAGE = ROOT / "docs/extend/api_server.md"
 CORE, OWN = "/api/v1/namespaces/default", "/apis/example.org/v1/namespaces/default"
 TABLE = {"accept": "application/json;as=Table;g=meta.k8s.io;v=v1"}
 CERTIFICATES = Resource("certs.example.org", "v1", "certificates")

@@ -28,7 +28,7 @@ from windlass.testing.cluster.parts import chosen_plugins
 from windlass_kinds.core.v1.pods.pod import Pod
 
 POOLS, NOTES = (Resource("example.org", "v1", plural, namespaced=False) for plural in ("pools", "notes"))
-PAGE = ROOT / "docs/custom_kinds.md"
+PAGE = ROOT / "docs/extend/operators.md"
 PLUGIN = """
 import dataclasses, enum
 import marshmallow

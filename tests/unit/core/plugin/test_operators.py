@@ -7,13 +7,13 @@ from types import ModuleType
 
 import pytest
 
-from tests.support.repository import ROOT
+from tests.support.manual import text_of
 from windlass import Resource, hookimpl
 from windlass.apis.resources import CONFIGMAPS
 from windlass.operators import Operator, PermanentError, TemporaryError
 
 BACKUPS = Resource("example.org", "v1", "backups")
-PAGE = ROOT / "docs" / "operators.md"
+PAGE = "extend/operators.md#controllers-as-handlers"
 
 
 def definition(subresources):
@@ -70,7 +70,7 @@ def failures(cluster):
 
 @pytest.mark.parametrize("subresources", [{"status": {}}, {}])
 def test_the_documented_operator(start, tmp_path, subresources):
-    source = re.search(r"```python\n(.*?)```", PAGE.read_text(), re.DOTALL)[1]
+    source = re.search(r"```python\n(.*?)```", text_of(PAGE), re.DOTALL)[1]
     module = ModuleType("backups")
     exec(source.replace("/var/backups", str(tmp_path)), vars(module))
     cluster = start(module, subresources)

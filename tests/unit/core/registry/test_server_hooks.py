@@ -11,8 +11,8 @@ from types import ModuleType
 import pytest
 from falcon.testing import ASGIConductor
 
+from tests.support.manual import text_of
 from tests.support.pods import pod_manifest
-from tests.support.repository import ROOT
 from tests.support.server_parts import server_entry_points
 from tests.support.waiting import eventually
 from windlass import (
@@ -47,7 +47,7 @@ from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass.store.memory import MemoryStore
 from windlass.testing.clock import FakeClock
 
-PAGE = ROOT / "docs" / "server_plugins.md"
+PAGE = "extend/api_server.md#plugins-in-the-api-server"
 NAMESPACE = "default"
 SERVICE = {"metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}}
 
@@ -122,7 +122,7 @@ def wrapping(*generators, resources=(CONFIGMAPS,), **options):
 
 
 def documented_plugin():
-    sections = re.search(r"## Commit wrappers\n.*?## Controllers\n.*?\n## ", PAGE.read_text(), re.DOTALL)[0]
+    sections = re.search(r"## Commit wrappers\n.*?## Controllers\n.*?\n## ", text_of(PAGE), re.DOTALL)[0]
     module = ModuleType("mine")
     exec("\n".join(re.findall(r"```python\n(.*?)```", sections, re.DOTALL)), vars(module))
     return module

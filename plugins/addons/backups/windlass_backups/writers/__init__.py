@@ -1,4 +1,4 @@
-"""Which of a cluster's copies may write to its repositories. See docs/disaster_recovery.md.
+"""Which of a cluster's copies may write to its repositories. See docs/operate/backups.md.
 
 A restored cluster has the objects, keys and credentials of the original, which may still run. So each copy is a writer
 with an ID of its own (`identity`), and is on standby until an administrator lets it take over. It then records that in

@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 class Executor(concurrent.futures.Executor):
-    """Runs functions in pods. The constructor builds their image, or raises WindlassError; see docs/executor.md."""
+    """Runs functions in pods. The constructor builds their image, or raises WindlassError; see docs/python/run.md."""
 
     def __init__(
         self, max_workers: int = 1, *, initializer: Any = None, initargs: Any = (), retries: int = 2, **settings: Any

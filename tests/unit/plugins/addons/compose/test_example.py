@@ -5,4 +5,4 @@ from tests.support.manual import DOCS
 
 def test_the_guide_shows_the_examples_compose_file():
     example = (DOCS.parent / "examples/webapp/compose.yaml").read_text()
-    assert f"```yaml\n{example}```" in (DOCS / "web_application.md").read_text()
+    assert f"```yaml\n{example}```" in (DOCS / "compose/web_application.md").read_text()

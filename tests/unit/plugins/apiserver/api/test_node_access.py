@@ -17,7 +17,7 @@ async def test_a_node_may_do_what_it_may_in_kubernetes(tmp_path):
 
 
 def test_the_manual_lists_the_differences():
-    page = (ROOT / "docs/limitations.md").read_text()
+    page = (ROOT / "docs/reference/limits.md").read_text()
     table = page.partition("## Differences in a node's permissions")[2].partition("\n#")[0]
     listed = re.findall(r"^\| (.+?) \|", table, re.MULTILINE)[1:]
     assert set(listed) == {case.differs[1] for case in CASES if case.differs}

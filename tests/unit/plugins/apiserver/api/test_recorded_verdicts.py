@@ -25,6 +25,6 @@ async def test_windlass_gives_the_recorded_responses():
 
 
 def test_the_manual_lists_the_known_differences():
-    page = (ROOT / "docs/limitations.md").read_text()
+    page = (ROOT / "docs/reference/limits.md").read_text()
     table = page.partition("## Differences from kube-apiserver")[2].partition("\n#")[0]
     assert set(re.findall(r"^\| (.+?) \|", table, re.MULTILINE)[1:]) == {one.name for one in known.KNOWN}

@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from tests.support.repository import ROOT
+from tests.support.manual import text_of
 
-PAGE = (ROOT / "docs/server_plugins.md").read_text()
+PAGE = text_of("extend/api_server.md#plugins-in-the-api-server")
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 NOTES = "/apis/example.org/v1/namespaces/default/notes"
 NOTE = {"apiVersion": "example.org/v1", "kind": "Note", "metadata": {"name": "first"}, "text": "hello"}

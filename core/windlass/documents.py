@@ -1,7 +1,7 @@
 """Read the files that users write: text in any usual encoding, and YAML with line numbers, within limits.
 
 `parse_yaml` gives every value the type that it has in a manifest. A format with other types, such as Compose's, starts
-from `parse_untyped_documents`, and converts its scalars with `plain_value` and `scalar_value`; these are provisional.
+from `parse_untyped_documents`, and converts its scalars with `plain_value` and `scalar_value`.
 """
 
 from windlass.apimachinery.parsing.jsonparse import Parsed

@@ -1,4 +1,4 @@
-"""A client for the node's Docker daemon. Provisional."""
+"""A client for the node's Docker daemon."""
 
 from windlass_hostlib.docker_engine import DockerApiError, DockerEngine, NotFound
 

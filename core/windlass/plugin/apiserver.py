@@ -1,8 +1,6 @@
 """What plugins add to the API server itself: resources, commit wrappers, controllers and kind sources.
 
 See docs/extend/api_server.md.
-
-These names are provisional: the next release may change them.
 """
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence

@@ -144,7 +144,7 @@ def register_middleware() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_api_resources() -> Sequence[ServerRegistration[Sequence[VirtualResource | Subresource]]]:
-    """Return builders of resources and subresources. Runs in the API server. Provisional. See docs/extend/api_server.md.
+    """Return builders of resources and subresources. Runs in the API server. See docs/extend/api_server.md.
 
     Their handlers compute each response, and the server stores nothing for them. They appear in discovery, OpenAPI,
     authorization, admission and the audit log like any other resource. `build` receives a `ServerContext`.
@@ -156,7 +156,7 @@ def register_api_resources() -> Sequence[ServerRegistration[Sequence[VirtualReso
 
 @hookspec
 def register_kind_sources() -> Sequence[ServerRegistration[KindSource]]:
-    """Return `KindSource` builders, for kinds that come and go. Runs in the API server. Provisional.
+    """Return `KindSource` builders, for kinds that come and go. Runs in the API server.
 
     `build` receives a `ServerContext`. See docs/extend/api_server.md.
 
@@ -166,7 +166,7 @@ def register_kind_sources() -> Sequence[ServerRegistration[KindSource]]:
 
 @hookspec
 def register_commit_wrappers() -> Sequence[ServerRegistration[CommitWrapper]]:
-    """Return `CommitWrapper` builders. Runs in the API server. Provisional. See docs/extend/api_server.md.
+    """Return `CommitWrapper` builders. Runs in the API server. See docs/extend/api_server.md.
 
     A wrapper reserves something before a write is committed, and releases it if the commit fails. The first one is the
     outermost. `build` receives a `ServerContext`.
@@ -177,7 +177,7 @@ def register_commit_wrappers() -> Sequence[ServerRegistration[CommitWrapper]]:
 
 @hookspec
 def register_server_controllers() -> Sequence[ServerRegistration[Controller]]:
-    """Return controllers that run inside the API server. Provisional. See docs/extend/api_server.md.
+    """Return controllers that run inside the API server. See docs/extend/api_server.md.
 
     Each runs in every API server process, without leader election, once the cache is loaded. It is restarted if it
     raises. Work that needs a single leader belongs in `register_controllers`. `build` receives a `ServerContext`.
@@ -369,7 +369,7 @@ def register_image_providers() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_node_workers() -> Sequence[DriverRegistration]:
-    """Return `NodeWorker` builders, for work on pods' volumes and containers. Runs in the host agent. Provisional.
+    """Return `NodeWorker` builders, for work on pods' volumes and containers. Runs in the host agent.
 
     `build` receives a `NodeContext`. It may return None. See docs/extend/drivers.md.
 

@@ -1,4 +1,4 @@
-"""What drivers share with programs that are written for the kubelet, which has only one of each. Provisional.
+"""What drivers share with programs that are written for the kubelet, which has only one of each.
 
 `KubeletDirectory` is `/var/lib/kubelet`, and `watcher_of` finds the plugins that register in it. `call` and `follow` send
 them requests, and `KubeletSocket` serves theirs. gRPC and protobuf are imported only once there is such a program.

@@ -1,4 +1,4 @@
-"""Optional abilities of a node worker: following containers, serving requests, freeing disk space, guarding data. Provisional.
+"""Optional abilities of a node worker: following containers, serving requests, freeing disk space, guarding data.
 
 The agent finds them by their methods. It may call them before the worker's `run`. Only `check_start` can affect a pod.
 The submodules are private.

@@ -1,4 +1,4 @@
-"""What other plugins' commands may import: the parts of `windlass logs` and `windlass exec`. Provisional."""
+"""What other plugins' commands may import: the parts of `windlass logs` and `windlass exec`."""
 
 from windlass_cli.logs.reader import LogReader
 from windlass_cli.toolkit.channels import Channels, open_channels

@@ -1,4 +1,4 @@
-"""Read image archives, layers, manifests and configurations, as the runtimes do. Provisional.
+"""Read image archives, layers, manifests and configurations, as the runtimes do.
 
 The content is not trusted, so every reader has limits. The calls block. `ArchiveWriter` writes the file that
 `RuntimeDriver.import_images` takes.

@@ -1,4 +1,4 @@
-"""Download images from registries. Everything is verified against its digest. Provisional."""
+"""Download images from registries. Everything is verified against its digest."""
 
 import asyncio
 import os

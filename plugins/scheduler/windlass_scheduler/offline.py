@@ -1,4 +1,4 @@
-"""Run the scheduler without a cluster, on a client and a clock that the caller controls. Provisional."""
+"""Run the scheduler without a cluster, on a client and a clock that the caller controls."""
 
 import math
 from collections.abc import Iterable, Mapping, Sequence

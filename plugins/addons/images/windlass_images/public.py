@@ -1,4 +1,4 @@
-"""What other add-ons may import: build an image, and push it to the cluster. Provisional."""
+"""What other add-ons may import: build an image, and push it to the cluster."""
 
 from windlass_images.building.bases import archive_path
 from windlass_images.building.builder import PythonBuild

@@ -54,9 +54,10 @@ def unmount(target: str) -> None:
 
 
 def mount_points(text: str | None = None, *, containing: str = "") -> list[MountPoint]:
-    """Return this process's mounts in order of creation, limited to the mountinfo lines that contain a text.
+    """Return this process's mounts in order of creation, limited to the mountinfo lines that have `containing`.
 
-    The filter saves parsing: a node has a line for every volume of every pod.
+    The filter saves parsing: a node has a line for every volume of every pod. `text` is not a filter: it is parsed
+    in place of /proc/self/mountinfo.
     """
     whole = Path("/proc/self/mountinfo").read_text("utf-8", "surrogateescape") if text is None else text
     if containing and containing not in whole:

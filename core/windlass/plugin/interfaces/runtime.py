@@ -385,7 +385,11 @@ class RuntimeDriver(Protocol):
         ...
 
     async def start_container(self, container_id: str) -> None:
-        """Start a created container. Do nothing if it is already running."""
+        """Start a created container. Do nothing if it is already running.
+
+        If its command cannot be started, raise RuntimeDriverError. The container's status is then `EXITED`, with the
+        reason `StartError`.
+        """
         ...
 
     async def stop_container(self, container_id: str, timeout_seconds: float) -> None:

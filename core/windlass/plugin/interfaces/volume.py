@@ -141,7 +141,7 @@ class NodeVolumeDriver(Protocol):
         ...
 
     async def node_unstage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Reverse `node_stage_volume`."""
+        """Reverse `node_stage_volume`, and remove the directory `staging`."""
         ...
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:

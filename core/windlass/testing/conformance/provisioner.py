@@ -1,7 +1,7 @@
 """The conformance suite for volume provisioners. Subclass `ProvisionerConformance` as well as `VolumeConformance`.
 
-Provide the fixture `driver`. Root is required if the driver needs it. `persistent_volume_of` returns the object that
-the agent would write.
+Provide the fixtures `driver`, `pod` and `access`, as for `VolumeConformance`. Root is required if the driver needs it.
+`persistent_volume_of` returns the object that the agent would write.
 """
 
 from pathlib import Path

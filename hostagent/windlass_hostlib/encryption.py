@@ -18,7 +18,9 @@ from windlass.plugin.hostfs.files import read_or_empty
 
 NAMESPACE, CONFIG_MAP, KEY = "kube-system", "windlass-encryption", "setting"
 SETTING = "windlass.dev/encryption"
+"""On a Node: the setting of the encrypted network, copied from that ConfigMap."""
 REPORT = "windlass.dev/wireguard"
+"""On a Node: its public key and addresses."""
 DEFAULT_PORT = 8473
 DIRECTORY, TUNNELS = "wireguard", "tunnels.json"
 """In the state directory of the node's network."""

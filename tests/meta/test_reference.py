@@ -3,12 +3,15 @@
 import re
 from importlib import import_module
 from inspect import isclass
+from itertools import pairwise
 
 import pytest
 
 from tests.meta import public_surface
 from tests.meta.reference import pages
 from tests.meta.reference.public_types import ROOT
+
+KEY = r"[\w.-]*windlass\.dev/[\w-]*"
 
 
 @pytest.mark.parametrize("name", pages.PAGES)
@@ -64,17 +67,53 @@ def test_the_types_that_a_protocol_names_are_described_with_their_fields():
     assert sorted(missing) == []
 
 
-@pytest.mark.parametrize(
-    ("page", "pattern"),
-    [
-        ("reference/configuration.md", r'"(WINDLASS_[A-Z_]+)"'),
-        ("reference/api.md", r'= "([\w.-]*windlass\.dev/[\w-]*)"'),
-    ],
-    ids=["environment variables", "annotations and labels"],
-)
-def test_every_name_in_the_source_is_documented(page, pattern):
-    sources = (path for part in ("core", "hostagent", "plugins") for path in (ROOT / part).rglob("*.py"))
-    names = {name for path in sources for name in re.findall(pattern, path.read_text(encoding="utf-8"))}
-    text = (pages.DOCS / page).read_text(encoding="utf-8")
+def sources():
+    paths = (path for part in ("core", "hostagent", "plugins") for path in (ROOT / part).rglob("*.py"))
+    return [path.read_text(encoding="utf-8") for path in paths]
+
+
+def test_every_environment_variable_is_documented():
+    names = {name for source in sources() for name in re.findall(r'"(WINDLASS_[A-Z_]+)"', source)}
+    text = (pages.DOCS / "reference/configuration.md").read_text(encoding="utf-8")
     assert names
-    assert {name for name in names if f"`{name}" not in text} == set(), f"describe these in docs/{page}"
+    assert {name for name in names if f"`{name}" not in text} == set(), "describe these in configuration.md"
+
+
+def undocumented_keys(source, page):
+    """Return the annotations and labels that are neither on the page nor explained at one of their definitions.
+
+    A comment above a definition does not count, because it may be the heading of a group.
+    """
+    defined = set()
+    explained = set()
+    for line, following in pairwise([*source.splitlines(), ""]):
+        if re.search(f'= "{KEY}"', line):
+            keys = re.findall(f'"({KEY})"', line)
+            defined.update(keys)
+            if following.lstrip().startswith('"""') or re.search(r"  # (?!noqa|type:)", line):
+                explained.update(keys)
+    listed = set(re.findall(f"`({KEY})", page))
+    prefixes = {key.partition("/")[0] + "/" for key in listed}
+    return defined - explained - listed - prefixes
+
+
+@pytest.mark.parametrize(
+    ("suffix", "page", "is_documented"),
+    [
+        ("", "`windlass.dev/user`", True),
+        ('\n"""Its owner."""', "", True),
+        ("  # its owner", "", True),
+        ("", "`windlass.dev/users`", False),
+        ("  # noqa: S105", "", False),
+        ('\nOTHER = 1\n"""Another constant."""', "", False),
+    ],
+)
+def test_an_undocumented_annotation_is_found(suffix, page, is_documented):
+    expected = set() if is_documented else {"windlass.dev/user"}
+    assert undocumented_keys(f'USER = "windlass.dev/user"{suffix}', page) == expected
+
+
+def test_every_annotation_is_on_the_page_or_documented_at_its_definition():
+    page = (pages.DOCS / "reference/api.md").read_text(encoding="utf-8")
+    missing = undocumented_keys("\n".join(sources()), page)
+    assert missing == set(), "describe these in api.md if users set or read them, and otherwise in a docstring"

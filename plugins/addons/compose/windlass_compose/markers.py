@@ -1,4 +1,7 @@
-"""The labels and annotations in the manifests. Kubernetes ignores the annotations, and docs/reference/api.md describes them."""
+"""The labels and annotations in the manifests. Kubernetes ignores the annotations.
+
+docs/reference/api.md describes those that users set or read.
+"""
 
 from windlass import ObjView
 from windlass.objects import labels_of
@@ -7,6 +10,7 @@ PROJECT_LABEL = "compose.windlass.dev/project"
 SERVICE_LABEL = "compose.windlass.dev/service"
 VOLUME_LABEL = "compose.windlass.dev/volume"
 DOCKER_VOLUME = "compose.windlass.dev/docker-volume"
+"""On a claim or a PersistentVolume: the Docker volume that has its data. The next apply reuses it."""
 VOLUME_NAME = "compose.windlass.dev/volume-name"
 """On a claim: the name that Compose gives to its volume."""
 SHARED_WITH = "compose.windlass.dev/shared-with"
@@ -18,35 +22,51 @@ RETIRED = "compose.windlass.dev/retired"
 GUEST_PREFIX = "guest.compose.windlass.dev/"
 """Names a service that runs in the pod of another one, as with `network_mode: service:NAME`."""
 NETWORK_PREFIX = "network.compose.windlass.dev/"
+"""A pod's label for each of its networks, by key. With `external.` before it, the label has the network's name."""
 EXPOSED_PREFIX = "exposed.compose.windlass.dev/"
+"""A pod's label, by which the Service for its published ports selects it."""
 ALIAS_PREFIX = "alias.compose.windlass.dev/"
+"""A pod's label for each of its aliases, by which the Service of that name selects it."""
 INSPECTION_LABEL = "compose.windlass.dev/inspection"
+"""On a pod that only inspects an image."""
 
 # Read by the next apply, and by the commands.
 UNHEALTHY_AFTER = "compose.windlass.dev/unhealthy-after"
+"""On a workload: `SERVICE=SECONDS`, the time after which a service that is not ready counts as unhealthy."""
 EDITION = "compose.windlass.dev/edition"
+"""On a workload: which release's translation it keeps while it is unchanged."""
 IMAGE_PREFIX = "image.compose.windlass.dev/"
+"""On a workload, followed by a service: what the last apply found in its image."""
 
 # Read by this plugin's controller.
 REVISION = "compose.windlass.dev/revision"
+"""On a workload and its pods: a digest that identifies the version of the service."""
 DEPENDS_ON = "compose.windlass.dev/depends-on"
+"""On a workload: the dependencies that its rollout waits for, as JSON."""
 REPLACES = "compose.windlass.dev/replaces"
+"""On a workload: a sequence number, then the UIDs of the workloads that it replaces."""
 FOLLOWS = "compose.windlass.dev/follows"
+"""On a workload that writes data: the removed services that it waits for."""
 ATTEMPT = "compose.windlass.dev/attempt"
+"""On a pod template: how often the service was tried."""
 PROVEN = "compose.windlass.dev/proven"
+"""On a Deployment: which containers of a revision have run like a server."""
 NOT_RETRIED = "compose.windlass.dev/not-retried"
 """On a Deployment that `compose up` has started: no run time raises its restart limits."""
 CREATED = "compose.windlass.dev/created"
 """On a stopped workload whose version has never been started."""
 PULLS_FOR = "compose.windlass.dev/pulls-for"
+"""On a pod that pulls images before a rollout: the UID of the Deployment that waits for them."""
 LISTENING = "compose.windlass.dev/listening"
+"""The readiness gate and condition of a pod that is ready once it listens on its ports."""
 MUST_LISTEN = "compose.windlass.dev/must-listen"
+"""On a pod with that gate: it waits for a listening port even if no other pod of its service is ready."""
 
 TRAEFIK = "compose.windlass.dev/traefik"
 """On the workloads of a project that was applied with the option `traefik`."""
 
-# Changes with the configuration files that a pod mounts from its node.
 FILES = "compose.windlass.dev/files"
+"""Changes with the configuration files that a pod mounts from its node."""
 
 SHARES_DATA_WITH = "compose.windlass.dev/shares-data-with"
 """Set by users on a service: patterns for the names of the Docker containers that may write to its data."""

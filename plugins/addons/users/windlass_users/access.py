@@ -12,6 +12,7 @@ from windlass_users.tokens import PREFIX, SYSTEM, TYPE, User, user_of
 
 QUEUES = Resource("scheduling.windlass.dev", "v1", "queues", namespaced=False)
 CREATED_FOR, GRANTS = "windlass.dev/created-for-user", "windlass.dev/user-grants"
+"""The first is on a Namespace or RoleBinding that `users add` created. The second is on a Queue: what it granted."""
 ENFORCE, LEVELS = "pod-security.kubernetes.io/enforce", ("restricted", "baseline", "privileged")
 
 

@@ -14,10 +14,12 @@ from windlass.clock import rfc3339
 from windlass.plugin.apiserver import ServerContext, Write
 
 SYSTEM, PREFIX, TYPE = "kube-system", "windlass-user-", "windlass.dev/user"
+"""The namespace, the name prefix and the type of a user's Secret."""
 NAME = re.compile(r"(?!admin(?![-a-z0-9]))[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?")
 """A DNS label other than `admin`. It cannot be a `system:` name or the email address of an OIDC user."""
 TOKEN = re.compile(rf"windlass_({NAME.pattern})_[0-9a-f]{{64}}")
 DIGEST = "windlass.dev/token-sha256"
+"""In a user's `extra`: the hash of the request's token."""
 CHECK_SECONDS = 0.5
 
 

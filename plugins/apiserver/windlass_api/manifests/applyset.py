@@ -26,9 +26,13 @@ from windlass.objects import annotations_of, labels_of
 
 PART_OF = "applyset.kubernetes.io/part-of"
 MARK = "windlass.dev/applyset-member"
+"""Which set last applied the object."""
 CREATED = "windlass.dev/applyset-created"
+"""An apply created the object, as opposed to only configuring it."""
 APPLICATION = "windlass.dev/applyset-application"
+"""Which application the object belongs to, among sets of the same name."""
 ORIGIN = "windlass.dev/applyset-origin"
+"""Where the object's files came from, among sets of the same name."""
 RECORDS = (PART_OF, MARK, CREATED, APPLICATION, ORIGIN)
 RECORD_MANAGER = "windlass-applyset"
 ID = "applyset.kubernetes.io/id"

@@ -14,6 +14,7 @@ from windlass_api.manifests.applyset import CREATED, PART_OF, Identity, short_ha
 
 _COMPOSE_VOLUME = "compose.windlass.dev/volume"
 _MOVED_FROM = "backup.windlass.dev/moved-from"
+"""On a claim whose volume a move has replaced."""
 _EDITING_COMMAND = re.compile(r"(kubectl|windlass)-(annotate|cordon|edit|label|patch|rollout|scale|set)")
 _BOOKKEEPING = {("f:metadata", "f:annotations"), ("f:metadata", "f:finalizers"), ("f:spec", "f:volumeName")}
 """What controllers write to objects that they have not created."""

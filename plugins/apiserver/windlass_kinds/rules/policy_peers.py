@@ -12,7 +12,9 @@ from dataclasses import dataclass
 from windlass.apimachinery.types import ObjView
 
 POLICY_LABEL = "networking.windlass.dev/policy-uid"
+"""On an EndpointSlice: the NetworkPolicy whose peer it lists."""
 PEER_LABEL = "networking.windlass.dev/peer"
+"""On an EndpointSlice: the peer that it lists."""
 
 
 @dataclass(frozen=True)

@@ -13,6 +13,7 @@ from windlass.clock import is_future, parse_rfc3339, rfc3339
 
 NAMESPACE = "kube-system"
 LABEL = "windlass.dev/acme-history"
+"""The label of the ConfigMaps that store these histories."""
 BACKOFF = (
     timedelta(seconds=15),
     timedelta(minutes=2),

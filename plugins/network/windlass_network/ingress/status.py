@@ -24,7 +24,9 @@ from windlass_network.ingress.model import served_by_us
 NAMESPACE = "kube-public"
 """Not kube-system, where the right to write Leases would include the manager's."""
 LABEL = "windlass.dev/ingress-controller"
+"""On the Lease of a running ingress controller."""
 PORTS = "windlass.dev/ingress-ports"
+"""On that Lease: the controller's ports."""
 STANDARD_PORTS = (80, 443)
 RENEW_SECONDS = 20
 MISSED_RENEWALS = 3

@@ -11,6 +11,7 @@ from windlass_hostlib.encryption import SETTING, Setting, Stage, report_of
 
 NODE_PREFIX = "system:node:"
 CERTIFIED = "windlass.dev/certified-addresses"
+"""In a node's `extra`, while it writes its Node: the addresses in its certificate."""
 
 
 class CertifiedAddresses:

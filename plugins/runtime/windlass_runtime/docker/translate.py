@@ -23,15 +23,23 @@ from windlass_runtime.linux import capabilities, rootfs
 from windlass_runtime.linux.cgroups import cpu_shares
 
 TYPE = "windlass.dev/type"
+"""`sandbox` or `container`. This label and the next five are a container's identity, by which a new agent adopts it."""
 SANDBOX_ID = "windlass.dev/sandbox"
+"""The ID of the container's sandbox."""
 NAME = "windlass.dev/name"
+"""The container's name in its pod."""
 ATTEMPT = "windlass.dev/attempt"
+"""Distinguishes a container or sandbox from the earlier ones that it replaces."""
 NODE = "windlass.dev/node"
+"""The node that owns the container."""
 SHARED_PID = "windlass.dev/shared-pid"
+"""On a sandbox whose containers share its PID namespace."""
 USER, GROUPS = "windlass.dev/user", "windlass.dev/groups"
 """The numeric IDs of a container's process. Docker resolves them at each start, and does not report them."""
 IMAGE_REF = "windlass.dev/image-ref"
+"""The image reference for the container's status, which Docker does not report."""
 OOM_GROUP = "windlass.dev/oom-group"
+"""On a container whose processes are all killed when one runs out of memory. Docker does not report that."""
 OURS = (TYPE, SANDBOX_ID, NAME, ATTEMPT, SHARED_PID, USER, GROUPS, IMAGE_REF, OOM_GROUP)
 
 CPU_PERIOD_MICROS = 100_000

@@ -9,7 +9,9 @@ from windlass import ObjView
 from windlass.objects import annotations_of
 
 WANTED_PREFIX = "hold.compose.windlass.dev/"
+"""On a Node, followed by a namespace: the holds that the node must keep."""
 CONFIRMED_PREFIX = "held.compose.windlass.dev/"
+"""On a Node, followed by a namespace: the node's confirmation of those holds."""
 
 
 @dataclass(frozen=True, slots=True)

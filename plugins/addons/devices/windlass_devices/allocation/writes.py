@@ -15,6 +15,7 @@ from windlass_devices.claims.references import allocation_of, consumers_of, has_
 MAX_CONCURRENT_WRITES = 32
 CONFLICT_ATTEMPTS = 5
 CONFIRMED_VERSION = "windlass.dev/confirmed-version"
+"""On a ResourceClaim: its version when the scheduler last reused a reservation."""
 
 
 class ClaimChangedError(WindlassError):

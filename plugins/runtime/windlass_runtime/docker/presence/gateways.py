@@ -26,6 +26,7 @@ from windlass_runtime.docker.presence.listing import Listing, digits_of, name_of
 from windlass_runtime.docker.presence.neighbours import GATEWAY, Neighbours, endpoints_of
 
 SERVES = "windlass.dev/gateway-for"
+"""On a gateway's container: the Service that it connects to Docker's networks."""
 
 
 @dataclass(slots=True)

@@ -40,6 +40,7 @@ class ProjectLock:
         self._report = report
         self._name = f"compose-{object_name(project)}"
         self._uid = ""
+        self._is_denied = False
         self._is_closed = threading.Event()
 
     def __enter__(self) -> Self:
@@ -55,18 +56,14 @@ class ProjectLock:
 
     async def acquire(self, client: Client) -> bool:
         """Wait for the lock. Return False if the namespace does not exist, or the user may not write Leases."""
-        spec = {"holderIdentity": f"process {os.getpid()} on {socket.gethostname()}"}
-        metadata = {"name": self._name, "namespace": self._scope.namespace}
-        lease = {"apiVersion": LEASES.api_version, "kind": "Lease", "metadata": metadata, "spec": spec}
-        while not self._uid:
-            try:
-                self._uid = (await client.create(LEASES, lease))["metadata"]["uid"]
-            except AlreadyExistsError:
-                with suppress(NotFoundError, ConflictError):
-                    await self._await_release(client)
-            except (NotFoundError, ForbiddenError):
-                return False
-        return True
+        try:
+            while not (self._uid or self._is_denied):
+                await self._create_or_wait(client)
+        except NotFoundError:
+            return False
+        except ForbiddenError as error:
+            self._report_denial(error)
+        return not self._is_denied
 
     async def convert(self, client: Client, convert: Callable[[], Awaitable[T]]) -> T:
         """Acquire the lock, and return a conversion during which no other command has changed the project."""
@@ -80,6 +77,25 @@ class ProjectLock:
             # The first conversion creates the namespace.
             elif not (await self.acquire(client) and await self._is_deployed(client)):
                 return result
+
+    async def _create_or_wait(self, client: Client) -> None:
+        spec = {"holderIdentity": f"process {os.getpid()} on {socket.gethostname()}"}
+        metadata = {"name": self._name, "namespace": self._scope.namespace}
+        lease = {"apiVersion": LEASES.api_version, "kind": "Lease", "metadata": metadata, "spec": spec}
+        try:
+            self._uid = (await client.create(LEASES, lease))["metadata"]["uid"]
+        except AlreadyExistsError:
+            with suppress(NotFoundError, ConflictError):
+                await self._await_release(client)
+
+    def _report_denial(self, error: ForbiddenError) -> None:
+        """Continue without the lock, because roles that were written for earlier releases do not grant it."""
+        if not self._is_denied:
+            self._is_denied = True
+            self._report(
+                f"warning: cannot lock project {self._project}: {error}; run one command on it at a time, "
+                "or use a role that may create, get, patch and delete Leases"
+            )
 
     async def _is_deployed(self, client: Client) -> bool:
         return bool((await read_deployed(client, self._scope.namespace, self._project)).workloads)
@@ -99,13 +115,15 @@ class ProjectLock:
         await client.delete(LEASES, self._name, self._scope.namespace, resource_version=version)
 
     async def _renew(self, client: Client) -> bool:
-        """Return whether the Lease is still this command's."""
+        """Return False if the Lease has been deleted or replaced."""
         now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
         patch: Obj = {"metadata": {"uid": self._uid}, "spec": {"renewTime": now}}
         try:
             await client.patch(LEASES, self._name, patch, self._scope.namespace)
         except (NotFoundError, ConflictError, InvalidError):
             return False
+        except ForbiddenError as error:
+            self._report_denial(error)
         return True
 
     def _keep(self) -> None:

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from graphlib import TopologicalSorter
 
-from windlass import Obj
+from windlass import Obj, WindlassError
 from windlass.apis.resources import JOBS, REPLICASETS
 from windlass.client import Client
 from windlass.objects import annotations_of, get_controller_of, labels_of
@@ -75,7 +75,13 @@ async def _recreate_job(client: Client, job: Obj, gate: Obj) -> None:
     entries = job["metadata"].get("managedFields") or ()
     manager = next((entry["manager"] for entry in entries if entry["operation"] == "Apply"), FIELD_MANAGER)
     await client.delete(JOBS, name, namespace, uid=job["metadata"]["uid"], propagation_policy="Background")
-    await client.apply(JOBS, copy, field_manager=manager)
+    try:
+        await client.apply(JOBS, copy, field_manager=manager)
+    except WindlassError as error:
+        raise WindlassError(
+            f"Job {name} was deleted, but its next run could not be created: {error}; "
+            "fix that, and run `windlass compose up -d`"
+        ) from error
 
 
 def has_previous_version(target: Target, service: Service) -> bool:

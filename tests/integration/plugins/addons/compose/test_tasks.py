@@ -5,10 +5,14 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
+import pytest
+
 from tests.integration.plugins.addons.compose.test_commands import EXITS, QUICK, WEB, compose, error_of, listed, project  # noqa: F401
 from tests.integration.plugins.cli.test_apply_command import cluster, names, run  # noqa: F401
 from tests.integration.plugins.cli.test_pruning import invoke, write
+from windlass import ForbiddenError
 from windlass.apis.resources import LEASES
+from windlass.client import Client
 from windlass.client.rollout import tracking
 from windlass_compose import locking
 from windlass_compose.commands.exits import list_pods
@@ -165,3 +169,36 @@ def test_a_command_that_has_lost_its_lock_converts_again(cluster):
 
     with locking.ProjectLock(SimpleNamespace(namespace="default", run=cluster.run), "shop", print) as lock:
         assert cluster.run(lambda client: lock.convert(client, lambda: convert(client))) == "current"
+
+
+async def denied(*_arguments, **_options):
+    raise ForbiddenError("denied")
+
+
+@pytest.mark.parametrize("verb", ["create", "get", "patch", "delete"])
+def test_a_user_who_may_not_lock_a_project_gets_one_warning(cluster, monkeypatch, verb):
+    monkeypatch.setattr(locking, "EXPIRY_SECONDS", 0)
+    scope = SimpleNamespace(namespace="default", run=cluster.run)
+    killed = locking.ProjectLock(scope, verb, print)
+    cluster.run(killed.acquire)
+    lines = []
+
+    async def convert():
+        return "converted"
+
+    def without_verb(client):
+        allowed = {name: getattr(client, name) for name in ("create", "get", "patch", "delete")}
+        return SimpleNamespace(**allowed | {verb: denied})
+
+    with locking.ProjectLock(scope, verb, lines.append) as lock:
+        assert cluster.run(lambda client: lock.convert(without_verb(client), convert)) == "converted"
+    assert sum(line.startswith(f"warning: cannot lock project {verb}: denied") for line in lines) == 1
+
+
+def test_a_task_that_start_cannot_create_returns_with_up(project, monkeypatch):
+    write("compose.yaml", TASKS)
+    started_by("up -d")
+    with monkeypatch.context() as patched:
+        patched.setattr(Client, "apply", denied)
+        assert "could not be created: denied; fix that, and run `windlass compose up -d`" in error_of("start migrate")
+    assert started_by("up -d") == {"migrate", "backup"}

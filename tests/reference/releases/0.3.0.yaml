@@ -40,6 +40,10 @@ moved:
   windlass_cluster.processes.control: windlass.cli.local.processes.control
   windlass_cluster.processes.records: windlass.cli.local.processes.records
   windlass_cluster.processes.supervisor import next_delay: windlass.cli.local.processes.supervisor import next_delay
+  '("processes.table", "commands.up")': '("windlass.cli.local.processes.table", "windlass_cluster.commands.up")'
+  windlass_cluster.{module}.check_python: "{module}.check_python"
+  # The plugin's package now also has helpers of the authorizers.
+  '"windlass_kinds.core", "windlass.apis.core.v1.pod"': '"windlass_kinds.core.plugin", "windlass_kinds.core.v1.pods"'
   windlass_extensions.crds: windlass_api.crds
   windlass_oci.image import: windlass_images.image import
   import ProcessTable, location: import ProcessTable; from windlass.cli.local.processes import location

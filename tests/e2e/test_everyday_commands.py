@@ -220,7 +220,7 @@ def as_nobody():
 @pytest.mark.long
 def test_without_root_up_offers_a_runtime_that_runs_programs(as_nobody):
     started = as_nobody("up", "--port", str(free_port()))
-    offer = re.search(r"Without that, `windlass (.*?)` .* `image: (\w+)`", started.stdout + started.stderr)
+    offer = re.search(r"Without root, `windlass (.*?)` .* `image: (\w+)`", started.stdout + started.stderr)
     as_nobody("down")
     as_nobody(*offer[1].split())
     pod = pod_manifest(image=offer[2], container={"command": ["sh", "-c", f"id -u; {RUN}"]})

@@ -68,10 +68,11 @@ def _prerequisites(_context: PrerequisitesContext) -> Prerequisites:
     warning = "no other runtime is usable, so the hollow runtime was chosen: containers are only simulated"
     missing = lacking(Ability.CONTAINERS)
     if missing:
+        subject = "root" if missing == "root" else "that"
         warning += (
             f". Real ones need {missing}: run `windlass down`, then {remedy()}. "
-            "Without that, `windlass up --runtime process` runs this machine's programs in pods with `image: host`, "
-            "without isolation, volumes or a network of their own"
+            f"Without {subject}, `windlass up --runtime process` runs this machine's programs in pods with "
+            "`image: host`, without isolation, volumes or a network of their own"
         )
     return Prerequisites(auto_priority=lambda: 10, auto_warning=warning)
 

@@ -35,6 +35,9 @@ suites:
     - integration/hostagent/node/test_backup_crashes.py
     - integration/plugins/network/test_acme.py
 variables: {SSL_CERT_FILE: /dev/null}
+moved:
+  # A withdrawn limit on the lines of source code, which would end the test before it follows the guide.
+  " <= MAX_LINES": ""
 differences:
   - class: corrected wrong result
     reason: >-

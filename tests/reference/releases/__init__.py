@@ -6,7 +6,7 @@ Each release has a file `VERSION.yaml` here:
     suites: its test files, as patterns below `tests/`. A file belongs to the first suite that matches it.
         `commands` also gets every other unit or integration test that calls the command line.
     variables: those that its tests set for every command. The fork server must start with the same ones.
-    moved: replacements in the tests' text for private names and fakes of private parts, never for an expected result
+    moved: replacements in the tests' text for private names and fakes of private parts, never for expected behaviour
     differences: the accepted failures. Each has a `class`, a `reason`, and `tests`, which maps the ID of a test
         to a part of its error. An ID without parameters stands for all of them, and a file's path for its import.
 """

@@ -50,6 +50,8 @@ moved:
   import ProcessRecord, ProcessTable, supervisor: >-
     import ProcessTable; from windlass.cli.local.processes import supervisor;
     from windlass.cli.local.processes.records import ProcessRecord
+  # Its terminal pressed Enter after a second, even for a command that reads no input.
+  "elif len(pending) == len(steps):": "elif steps and len(pending) == len(steps):"
   # Its fake of the backup tasks must report what the real ones do today.
   '"sizeBytes": 5 if volume': '"startTime": "2020-01-01T00:00:00Z", "sizeBytes": 5 if volume'
   "async def _run(self, client, task):": |-
@@ -137,3 +139,9 @@ differences:
     tests:
       integration/backups/test_cluster_backups.py::test_a_manager_without_the_clusters_keys_reports_that_until_it_is_turned_off:
         "in add_repository"
+  - class: the releases conflict
+    reason: >-
+      Since 0.4.0, `why` quotes only the line of the log that has the cause, and words its fix differently.
+    tests:
+      e2e/test_diagnosis.py::test_the_commands_of_the_troubleshooting_page_work_without_kubectl:
+        "| log: starting"

@@ -10,6 +10,8 @@ FAILED = {"result": "exit 1"}
 DATA = {"volume data": "rows"}
 SERVICES = {"app": {"depends_on": {"task": {}}}}
 RAN = {"task ran": "0"}
+OLD_NAME = OK | DATA | {"db sees /data": "rows", "volume new": ""}
+NEW_NAME = OK | DATA | {"db sees /data": "db", "volume new": "db", "db started": "yes"}
 
 
 def compare(earlier, script, compose, windlass):
@@ -33,6 +35,10 @@ def test_the_kept_seeds_still_give_the_recorded_steps():
         ({"compose up": DATA}, "compose down --volumes", OK, OK, FAILED | DATA),
         ({"echo 3 >out/status": OK, "compose up": RAN}, "compose wait task", FAILED, {"result": "exit 3"}, OK),
         ({}, "compose start task", OK | RAN, OK | RAN, FAILED),
+        ({}, "compose start", FAILED, OK, {"result": "exit 2"}),
+        ({}, "compose start", FAILED | RAN, FAILED | RAN, OK | RAN),
+        ({"on_volume": DATA}, "compose up -d", OLD_NAME, NEW_NAME, OLD_NAME | {"volume data": ""}),
+        ({"compose up": DATA}, "compose up -d", OLD_NAME, OLD_NAME, NEW_NAME),
         ({}, "docker logs", OK | {"db runs": ""}, OK | {"db runs": ""}, FAILED | {"db runs": ""}),
         ({}, "compose pull app", FAILED, FAILED, OK),
         (

@@ -2,6 +2,7 @@
 
 A rule gets one key of one state, and checks the situation and both values. The rest of that state is still compared,
 and so are the later steps. Where a difference would last, a script in REMEDIES removes it before the next step.
+If no script can, the rule is in FINAL, and the sequence ends there.
 """
 
 import re
@@ -80,12 +81,18 @@ def _old_version_keeps_serving(one):
     return one.key.startswith("app ") and waits and has_failed and is_old
 
 
+def _creators(one):
+    """Return the step after which each key last appeared under Docker Compose."""
+    creators = {}
+    for script, before, after in zip(one.scripts, [{}, *one.compose], one.compose, strict=False):
+        creators |= dict.fromkeys(after.keys() - before.keys(), script)
+    return creators
+
+
 def _kept_volumes(one):
     """Return the keys of the volumes that `docker run` created, that only Compose has deleted, and that are unchanged."""
     states = [{}, *one.compose]
-    creators = {}
-    for script, before, after in zip(one.scripts, states, one.compose, strict=False):
-        creators |= dict.fromkeys(after.keys() - before.keys(), script)
+    creators = _creators(one)
     deleted = {key: files for key, files in states[-2].items() if key.startswith("volume ") and key not in states[-1]}
     return [
         key for key in deleted if creators[key].startswith("on_volume") and one.windlass[-1].get(key) == deleted[key]
@@ -112,6 +119,25 @@ def _start_finds_no_container(one):
     if not named or {f"{named[1]} runs", f"{named[1]} ran"} & one.compose[-1].keys():
         return False
     return one.key == RESULT and one.results == (SUCCESS, FAILURE)
+
+
+def _start_skips_a_dependency(one):
+    if one.key != RESULT or one.script != "compose start" or one.results != (FAILURE, SUCCESS):
+        return False
+    needed = {name for service in one.services.values() for name in service.get("depends_on", ())}
+    return any(not {f"{name} runs", f"{name} ran"} & one.compose[-1].keys() for name in needed)
+
+
+def _new_name_applies_at_once(one):
+    if "compose up" not in one.script or len(one.compose) < 2:
+        return False
+    before, after = one.compose[-2:]
+    volumes = {key: script for key, script in _creators(one).items() if key.startswith("volume ")}
+    of_docker = [key for key in volumes.keys() & after.keys() if volumes[key].startswith("on_volume")]
+    new = [key for key in volumes.keys() & after.keys() if key not in before]
+    keeps_old = any(after[key] == after.get("db sees /data") for key in of_docker)
+    has_new = any(one.windlass[-1].get(key) == one.windlass[-1].get("db sees /data", ()) for key in new)
+    return keeps_old and has_new and (one.key in new or one.key.endswith((" sees /data", " started")))
 
 
 def _pull_leaves_it_to_the_build(one):
@@ -145,6 +171,8 @@ def _build_is_not_in_the_output(one):
 
 
 RULES = {
+    "A new `name` for a volume that `docker` created": _new_name_applies_at_once,
+    "`start` when a dependency has no container": _start_skips_a_dependency,
     "A build during `run`": _build_is_not_in_the_output,
     "A new key for the same volume": _new_key_replaces_nothing,
     "A failed migration": _old_version_keeps_serving,
@@ -154,6 +182,7 @@ RULES = {
     "A failed pull of an image that can be built": _pull_leaves_it_to_the_build,
     "`docker logs` of a stopped service": _stopped_service_has_no_container,
 }
+FINAL = {"A new `name` for a volume that `docker` created"}
 REMEDIES = {
     "A failed migration": lambda _: "compose stop app",
     "`down -v` after a takeover": _remove_kept_volumes,

@@ -90,6 +90,8 @@ def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_time
             )
         if names and target.has_files:
             services = target.services(with_dependencies(target.project.model, names))
+        if target.has_files:
+            _warn_of_undeployed(target, names, services)
         idle = [service for service in services if service.is_stopped or service.has_exited]
         check_not_moved(target, idle)
         check_start(target, idle)
@@ -135,6 +137,16 @@ def enabled(target: Target, names: Sequence[str]) -> list[Service]:
         report(f'warning: project "{target.name}" has no deployed service{" of that name" if names else "s"}')
     keys = set(map(object_name, target.project.model["services"])) if target.has_files else None
     return [service for service in services if keys is None or service.key in keys]
+
+
+def _warn_of_undeployed(target: Target, names: Sequence[str], services: Sequence[Service]) -> None:
+    """Name the services that `start` skips because they were never created, or have been removed."""
+    model = target.project.model
+    wanted = with_dependencies(model, names) if names else model["services"]
+    deployed = {service.key for service in services}
+    for name in sorted(wanted):
+        if object_name(name) not in deployed:
+            report(f"warning: service {name} has no container to start; run `windlass compose up -d`")
 
 
 def _restart(target: Target, services: Sequence[Service]) -> list[Service]:

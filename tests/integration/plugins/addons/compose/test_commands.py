@@ -66,6 +66,14 @@ def test_named_services_leave_the_others_alone(project, cluster, monkeypatch):  
     assert listed() == {"my_db": "running", "web": "running"}
 
 
+def test_start_names_the_services_that_it_skips(project):
+    compose("up -d --no-deps web")
+    for line in ("compose start", "compose start web"):
+        result = invoke(*line.split())
+        assert result.exit_code == 0, result.output
+        assert result.stderr == "warning: service my_db has no container to start; run `windlass compose up -d`\n"
+
+
 def test_the_version_is_also_an_option():
     assert compose("--version") == compose("-v") == compose("version") != ""
 

@@ -56,6 +56,28 @@ def test_another_name_is_another_volume_until_it_is_changed_back(name):
     assert deploy(claims, {"data": {"name": name}}) == second
 
 
+@pytest.mark.parametrize(
+    ("key", "name", "is_replaced"),
+    [("data", "other", True), ("new", "shop_new", True), ("data", "shop_data", False), ("new", "shop_data", False)],
+)
+def test_a_warning_names_the_volume_that_a_service_no_longer_mounts(key, name, is_replaced):
+    def translated(key, name, deployed):
+        services = {
+            "db": {"image": "db", "restart": "always", "volumes": [f"{key}:/data", "logs:/logs"]},
+            "web": {"image": "web", "restart": "always", "volumes": ["logs:/data"]},
+        }
+        model = model_of({"services": services, "volumes": {key: {"name": name}, "logs": None}}, name="shop")
+        return translate(model, namespace="shop", survey=Survey(deployed, docker=docker()))
+
+    first = translated("data", "shop_data", Deployed())
+    workloads = list(of_kind(first, "Deployment").values())
+    for workload in workloads:
+        workload["metadata"] |= {"uid": workload["metadata"]["name"], "creationTimestamp": "2026-01-01T00:00:00Z"}
+    second = translated(key, name, Deployed(workloads, of_kind(first, CLAIM)))
+    warning = f"services.db.volumes: /data changes to the volume {name}; its data stays in the volume shop_data"
+    assert list(second.warnings) == ([warning] if is_replaced else [])
+
+
 def test_declaring_a_volume_external_changes_no_pod():
     mounts = {"db": ["data:/data"], "backup": ["data:/data", "dumps:/dumps"], "upload": ["dumps:/dumps"]}
     services = {name: {"image": "app", "volumes": volumes} for name, volumes in mounts.items()}

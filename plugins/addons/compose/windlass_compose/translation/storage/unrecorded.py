@@ -62,10 +62,11 @@ def possible_storage(source: Source, *, is_written: bool) -> Storage | None:
     return None if deployed.storage else LEGACY_COPY
 
 
-def mounts_of(workloads: Iterable[Obj]) -> Iterator[tuple[Obj, Obj]]:
-    """Yield each mount with its volume."""
+def mounts_of(workloads: Iterable[Obj], container_name: str = "") -> Iterator[tuple[Obj, Obj]]:
+    """Yield each mount with its volume, in all containers or in those of one name."""
     for workload in workloads:
         pod = workload["spec"]["template"]["spec"]
         volumes = {volume["name"]: volume for volume in pod.get("volumes", ())}
         for container in pod["containers"]:
-            yield from ((mount, volumes[mount["name"]]) for mount in container.get("volumeMounts", ()))
+            if container_name in ("", container["name"]):
+                yield from ((mount, volumes[mount["name"]]) for mount in container.get("volumeMounts", ()))

@@ -2,7 +2,7 @@
 
 import posixpath
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from windlass import Obj
 from windlass.objects import from_bytes, int_value
@@ -17,6 +17,7 @@ from windlass_compose.translation.storage.identity import (
     volume_name,
 )
 from windlass_compose.translation.storage.requests import request_anonymous, request_named
+from windlass_compose.translation.storage.unrecorded import mounts_of
 
 DEFAULT_SIZE = "1Gi"
 """The default StorageClass reserves this much, but does not limit a volume to it."""
@@ -44,6 +45,8 @@ def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
     """Mount a named or anonymous volume. `owner` is the service that lists it, which differs with `volumes_from`."""
     key = use.get("source")
     source = _named(draft, key) if key else _anonymous(owner, use["target"])
+    if key and "persistentVolumeClaim" in source:
+        _warn_if_replaced(draft, key, use["target"])
     options = use.get("volume") or {}
     read_only = bool(use.get("read_only"))
     mount = draft.mount(source, use["target"], read_only=read_only, sub_path=options.get("subpath", ""))
@@ -53,6 +56,26 @@ def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
     if "persistentVolumeClaim" in source and not options.get("nocopy"):
         filled = {*draft.annotations.get(FILL_VOLUMES, "").split(), mount["name"]}
         draft.annotations[FILL_VOLUMES] = " ".join(sorted(filled))
+
+
+def _warn_if_replaced(draft: Draft, key: str, target: str) -> None:
+    """Report where a service's data stays if it gets another volume, because an edited name looks like lost data."""
+    project = draft.project
+    mounted = set(_deployed_claims(draft, target))
+    if claim_name(project, key) in mounted:
+        return
+    existing = project.survey.deployed.claims
+    for name in sorted(mounted & existing.keys()):
+        volume = recorded_name(existing[name])
+        place = f"the volume {volume}" if volume else f"the claim {name}"
+        draft.warn("volumes", f"{target} changes to the volume {volume_name(project, key)}; its data stays in {place}")
+
+
+def _deployed_claims(draft: Draft, target: str) -> Iterator[str]:
+    """Yield the claims that the deployed versions of a service mount at a path."""
+    for mount, volume in mounts_of(draft.project.survey.deployed.workloads, draft.object_name):
+        if mount["mountPath"] == target and "persistentVolumeClaim" in volume:
+            yield volume["persistentVolumeClaim"]["claimName"]
 
 
 def _anonymous(owner: Draft, target: str) -> Obj:

@@ -39,6 +39,7 @@ def test_the_kept_seeds_still_give_the_recorded_steps():
         ({}, "compose start", FAILED | RAN, FAILED | RAN, OK | RAN),
         ({"on_volume": DATA}, "compose up -d", OLD_NAME, NEW_NAME, OLD_NAME | {"volume data": ""}),
         ({"compose up": DATA}, "compose up -d", OLD_NAME, OLD_NAME, NEW_NAME),
+        ({"compose stop": DATA}, "compose start task", OK | DATA | {"db started": "yes"}, FAILED | DATA, OK | DATA),
         ({}, "docker logs", OK | {"db runs": ""}, OK | {"db runs": ""}, FAILED | {"db runs": ""}),
         ({}, "compose pull app", FAILED, FAILED, OK),
         (

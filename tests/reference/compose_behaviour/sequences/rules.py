@@ -118,7 +118,9 @@ def _start_finds_no_container(one):
     named = re.fullmatch(r"compose start (\w+)", one.script)
     if not named or {f"{named[1]} runs", f"{named[1]} ran"} & one.compose[-1].keys():
         return False
-    return one.key == RESULT and one.results == (SUCCESS, FAILURE)
+    before = [{}, *one.windlass][-2]
+    is_of_dependency = "db started" in one.compose[-1] and one.found == before.get(one.key)
+    return one.results == (SUCCESS, FAILURE) and (one.key == RESULT or is_of_dependency)
 
 
 def _start_skips_a_dependency(one):
@@ -182,7 +184,7 @@ RULES = {
     "A failed pull of an image that can be built": _pull_leaves_it_to_the_build,
     "`docker logs` of a stopped service": _stopped_service_has_no_container,
 }
-FINAL = {"A new `name` for a volume that `docker` created"}
+FINAL = {"A new `name` for a volume that `docker` created", "`start` of a service without a container"}
 REMEDIES = {
     "A failed migration": lambda _: "compose stop app",
     "`down -v` after a takeover": _remove_kept_volumes,

@@ -69,7 +69,7 @@ class Run(Project):
             self.outcome.outputs.append(self.last_output)
             self.outcome.accepted.update(one.rule for one in found if one.rule)
             self.outcome.faults += [one for one in found if not one.rule]
-            if _has_diverged(found) or self.outcome.accepted & rules.FINAL:
+            if _has_diverged(found) or any(one.key != RESULT and one.rule in rules.FINAL for one in found):
                 self._execute(*generator.CLEAN_UP)
                 break
             for script in {rules.REMEDIES[one.rule](one) for one in found if one.rule in rules.REMEDIES}:

@@ -10,6 +10,8 @@ FAILED = {"result": "exit 1"}
 DATA = {"volume data": "rows"}
 SERVICES = {"app": {"depends_on": {"task": {}}}}
 RAN = {"task ran": "0"}
+APP = OK | {"app runs": "new"}
+STARTED = {"app started": "yes"}
 OLD_NAME = OK | DATA | {"db sees /data": "rows", "volume new": ""}
 NEW_NAME = OK | DATA | {"db sees /data": "db", "volume new": "db", "db started": "yes"}
 
@@ -40,6 +42,10 @@ def test_the_kept_seeds_still_give_the_recorded_steps():
         ({"on_volume": DATA}, "compose up -d", OLD_NAME, NEW_NAME, OLD_NAME | {"volume data": ""}),
         ({"compose up": DATA}, "compose up -d", OLD_NAME, OLD_NAME, NEW_NAME),
         ({"compose stop": DATA}, "compose start task", OK | DATA | {"db started": "yes"}, FAILED | DATA, OK | DATA),
+        ({}, "compose up --no-recreate", OK | {"volume data": ""}, OK, OK | DATA),
+        ({}, "compose up --no-recreate", OK | DATA, OK | DATA, OK),
+        ({"docker build": APP}, "compose up", APP | STARTED, APP, OK | STARTED),
+        ({"docker build": {"app runs": "old"}}, "compose up", APP | STARTED, APP | STARTED, APP),
         ({}, "docker logs", OK | {"db runs": ""}, OK | {"db runs": ""}, FAILED | {"db runs": ""}),
         ({}, "compose pull app", FAILED, FAILED, OK),
         (

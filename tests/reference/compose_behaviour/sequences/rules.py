@@ -142,6 +142,22 @@ def _new_name_applies_at_once(one):
     return keeps_old and has_new and (one.key in new or one.key.endswith((" sees /data", " started")))
 
 
+def _unused_volume_is_not_created(one):
+    is_new = one.key.startswith("volume ") and one.key not in [{}, *one.compose][-2]
+    return "--no-recreate" in one.script and is_new and (one.expected, one.found) == ("", None)
+
+
+def _same_image_replaces_nothing(one):
+    if one.key != "app started" or one.found or "compose up" not in one.script:
+        return False
+    for script, state in reversed(list(zip(one.scripts[:-1], one.compose[:-1], strict=True))):
+        if script.startswith("docker build"):
+            return state.get("app runs") == one.compose[-1].get("app runs")
+        if one.key in state and "compose up" in script:
+            break
+    return False
+
+
 def _pull_leaves_it_to_the_build(one):
     is_built = any("build" in service for service in one.services.values())
     is_pull = one.key == RESULT and one.script.startswith("compose pull")
@@ -173,6 +189,8 @@ def _build_is_not_in_the_output(one):
 
 
 RULES = {
+    "A new volume with `--no-recreate`": _unused_volume_is_not_created,
+    "`docker build` of unchanged files": _same_image_replaces_nothing,
     "A new `name` for a volume that `docker` created": _new_name_applies_at_once,
     "`start` when a dependency has no container": _start_skips_a_dependency,
     "A build during `run`": _build_is_not_in_the_output,
@@ -184,7 +202,11 @@ RULES = {
     "A failed pull of an image that can be built": _pull_leaves_it_to_the_build,
     "`docker logs` of a stopped service": _stopped_service_has_no_container,
 }
-FINAL = {"A new `name` for a volume that `docker` created", "`start` of a service without a container"}
+FINAL = {
+    "A new volume with `--no-recreate`",
+    "A new `name` for a volume that `docker` created",
+    "`start` of a service without a container",
+}
 REMEDIES = {
     "A failed migration": lambda _: "compose stop app",
     "`down -v` after a takeover": _remove_kept_volumes,

@@ -35,6 +35,7 @@ from windlass.testing.cluster.nodes import NodeOptions, capacity_of, check_nodes
 from windlass.testing.cluster.options import ClusterOptions, nodes_of
 from windlass.testing.cluster.pods import SET_READINESS, NodeCommand
 from windlass.testing.cluster.serving import served
+from windlass.testing.cluster.threads import ClockStoppingExecutor
 from windlass.testing.cluster.webhooks import redirect_webhooks
 
 NODE_GROUP = "windlass.testing"
@@ -214,6 +215,8 @@ class ClusterParts:
 
     async def run(self, ready: Callable[[], None], stop: asyncio.Event) -> None:
         """Run until `stop` is set. Raises the error of any component that fails."""
+        if isinstance(self.clock, SkippingClock):
+            asyncio.get_running_loop().set_default_executor(ClockStoppingExecutor(self.clock))
         app = FaultyApp(self._app, self._faults)
         async with served(app, self._listener, self._identities.pki):
             # Built outside the task group, so that a plugin's error is not wrapped in an ExceptionGroup.

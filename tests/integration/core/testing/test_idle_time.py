@@ -1,5 +1,7 @@
 """An idle cluster skips virtual time, and everything that is due still happens on time."""
 
+import asyncio
+import threading
 from datetime import UTC, datetime
 
 import pytest
@@ -7,6 +9,7 @@ import pytest
 from windlass.apimachinery.meta import get_condition, is_ready
 from windlass.clock import parse_rfc3339
 from windlass.testing.clock import FakeClock
+from windlass.testing.cluster import threads
 from windlass.testing.cluster.idle import SkippingClock
 from windlass.testing.cluster.parts import ClusterParts
 
@@ -136,3 +139,20 @@ def test_a_start_that_needs_a_retry_does_not_hang(windlass_cluster_factory, monk
 
     monkeypatch.setattr(ClusterParts, "_run_agent", after_back_off)
     assert is_ready(windlass_cluster_factory(virtual_clock=True).get("nodes", "node1"))
+
+
+@pytest.mark.parametrize(("limit_seconds", "returns_by_itself"), [(60, True), (0, False)])
+def test_time_waits_for_a_thread_unless_it_blocks(windlass_cluster, monkeypatch, limit_seconds, returns_by_itself):
+    monkeypatch.setattr(threads, "MAX_STOP_SECONDS", limit_seconds)
+    clock = windlass_cluster._running().clock
+    released = threading.Event()
+
+    async def advance(_client):
+        call = asyncio.create_task(asyncio.to_thread(released.wait, 0.2 if returns_by_itself else None))
+        await clock.advance(0.01)
+        was_done = call.done()
+        released.set()
+        await call
+        return was_done
+
+    assert windlass_cluster.run(advance) is returns_by_itself

@@ -21,6 +21,9 @@ from `register_controllers`, or Kubernetes' external-attacher. The attacher watc
 and sets `status.attached`. When one is being deleted, it detaches the volume and then removes its finalizer. A volume
 is not staged until it is attached.
 
+A remote ReadWriteOnce volume is granted to one node at a time, from before it is staged until it is unstaged. In every
+call for a claim, `volume_secrets.class_secret()` returns the credentials of its StorageClass.
+
 A `VolumeBroker` passes volumes on to drivers that run outside the agent and register at run time, as CSI drivers do.
 
 For example, a claim for 1Gi in a class with the provisioner `windlass.dev/loop` causes these calls:
@@ -141,7 +144,11 @@ class NodeVolumeDriver(Protocol):
         ...
 
     async def node_unstage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Reverse `node_stage_volume`, and remove the directory `staging`."""
+        """Reverse `node_stage_volume`, and remove the directory `staging`.
+
+        It is called after the node's last pod, even if `stages` is false. Raise VolumeDriverError while writes wait in
+        a cache: the call is repeated, and no other node gets a ReadWriteOnce volume until it succeeds.
+        """
         ...
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:
@@ -154,6 +161,31 @@ class NodeVolumeDriver(Protocol):
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
         """Return the volume's usage. `path` is `Published.path`."""
+        ...
+
+
+@runtime_checkable
+class VolumeMonitor(Protocol):
+    """Reports the health of the persistent volumes that are in use on a node."""
+
+    async def node_get_volume_condition(self, persistent_volume: Obj, staging: str) -> str:
+        """Return '' if a volume works, or else a sentence that names its server and the fault.
+
+        The agent calls this every 15 seconds, and shows the sentence to the volume's pods. A call that takes over
+        10 seconds is reported as a fault, and is not repeated until it returns.
+        """
+        ...
+
+
+@runtime_checkable
+class VolumeFencer(Protocol):
+    """Stops the delayed writes of a node that has lost a ReadWriteOnce volume. A driver with a write cache needs this."""
+
+    async def node_fence_volume(self, persistent_volume: Obj, staging: str) -> None:
+        """Stop writing to a volume, and never upload what is cached: another node may have newer data.
+
+        The agent calls this before it unpublishes and unstages the volume, which may not be mounted.
+        """
         ...
 
 
@@ -179,6 +211,7 @@ class CreatedVolume:
     """A new volume. `source` is copied into the PersistentVolume's spec: `{"local": {...}}` or `{"csi": {...}}`.
 
     If `node_local` is true, only this node can access the volume, and the PersistentVolume gets a node affinity.
+    Otherwise any node with the driver may be called to expand, copy or delete it, or to repeat an unfinished call.
     """
 
     capacity_bytes: int
@@ -222,7 +255,7 @@ class VolumeExpander(Protocol):
     """Expands volumes, whether or not they are in use. It never shrinks them."""
 
     async def expand_volume(self, persistent_volume: Obj, capacity_bytes: int) -> int:
-        """Expand a volume on the node that created it. Return its size in bytes, which may exceed the request."""
+        """Expand a volume. Return its size in bytes, which may exceed the request."""
         ...
 
 
@@ -245,7 +278,7 @@ class CreatedSnapshot:
 
 @runtime_checkable
 class VolumeSnapshotter(Protocol):
-    """Takes snapshots of volumes, whether or not they are in use, on the node that created them.
+    """Takes snapshots of volumes, whether or not they are in use.
 
     A snapshot is immutable. It is not affected by the deletion of its volume, or by writes to a volume restored from it
     (`CreateVolumeRequest.snapshot`). It is reported as ready when `create_snapshot` returns, so it must be on disk by

@@ -44,7 +44,9 @@ from windlass.plugin.interfaces.volume import (
     NodeVolumeDriver,
     NodeVolumeExpander,
     VolumeExpander,
+    VolumeFencer,
     VolumeLimiter,
+    VolumeMonitor,
     VolumeProvisioner,
     VolumeSnapshotter,
 )
@@ -125,7 +127,16 @@ KINDS: Mapping[str, DriverKind] = {
         RuntimeDriverError,
     ),
     "register_volume_drivers": DriverKind(
-        (NodeVolumeDriver, VolumeProvisioner, VolumeLimiter, VolumeExpander, NodeVolumeExpander, VolumeSnapshotter),
+        (
+            NodeVolumeDriver,
+            VolumeProvisioner,
+            VolumeLimiter,
+            VolumeExpander,
+            NodeVolumeExpander,
+            VolumeSnapshotter,
+            VolumeMonitor,
+            VolumeFencer,
+        ),
         VolumeDriverError,
     ),
 }

@@ -7,11 +7,15 @@ its own watch while a pod uses it. An immutable object needs none.
 import asyncio
 from collections import defaultdict
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
-from windlass import Clock, Obj
+from windlass import ApiError, Clock, Obj
 from windlass.client import Informer
-from windlass_hostagent.fetch import RESOURCES, Key, ObjectFetcher
+from windlass_hostagent.fetch import RESOURCES, REUSED_KINDS, Key, ObjectFetcher, reads_since
+
+ROOT_CA = "kube-root-ca.crt"
+"""Nearly every pod mounts it, and no deployment changes it, so its watch is recent enough for a new pod."""
 
 
 class WatchedObjects:
@@ -19,27 +23,40 @@ class WatchedObjects:
 
     def __init__(self, client: Any, clock: Clock, on_change: Callable[[Key], None]) -> None:
         self._client = client
-        self._fetch = ObjectFetcher(client)
+        self._fetch = ObjectFetcher(client, clock)
         self._clock = clock
         self._on_change = on_change
         self._holders: defaultdict[Key, set[str]] = defaultdict(set)
         self._informers: dict[Key, Informer] = {}
         self._tasks: dict[Key, asyncio.Task[None]] = {}
-        self._read: dict[Key, str] = {}
+        self._read: dict[Key, set[str]] = {}
+        """The versions that the holders may have."""
         self._group: asyncio.TaskGroup | None = None
 
     async def fetch(self, holder: str, kind: str, namespace: str, name: str) -> Obj | None:
         """Return the object, None when there is none, and keep watching it for the holder. Raises ApiError."""
         key = (kind, namespace, name)
         informer = self._informers.get(key)
-        if informer is not None and informer.has_synced:
-            obj = informer.get(namespace, name)
+        if informer is None or not informer.has_synced:
+            obj = await self._request(key)
         else:
-            obj = await self._fetch(kind, namespace, name)
-        self._read[key] = _version(obj)
+            obj = informer.get(namespace, name)
+            if holder not in self._holders[key] and kind in REUSED_KINDS and name != ROOT_CA:
+                with suppress(ApiError):  # the watch may lag behind a change that was made for this pod
+                    obj = await self._request(key)
         if obj is None or not obj.get("immutable"):
+            self._read.setdefault(key, set()).add(_version(obj))
             self._hold(holder, key)
         return obj
+
+    async def _request(self, key: Key) -> Obj | None:
+        """Read an object. A shared response must not be older than the watch, because no event would correct it."""
+        obj = await self._fetch(*key)
+        informer = self._informers.get(key)
+        if informer is None or not informer.has_synced or _version(informer.get(key[1], key[2])) == _version(obj):
+            return obj
+        with reads_since(None):
+            return await self._fetch(*key)
 
     def drop(self, holder: str) -> None:
         """Stop watching the objects that no other holder uses."""
@@ -88,7 +105,8 @@ class WatchedObjects:
             self._compare(key, informer.get(key[1], key[2]))
 
     def _compare(self, key: Key, obj: Obj | None) -> None:
-        if self._read.get(key) != _version(obj):
+        if self._read.get(key) != {_version(obj)}:
+            self._read[key] = {_version(obj)}
             self._on_change(key)
 
     def _end(self, key: Key) -> None:

@@ -169,7 +169,7 @@ class HostAgent:
             capacity=capacity,
             images=ImagePuller(runtime, clock),
             image_providers=ImageProviders(settings.image_providers),
-            fetch=ObjectFetcher(client),
+            fetch=ObjectFetcher(client, clock),
             allocatable=allocatable(capacity, settings.maintenance.reserved, settings.maintenance.eviction.hard),
             data_dir=settings.data_dir,
             options=settings.pod_options,
@@ -202,6 +202,8 @@ class HostAgent:
         self._registry.register(KubeletMetrics(settings.node_name, self.pods.pods, self.maintenance.stats.volume_usage))
         workers = Gauge("windlass_hostagent_pods", "Pods with a worker on this node", registry=self._registry)
         workers.set_function(lambda: len(self.pods.pods()))
+        queued = Gauge("windlass_hostagent_queued_pods", "Pods that wait for a start slot", registry=self._registry)
+        queued.set_function(lambda: self.context.starts.waiting)
         probed = Gauge("windlass_hostagent_probed_containers", "Containers with probes", registry=self._registry)
         probed.set_function(lambda: self.pods.probes.statistics()["containers"])
 

@@ -205,6 +205,12 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
     help="On cgroup v2, kill one process instead of the whole container when it runs out of memory.",
 )
 @click.option("--max-pods", default=110, show_default=True, help="Maximum number of pods on this node.")
+@click.option(
+    "--max-parallel-starts",
+    type=click.IntRange(0),
+    show_default="4 per CPU, from 8 to 32",
+    help="Maximum number of pods that start at a time. 0 means no limit.",
+)
 def hostagent(**options: Any) -> None:
     """Run the host agent, which runs the pods assigned to this node."""
     with importing_for_life():

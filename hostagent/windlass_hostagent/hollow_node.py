@@ -78,7 +78,7 @@ def build_hollow_node(  # noqa: PLR0913 - the node's settings, by keyword
         workers=workers,
         volumes=_volume_drivers(plugins, name, directory, report_unused) if plugins else {},
         maintenance=MaintenanceSettings(eviction=EvictionPolicy(())),
-        pod_options=PodOptions(complete_jobs=complete_jobs),
+        pod_options=PodOptions(complete_jobs=complete_jobs, max_parallel_starts=0),
         capacity=_capacity(resources),
     )
     return HollowAgent(settings, client=client, runtime=runtime, clock=clock)

@@ -50,7 +50,7 @@ from windlass_hostagent.node.reserved import parse_reserved
 from windlass_hostagent.pods.config.dns import ClusterDns
 from windlass_hostagent.pods.config.host_dns import RESOLV_CONF
 from windlass_hostagent.pods.config.security import RUNTIME_DEFAULT, UNCONFINED, SecurityDefaults
-from windlass_hostagent.pods.options import PodOptions
+from windlass_hostagent.pods.options import PodOptions, default_parallel_starts
 from windlass_hostagent.services.choice import choose_policies, choose_proxy, fallbacks
 from windlass_hostagent.shutdown.plan import ShutdownPolicy
 
@@ -110,6 +110,7 @@ class AgentConfig:
     rotation_helper: str = ""
     daemon_logs: Path | None = None
     single_process_oom_kill: bool = False
+    max_parallel_starts: int | None = None
 
 
 def choose_runtime(name: str) -> str:
@@ -287,6 +288,7 @@ def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
     """Return the node's defaults for its pods. `logs` is the result of `log_root`."""
     seccomp = RUNTIME_DEFAULT if config.seccomp_default else UNCONFINED
     has_memory_v2 = "memory" in read_or_empty(CGROUPS / "cgroup.controllers").split()
+    starts = config.max_parallel_starts
     return PodOptions(
         dns=ClusterDns(tuple(config.cluster_dns), config.cluster_domain),
         resolv_conf=config.resolv_conf or RESOLV_CONF,
@@ -299,6 +301,7 @@ def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
         selinux=Path("/sys/fs/selinux/enforce").exists(),
         log_root=Path(logs).absolute() if logs else None,
         oom_group=has_memory_v2 and not config.single_process_oom_kill,
+        max_parallel_starts=default_parallel_starts() if starts is None else starts,
     )
 
 

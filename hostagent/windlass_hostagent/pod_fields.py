@@ -71,3 +71,8 @@ def log_name(pod: ObjView) -> str:
     """Return how the kubelet names a pod in messages: NAME_NAMESPACE(UID)."""
     meta = pod["metadata"]
     return f"{meta['name']}_{meta['namespace']}({meta['uid']})"
+
+
+def priority_of(pod: Obj) -> int:
+    """Return a pod's priority. A higher one is more important."""
+    return int(pod["spec"].get("priority") or 0)

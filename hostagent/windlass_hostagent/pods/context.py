@@ -20,6 +20,7 @@ from windlass_hostagent.pods.observation import NodeFacts
 from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.providers import ImageProviders
 from windlass_hostagent.pods.resize_queue import ResizeQueue
+from windlass_hostagent.pods.slots import Slots
 from windlass_hostagent.pods.watching.watchers import ContainerWatchers
 
 if TYPE_CHECKING:
@@ -156,6 +157,15 @@ class AgentContext:
     pauses: Pauses = field(default_factory=Pauses)
     start_checks: list[Callable[[Obj, Obj], Awaitable[str]]] = field(default_factory=list)
     on_node: list[Callable[[Obj], None]] = field(default_factory=list)
+    starts: Slots = field(init=False)
+    removals: Slots = field(init=False)
+    status_writes: Slots = field(init=False)
+
+    def __post_init__(self) -> None:
+        limit = self.options.max_parallel_starts
+        self.starts = Slots(limit, self.clock)
+        self.removals = Slots(limit, self.clock)
+        self.status_writes = Slots(limit, self.clock)
 
     @property
     def facts(self) -> NodeFacts:

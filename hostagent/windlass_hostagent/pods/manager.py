@@ -15,6 +15,7 @@ from windlass.clock import housekeeping, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass.plugin.node_workers import is_holder_pod
+from windlass_hostagent.pod_fields import priority_of
 from windlass_hostagent.pods.admission import DEPENDS_ON_NODE, rejection_of, unsupported
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
@@ -51,6 +52,7 @@ class PodManager:
         self._finished: set[str] = set()
         self._trials: set[str] = set()
         self._by_sandbox: dict[str, str] = {}
+        self._sandbox_ids: dict[str, set[str]] = defaultdict(set)
         self._sandboxes: dict[str, list[SandboxStatus]] = defaultdict(list)
         self.probes = ProbeTable(context, self._poke)
         self.held = context.held
@@ -71,6 +73,7 @@ class PodManager:
 
     def _note_sandbox(self, sandbox_id: str, uid: str) -> None:
         self._by_sandbox[sandbox_id] = uid
+        self._sandbox_ids[uid].add(sandbox_id)
 
     def pods(self) -> list[Obj]:
         """Return the pods of this node as the workers know them, with their allocated resources."""
@@ -163,7 +166,7 @@ class PodManager:
             return
         self._awaiting_node.pop(uid, None)
         for sandbox in sandboxes:
-            self._by_sandbox[sandbox.id] = uid
+            self._note_sandbox(sandbox.id, uid)
         worker_class = HolderWorker if is_holder_pod(pod) else Inspector if is_inspection(pod) else PodWorker
         worker = worker_class(self._context, pod, self.probes, self._announcer, sandboxes)
         if rejection is not None:
@@ -214,7 +217,8 @@ class PodManager:
                 del self._static[name]
         elif not worker.is_gone:  # else its last event has come already
             self._finished.add(uid)
-        self._by_sandbox = {s: u for s, u in self._by_sandbox.items() if u != uid}
+        for sandbox_id in self._sandbox_ids.pop(uid, ()):
+            self._by_sandbox.pop(sandbox_id, None)
 
     async def try_pod(self) -> str:
         """Sync and remove a trial pod. Return what did not work, or ''."""
@@ -244,6 +248,10 @@ class PodManager:
 
     async def run(self, wait_synced: Callable[[], Any]) -> None:
         """Adopt, clean up orphans, then serve until cancelled. `wait_synced` returns when all pods are known."""
+        context = self._context
+        await first(self._serve(wait_synced), context.starts.run(), context.removals.run(), context.status_writes.run())
+
+    async def _serve(self, wait_synced: Callable[[], Any]) -> None:
         await self._list_sandboxes()
         await first(self._find_strays(), self._context.clock.sleep(COLLECT_SECONDS))
         await wait_synced()
@@ -258,14 +266,21 @@ class PodManager:
                 if uid not in early and not is_static(pod):  # deleted meanwhile; the relist removes a static one
                     self._adopt(pod)
                     self._forget(uid)
-            for pod in early.values():
+            for pod in sorted(early.values(), key=self._adoption_order):
                 self._adopt(pod)
             self.adopted.set()
             group.create_task(self.probes.run())
             group.create_task(self._follow_events())
             group.create_task(self._announcer.run())
+            group.create_task(self._announcer.run_queued())
             group.create_task(self._relist())
             group.create_task(self._collect())
+
+    def _adoption_order(self, pod: Obj) -> tuple[bool, int]:
+        """Put the pods that were admitted before first, so that a new pod cannot take their resources."""
+        is_pending = (pod.get("status") or {}).get("phase", "Pending") == "Pending"
+        is_new = is_pending and not is_static(pod) and pod["metadata"]["uid"] not in self._sandboxes
+        return is_new, -priority_of(pod)
 
     async def _list_sandboxes(self) -> None:
         """Find the runtime's features and the sandboxes that an earlier agent left, and retry until the runtime responds.
@@ -315,7 +330,8 @@ class PodManager:
         # The running one is first, because the removal of any of them removes the pod's cgroup.
         for sandbox in sorted(self._sandboxes.get(uid, ()), key=lambda sandbox: not sandbox.ready):
             try:
-                await self._remove_orphan(uid, sandbox)
+                async with self._context.removals.holding({"metadata": {"uid": uid}, "spec": {}}):
+                    await self._remove_orphan(uid, sandbox)
             except (RuntimeDriverError, NetworkDriverError) as error:
                 log.warning("orphan_sandbox_kept", sandbox=sandbox.id, pod_uid=uid, error=str(error))
                 return

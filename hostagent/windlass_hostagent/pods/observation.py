@@ -86,7 +86,7 @@ class PodObservation(NamedTuple):
 
     `actual_resources` has those of the running containers that differ from the allocated ones, by container id. `resized`
     has the ids of those that must restart to get the allocated ones. `generation` is that of the newest spec that the
-    worker has acted on.
+    worker has acted on. `is_queued` is whether the pod waits for a start slot.
     """
 
     sandboxes: Sequence[SandboxStatus] = ()
@@ -103,6 +103,7 @@ class PodObservation(NamedTuple):
     resized: frozenset[str] = frozenset()
     resize_conditions: Sequence[Any] = ()
     generation: int = 0
+    is_queued: bool = False
 
     @property
     def sandbox(self) -> SandboxStatus | None:

@@ -1,5 +1,6 @@
 """The node's defaults and limits for its pods, from the agent's options."""
 
+import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -7,6 +8,15 @@ from pathlib import Path
 from windlass_hostagent.pods.config.dns import ClusterDns
 from windlass_hostagent.pods.config.host_dns import RESOLV_CONF
 from windlass_hostagent.pods.config.security import SecurityDefaults
+
+MIN_PARALLEL_STARTS = 8
+MAX_PARALLEL_STARTS = 32
+"""More do not help, because the agent has one event loop and the kernel serializes changes to the network."""
+
+
+def default_parallel_starts() -> int:
+    """Return how many starts keep this machine's CPUs busy. A start mostly waits for other processes."""
+    return min(max(4 * len(os.sched_getaffinity(0)), MIN_PARALLEL_STARTS), MAX_PARALLEL_STARTS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -16,6 +26,7 @@ class PodOptions:
     `log_root` holds `pods` and `containers` for log collectors; None disables them.
     `complete_jobs` tells a simulating runtime that the containers of Jobs and of Helm's hook pods exit by themselves.
     With `oom_group`, an OOM kill stops all processes of a container.
+    `max_parallel_starts` limits the pods that start at a time, and also removals and status updates; 0 means no limit.
     """
 
     dns: ClusterDns = field(default_factory=ClusterDns)
@@ -31,3 +42,4 @@ class PodOptions:
     complete_jobs: bool = False
     oom_group: bool = False
     selinux: bool = False
+    max_parallel_starts: int = MIN_PARALLEL_STARTS

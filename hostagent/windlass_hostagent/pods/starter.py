@@ -88,7 +88,12 @@ class Starter:
         """Start containers, concurrently as far as their hooks allow."""
         for batch in start_batches(starts):
             await yield_to_loop()
-            await every(*(self._start_one(pod, start, sandbox_id, ips) for start in batch))
+            await every(*(self._start_in_turn(pod, start, sandbox_id, ips) for start in batch))
+
+    async def _start_in_turn(self, pod: Obj, start: ContainerStart, sandbox_id: str, ips: Sequence[str]) -> None:
+        await self._context.starts.acquire(pod)
+        await self._start_one(pod, start, sandbox_id, ips)
+        self._context.starts.finish_container(pod)
 
     async def _start_one(self, pod: Obj, start: ContainerStart, sandbox_id: str, ips: Sequence[str]) -> None:
         context, name, ip = self._context, start.spec["name"], str(ips[0]) if ips else ""
@@ -96,6 +101,7 @@ class Starter:
             if start.existing_id:
                 await check_start(context, pod, start.spec)
             container_id = start.existing_id or await create_container(context, pod, start, sandbox_id, ips)
+            context.starts.note_progress(pod)
             if context.presence is not None:
                 await context.presence.before_start(pod)
             async with context.held.until_attached(pod, name, container_id, context.clock):

@@ -13,6 +13,7 @@ from uuid import uuid4
 
 from windlass import Obj
 from windlass.client import EventRecorder
+from windlass_hostagent.eviction.ranking import SYSTEM_CRITICAL_PRIORITY
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.probes.table import ProbeTable
 from windlass_hostagent.pods.status.announcer import Announcer
@@ -39,6 +40,7 @@ def trial_pod(node_name: str) -> Obj:
             "nodeName": node_name,
             "containers": [container],
             "volumes": [{"name": "scratch", "emptyDir": {}}],
+            "priority": SYSTEM_CRITICAL_PRIORITY,  # it would time out behind a burst of other pods
             "restartPolicy": "Never",
             "terminationGracePeriodSeconds": 0,
         },

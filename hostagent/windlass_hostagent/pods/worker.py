@@ -6,7 +6,8 @@ killed one stopped. Times are from the monotonic clock.
 """
 
 import asyncio
-from collections.abc import Coroutine, Mapping, Sequence
+import random
+from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from typing import Any
 
 from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError, VolumeDriverError
@@ -15,6 +16,7 @@ from windlass.clock import Ages, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass_hostagent.failpoints import fail_point
+from windlass_hostagent.fetch import next_moment, reads_since
 from windlass_hostagent.pod_fields import declared_containers, is_terminal, restart_policy
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.history import PodHistory, history_path
@@ -84,6 +86,8 @@ class PodWorker:
         self._must_terminate = asyncio.Event()
         self._began, self._ages = rfc3339(context.clock.now()), Ages(context.clock)
         self._retry = RETRY_SECONDS
+        self._is_queued = False
+        """Whether the last sync ended with a wait for a start slot. The next one keeps the pod's place, or uses its slot."""
 
     @property
     def pod(self) -> Obj:
@@ -158,19 +162,28 @@ class PodWorker:
 
     async def run(self) -> None:
         """Sync until the pod has been removed."""
+        due_since = next_moment()
         while not self.done:
+            if not self._is_queued or self._observed.running():
+                due_since = next_moment()  # a container may have written what the next one reads
+            self._is_queued = False
             self._wake.clear()
             self._needs_sync = False
             wait: float | None
             try:
-                wait = await self._sync()
+                with reads_since(due_since):
+                    wait = await self._sync()
                 self._retry = RETRY_SECONDS
             except Exception as error:  # noqa: BLE001 - one pod's failure must not stop the agent
                 wait = self._back_off(error)
+            if not self._is_queued:
+                self._context.starts.leave(self.pod)
             if self.done or not self.is_active:
                 self._context.resizes.leave(self._uid)
             if not (self.done or self._needs_sync or self._wake.is_set()):
                 await wait_event(self._wake, self._context.clock, wait)
+        self._context.starts.forget(self.pod)
+        self._context.status_writes.forget(self.pod)
 
     def _back_off(self, error: Exception) -> float:
         meta = self.pod["metadata"]
@@ -183,6 +196,8 @@ class PodWorker:
             exc_info=None if expected else error,
         )
         wait, self._retry = self._retry, min(self._retry * 2, MAX_RETRY_SECONDS)
+        if isinstance(error, ApiError):  # all pods fail together while the API server is down
+            wait *= random.uniform(0.5, 1.0)  # noqa: S311 - not a secret
         return min(wait, self._active_seconds_left() or wait)
 
     async def _unless_interrupted(self, work: Coroutine[Any, Any, Any]) -> bool:
@@ -216,6 +231,8 @@ class PodWorker:
         if self._deleted():
             await self._delete()
             return None
+        if self._must_adopt() and not self._context.starts.request(self.pod):
+            return await self._wait_for_start_slot()
         await self._observe()
         await self._resize()
         plan = self._plan()
@@ -223,9 +240,33 @@ class PodWorker:
             await self._finish(plan)
             return None
         if plan.needs_sandbox and network.must_wait(self._context, self.pod):
+            self._context.starts.leave(self.pod)
             self._reporter.announce()
             await self._unless_interrupted(network.wait_until_ready(self._context, self.pod))
             return 0.0
+        if self._needs_start_slot(plan) and not self._context.starts.request(self.pod):
+            with self._reporter.queued():
+                return await self._wait_for_start_slot()
+        return await self._follow(plan)
+
+    def _must_adopt(self) -> bool:
+        """Return whether the pod runs since before this agent. Its network and volumes are set up again, as in a start."""
+        return not self._is_recovered and self._observed.sandbox is not None and self._cause is None
+
+    def _needs_start_slot(self, plan: PodPlan) -> bool:
+        """Return whether the plan begins with a start. Stopping a container never waits for a slot."""
+        return plan.needs_sandbox or bool(self._mounted.ready and not plan.kill and self._starter.due(plan.start))
+
+    async def _wait_for_start_slot(self) -> float:
+        """Wait for the slot or for a change. Either way the plan may be outdated, so the next sync follows at once."""
+        self._is_queued = True
+        changed = wait_event(self._wake, self._context.clock, self._active_seconds_left() or None)
+        await first(self._context.starts.acquire(self.pod), changed)
+        self._needs_sync = True
+        return 0.0
+
+    async def _follow(self, plan: PodPlan) -> float | None:
+        """Carry out the plan of a pod that keeps running, and report the result."""
         if plan.needs_sandbox:
             if not await self._ensure_claims():
                 return 0.0
@@ -243,8 +284,31 @@ class PodWorker:
         if self._has_due_steps(plan):
             self._reporter.announce()  # the next sync is about to change the status
             return 0.0
-        await self._interrupt.run(self._reporter.report())
+        self._context.starts.leave(self.pod)
+        if has_started and self._may_be_ready_soon():
+            self._reporter.announce()
+        elif not await self._report_in_turn(self._next_sync_seconds(plan)):
+            return 0.0
         return self._next_sync_seconds(plan)
+
+    def _may_be_ready_soon(self) -> bool:
+        """Return whether a pod of a burst awaits its first probe, so that one update can report both results."""
+        is_probing = any(not health.ready for health in self._observed.health.values())
+        return is_probing and self._context.starts.waiting > 0 and not self._reporter.shows_ready
+
+    async def _report_in_turn(self, seconds: float | None) -> bool:
+        """Report the status. Return False if the next sync is due first, whose status then replaces this one."""
+        writes = self._context.status_writes
+        try:
+            if not is_static(self.pod) and not writes.request(self.pod):
+                self._reporter.cancel_announcement()
+                if 0 not in await first(writes.acquire(self.pod), wait_event(self._wake, self._context.clock, seconds)):
+                    self._reporter.announce()  # the next sync may take long
+                    return False
+            await self._interrupt.run(self._reporter.report())
+        finally:
+            writes.leave(self.pod)
+        return True
 
     async def _resize(self) -> None:
         """Accept the newest spec, and apply new resources as far as that takes no restart."""
@@ -301,7 +365,10 @@ class PodWorker:
         if not self.pod["spec"].get("resourceClaims"):
             return True
         self._reporter.announce()
-        return await self._unless_hung(claims.prepare(self._context, self.pod))
+        self._context.starts.leave(self.pod)
+        if not await self._unless_hung(claims.prepare(self._context, self.pod)):
+            return False
+        return await self._unless_interrupted(self._context.starts.acquire(self.pod))
 
     async def _replace_sandbox(self, plan: PodPlan) -> PodPlan:
         """Release the stopped sandboxes, and run a new one."""
@@ -323,6 +390,7 @@ class PodWorker:
             raise
         self._observer.track(sandbox_id, plan.sandbox_attempt)
         fail_point("agent.after_run_sandbox")
+        self._context.starts.note_progress(self.pod)
         await self._observe()
         return self._plan()
 
@@ -335,6 +403,7 @@ class PodWorker:
         self._context.on_sandbox(current.id, self._uid)
         ips = self._observer.ips[current.id] = await network.attach(self._context, self.pod, current)
         fail_point("agent.after_attach_network")
+        self._context.starts.note_progress(self.pod)
         self._observed = self._observed._replace(ips=ips)
         if self._observed.running():
             await self._observe()  # an earlier agent started them, and their probes need the address
@@ -347,6 +416,8 @@ class PodWorker:
         return True
 
     async def _mount(self) -> None:
+        if volumes.may_wait(self.pod):
+            self._context.starts.leave(self.pod)
         self._mounted = volumes.NOT_READY
         self._mounted = await volumes.mount(self._context, self.pod, self._observed.ips, self._request_sync)
 
@@ -358,6 +429,7 @@ class PodWorker:
         """Stop the containers that the plan replaces. Return False if the pod must terminate instead."""
         if not kills:
             return True
+        self._context.starts.leave(self.pod)
         for kill in kills:
             if kill.forced:
                 self._history.forced.add(kill.container.id)
@@ -393,6 +465,7 @@ class PodWorker:
             names = [container["name"] for container in declared_containers(pod["spec"])] if self._config_error else ()
             rejected = dict.fromkeys(names, Waiting(CONFIG_ERROR, self._config_error))
             observed = observed._replace(waiting=rejected or self._starter.waiting)
+            observed = observed._replace(is_queued=self._context.starts.is_waiting(pod))
         if not (observed.containers or self._starter.waiting):
             observed = observed._replace(ips=())  # the kubelet reports them after it has tried to start a container
         now = rfc3339(self._context.clock.now())
@@ -441,12 +514,21 @@ class PodWorker:
         """Report the terminal phase, unless the API has a final status already."""
         try:
             if not is_terminal(self.pod) or any("running" in entry["state"] for entry in status_entries(self.pod)):
-                await self._reporter.report()
+                await self._write_in_turn(self._reporter.report)
         finally:
             self.ended.set()
 
+    async def _write_in_turn(self, write: Callable[[], Awaitable[None]]) -> None:
+        self._reporter.cancel_announcement()
+        if self.is_gone or is_static(self.pod):  # these send no request, and must not wait for the API server
+            await write()
+            return
+        async with self._context.status_writes.holding(self.pod):
+            await write()
+
     async def _finish(self, plan: PodPlan) -> None:
         """Stop a pod that has completed or must fail, report its final status, and release its resources."""
+        self._context.starts.leave(self.pod)
         if self._is_complete and self._observed.running():
             self._reporter.announce()  # the result is known, but sidecars may be slow to stop
         await self._stop_all(pod_grace(self.pod))
@@ -456,16 +538,23 @@ class PodWorker:
         """Release a finished pod's resources once. Its containers are kept for their logs."""
         if self._is_retired:
             return
-        for old in self._observed.sandboxes:
-            if old.ready or not is_adopted:  # a sandbox that died still has its addresses
-                await teardown.stop_sandbox(self._context, old)
-        await volumes.unmount(self._context, self.pod)
+        async with self._context.removals.holding(self.pod):
+            for old in self._observed.sandboxes:
+                if old.ready or not is_adopted:  # a sandbox that died still has its addresses
+                    await teardown.stop_sandbox(self._context, old)
+            await self._unmount()
         if not is_adopted:
             await self._remove(plan.remove)
         self._is_retired = True
 
+    async def _unmount(self) -> None:
+        if volumes.may_wait(self.pod):
+            self._context.removals.leave(self.pod)
+        await volumes.unmount(self._context, self.pod)
+
     async def _delete(self) -> None:
         """Stop the containers within the grace period, report the status, remove everything, and delete the Pod."""
+        self._context.starts.leave(self.pod)
         self._reporter.cancel_announcement()
         self._generation = self.pod["metadata"].get("generation", 0)
         await self._observe()
@@ -474,13 +563,14 @@ class PodWorker:
         await self._stop_all(MIN_GRACE_SECONDS if self.is_gone else deletion_grace(self.pod))
         await self._report_final_status()
         fail_point("agent.after_final_status")
-        await teardown.remove_sandboxes(self._context, self._observed.sandboxes, self.pod)
-        self._context.listeners.observe(self.pod, ())
-        await volumes.unmount(self._context, self.pod)
+        async with self._context.removals.holding(self.pod):
+            await teardown.remove_sandboxes(self._context, self._observed.sandboxes, self.pod)
+            self._context.listeners.observe(self.pod, ())
+            await self._unmount()
         fail_point("agent.after_unmount_volumes")
         self._history.remove()
         self._resizer.remove()
         remove_pod_files(self._context, self._uid)
-        await self._reporter.delete_pod()
+        await self._write_in_turn(self._reporter.delete_pod)
         self._reporter.detach()
         self.done = True

@@ -16,6 +16,8 @@ from windlass_kinds.core.v1.pods.qos import pod_qos_class
 from windlass_kinds.objects.pods import COMPLETED, has_completed, restart_limits
 from windlass_kinds.rules.restart_limits import runs_once
 
+QUEUED = "waiting for its turn to start: the node is starting other pods"
+"""Only a message, because clients take an unknown reason for an error."""
 READINESS_GATE = "windlass.dev/readiness-gate"
 """One more readiness gate. Unlike the field, it does not block the pod on a cluster that lacks its controller."""
 
@@ -100,7 +102,8 @@ def _merge_conditions(built: Sequence[Obj], existing: Sequence[Obj], now: str) -
 def _container_statuses(pod: Obj, observed: PodObservation, node: NodeFacts) -> tuple[list[Obj], list[Obj], list[Obj]]:
     """Build the entries of the init, regular and ephemeral containers, in the order of the spec."""
     spec = pod["spec"]
-    default = Waiting("PodInitializing" if spec.get("initContainers") else "ContainerCreating")
+    reason = "PodInitializing" if spec.get("initContainers") else "ContainerCreating"
+    default = Waiting(reason, QUEUED if observed.is_queued else "")
     policy = restart_policy(pod)
     init_policy = "OnFailure" if policy == "Always" else policy
     build = partial(build_container_status, observed=observed, default=default, node=node)

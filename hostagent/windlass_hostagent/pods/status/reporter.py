@@ -5,9 +5,11 @@ client wrote may trigger a sync, or every report would cause one more.
 """
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 from windlass import Obj
+from windlass.objects import is_condition_true
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pods.context import AgentContext, is_newer
 from windlass_hostagent.pods.status.announcer import Announcer
@@ -41,6 +43,7 @@ class StatusReporter:
         """Whether the pod is no longer in the API, so that there is nothing to report to."""
         self._uid: str = pod["metadata"]["uid"]
         self._announcer = announcer
+        self._starts = context.starts
         self._build = build
         self._on_change = on_change
         self._writer = StatusWriter(context)
@@ -61,7 +64,32 @@ class StatusReporter:
 
     def announce(self) -> None:
         """Report soon, unless `report` or `cancel_announcement` is called first."""
-        self._announcer.schedule(self._uid, self.report)
+        self._announcer.schedule(self._uid, self._report_unless_in_burst)
+
+    async def _report_unless_in_burst(self) -> None:
+        """Postpone the report while only other pods slow this one down, unless it may have to stop getting traffic."""
+        is_starting = self._starts.is_holding(self.pod) or self._starts.is_waiting(self.pod)
+        if is_starting and self._starts.waiting and not self.shows_ready:
+            self.announce()
+        else:
+            await self.report()
+
+    @property
+    def shows_ready(self) -> bool:
+        """Whether the API has the pod as ready."""
+        return is_condition_true((self.pod.get("status") or {}).get("conditions"), "Ready")
+
+    @contextmanager
+    def queued(self) -> Iterator[None]:
+        """Announce that the pod waits for a start slot during the block."""
+        if self.shows_ready:
+            self.announce()
+        else:
+            self._announcer.schedule_queued(self._uid, self.report)
+        try:
+            yield
+        finally:
+            self._announcer.cancel_queued(self._uid)
 
     def cancel_announcement(self) -> None:
         """Drop the report that `announce` has scheduled."""

@@ -149,6 +149,7 @@ async def create_container(
     fail_point("agent.after_pull_image")
     if image and image.warning:
         context.event(pod, "Warning", "ImageWarning", f'Image "{start.spec["image"]}": {image.warning}', name)
+    await context.starts.acquire(pod)
     await check_start(context, pod, start.spec)  # after the pull, which can take minutes
     try:
         env = await resolve_env(context, pod, start.spec, ips)

@@ -56,7 +56,8 @@ async def post_start(context: AgentContext, pod: Obj, container: Obj, container_
     if hook is None:
         return True
     try:
-        await run_hook(context, hook, container, container_id, ip)
+        with context.starts.aside(pod):
+            await run_hook(context, hook, container, container_id, ip)
     except HookError as error:
         log.info("post_start_hook_failed", container=container_id, error=str(error))
         context.event(pod, "Warning", "FailedPostStartHook", "PostStartHook failed", container["name"])

@@ -170,7 +170,8 @@ async def _ensure_provided(context: AgentContext, pod: Obj, container: Obj) -> t
     started = context.clock.monotonic()
     request = ImageRequest(image, pod["metadata"]["namespace"], context.client, context.runtime)
     try:
-        local_name = await context.image_providers.provide(uid, request)
+        with context.starts.aside(pod):
+            local_name = await context.image_providers.provide(uid, request)
     except RuntimeDriverError as error:
         context.event(pod, "Warning", "Failed", f'Failed to pull image "{image}": {error}', name)
         raise
@@ -191,7 +192,8 @@ async def _ensure_other_form(context: AgentContext, pod: Obj, container: Obj) ->
         if policy != "Always" and (found := await context.images.status(image)) is not None:
             return found
         if policy != "Never":
-            await context.images.pull(image, await pull_credentials(context, pod, image))
+            with context.starts.aside(pod):
+                await context.images.pull(image, await pull_credentials(context, pod, image))
             return await context.images.status(image)
     message = f'Failed to parse image name "{image}": invalid reference format'
     context.event(pod, "Warning", "InspectFailed", message, container["name"])
@@ -233,7 +235,8 @@ async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_r
     context.event(pod, "Normal", "Pulling", f'Pulling image "{image}"', name)
     try:
         pull = asyncio.ensure_future(context.images.pull(image, await pull_credentials(context, pod, image)))
-        await first(pull, _report_progress(context, pod, container))
+        with context.starts.aside(pod):
+            await first(pull, _report_progress(context, pod, container))
     except RuntimeDriverError as error:
         context.event(pod, "Warning", "Failed", f'Failed to pull image "{image}": {error}', name)
         raise

@@ -8,6 +8,13 @@ from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.volumes.manager import Mounted
 
 READY, NOT_READY = Mounted(ready=True), Mounted(ready=False)
+LOCAL_SOURCES = ("configMap", "downwardAPI", "emptyDir", "hostPath", "projected", "secret")
+
+
+def may_wait(pod: Obj) -> bool:
+    """Return whether mounting a pod's volumes may wait for a storage system or for another pod."""
+    volumes = pod["spec"].get("volumes") or ()
+    return any(all(volume.get(source) is None for source in LOCAL_SOURCES) for volume in volumes)
 
 
 async def mount(context: AgentContext, pod: Obj, ips: Sequence[str], wake: Callable[[], None]) -> Mounted:

@@ -99,7 +99,15 @@ async def _problems(
 
 async def _pending(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> Pending:
     last_warning = _event_lines((await cluster.warnings(pod))[:1])
-    return Pending("; ".join([f"pod {pod['metadata']['name']}: {_stage(pod, containers)}", *last_warning]))
+    stage = _stage(pod, containers)
+    if not last_warning and _is_queued(pod):
+        stage = f"waiting for its turn to start on node {pod['spec']['nodeName']}"
+    return Pending("; ".join([f"pod {pod['metadata']['name']}: {stage}", *last_warning]))
+
+
+def _is_queued(pod: Obj) -> bool:
+    """Return whether its node has yet to report on a pod. In a burst, it reports only some of those that wait."""
+    return bool(pod["spec"].get("nodeName")) and not pod["status"].get("containerStatuses")
 
 
 def _event_lines(events: Sequence[Obj]) -> list[str]:
@@ -119,6 +127,8 @@ def _stage(pod: Obj, containers: Sequence[Container]) -> str:
     for container in containers:
         if container.is_init and container.state("running") and not is_sidecar(container.spec):
             return f"init container {container.name} has not finished"
+        if container.waiting_message and container.waiting_reason in setup.STARTING:
+            return f"{container.waiting_reason}: {container.waiting_message}"
         if container.waiting_reason:
             return container.waiting_reason
     gate = find_condition(pod["status"].get("conditions"), annotations_of(pod).get(READINESS_GATE, "")) or {}

@@ -59,6 +59,8 @@ PROCESS = "hostagent"
 PLUGIN = "windlass-hostagent"
 VOLUMES = hookspecs.register_volume_drivers
 DOCKER_SOCKETS = ("/var/run/docker.sock", "/run/docker.sock")
+MAX_API_REQUESTS = 12
+"""Low, because all nodes may be busy at once, and each request in flight costs the API server a connection."""
 log = get_logger(__name__)
 
 
@@ -356,6 +358,7 @@ async def run_until_signal(config: AgentConfig) -> None:
     if config.kubeconfig is None:
         raise ConfigError("--kubeconfig is required to connect to the API server")
     transport = load_kubeconfig(config.kubeconfig)
+    transport.max_requests = MAX_API_REQUESTS
     client = Client(transport, user_agent="windlass-hostagent")
     plugins = load_plugins(config)
     agent = build_agent(config, client, plugins)

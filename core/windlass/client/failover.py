@@ -8,7 +8,6 @@ import asyncio
 import json
 import random
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -107,11 +106,15 @@ class Failover:
             await other.close()
 
     async def _is_ready(self, transport: HttpTransport) -> bool:
-        with suppress(ApiError, TimeoutError):
-            return (
-                await within(self._clock, PROBE_SECONDS, transport.request(HttpRequest("GET", "/readyz")))
-            ).status == 200
-        return False
+        updates = transport.updates
+        try:
+            response = await within(self._clock, PROBE_SECONDS, transport.request(HttpRequest("GET", "/readyz")))
+        except ApiError:
+            return False
+        except TimeoutError:
+            # A server that still writes is only slow. If its clients left together, they would overload the next one.
+            return transport.updates > updates
+        return response.status == 200
 
     async def learn(self, servers: Iterable[str]) -> None:
         """Add servers. One that is down is not forgotten, because it may be the only one left later."""

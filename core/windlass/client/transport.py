@@ -25,6 +25,7 @@ from windlass.client.access.failures import lost, unreachable
 from windlass.client.access.options import AccessOptions, bearer
 from windlass.client.asgi import InProcessTransport as InProcessTransport  # noqa: PLC0414 - imported from here too
 from windlass.client.blocking_connection import keep_alive
+from windlass.client.in_flight import Flow, InFlight, flow_of
 from windlass.client.messages import HttpRequest as HttpRequest  # noqa: PLC0414 - part of the Transport protocol
 from windlass.client.messages import HttpResponse as HttpResponse  # noqa: PLC0414
 from windlass.client.messages import HttpStream as HttpStream  # noqa: PLC0414
@@ -34,20 +35,29 @@ from windlass.errors import ApiError, UnavailableError
 from windlass.tls import client_context
 
 MAX_HANDSHAKES = 4
+MAX_REQUESTS = 64
+IDLE_SECONDS = 15.0
+RESERVED_IDLE_SECONDS = 50.0
+"""Longer than the interval of heartbeats, so that they need no handshake. Load balancers often close after 60 s."""
 REQUESTS_PER_TURN = 16
 """How many requests start in one iteration of the event loop. Each costs about 0.3 ms. Fewer reduce throughput."""
+OVERLOAD_STATUSES = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABLE, HTTPStatus.GATEWAY_TIMEOUT)
 CONNECTION_ERRORS = (aiohttp.ClientError, asyncio.IncompleteReadError, OSError)
 
 
 class _Connector(aiohttp.TCPConnector):
     """Opens a few connections at a time, so that a burst of TLS handshakes cannot make all of them time out.
 
-    The wait is not part of the connect timeout, and a request that waited often finds an idle connection to reuse.
+    The wait is not part of the connect timeout, and ends when a connection becomes idle. So the established
+    connections stay in use while the server is too busy for handshakes.
     """
 
-    def __init__(self, socket_factory: Callable[[Any], socket.socket]) -> None:
-        super().__init__(limit=0, limit_per_host=0, socket_factory=socket_factory)
-        self._handshakes = asyncio.Semaphore(MAX_HANDSHAKES)
+    def __init__(self, socket_factory: Callable[[Any], socket.socket], idle_seconds: float) -> None:
+        # aiohttp's limit would count watches, which never end. `InFlight` limits the other requests.
+        super().__init__(limit=0, limit_per_host=0, keepalive_timeout=idle_seconds, socket_factory=socket_factory)
+        self._connecting = 0
+        self._queue = asyncio.Lock()
+        self._changed = asyncio.Event()
         self._starts = asyncio.Semaphore(REQUESTS_PER_TURN)
         self.switches = 0
 
@@ -56,20 +66,38 @@ class _Connector(aiohttp.TCPConnector):
         await self._starts.acquire()
         asyncio.get_running_loop().call_soon(self._starts.release)
 
-    async def connect(self, *args: Any, **kwargs: Any) -> Connection:
+    async def connect(self, req: aiohttp.ClientRequest, *args: Any, **kwargs: Any) -> Connection:
         """Return an idle connection or a new one."""
+        if not self._has_idle(req):
+            await self._wait_to_connect(req)
+        self._connecting += 1
+        try:
+            connection = await super().connect(req, *args, **kwargs)
+        finally:
+            self._connecting -= 1
+            self._changed.set()
+        connection.add_callback(self._changed.set)
+        return connection
+
+    def _has_idle(self, req: aiohttp.ClientRequest) -> bool:
+        return any(protocol.is_connected() for protocol, _ in self._conns.get(req.connection_key, ()))
+
+    async def _wait_to_connect(self, req: aiohttp.ClientRequest) -> None:
+        """Wait until a connection is idle, or another handshake may begin."""
         switches = self.switches
-        async with self._handshakes:
-            if switches != self.switches:
-                raise UnavailableError("the request was not sent, because the client switched to another API server")
-            return await super().connect(*args, **kwargs)
+        async with self._queue:
+            while self._connecting >= MAX_HANDSHAKES and not self._has_idle(req):
+                self._changed.clear()
+                await self._changed.wait()
+        if switches != self.switches:
+            raise UnavailableError("the request was not sent, because the client switched to another API server")
 
 
 class _SocksConnector(_Connector):
     """Connects through the SOCKS5 proxy at `proxy_url`."""
 
-    def __init__(self, proxy_url: str, on_open: Callable[[socket.socket], socket.socket]) -> None:
-        super().__init__(lambda address: socket.socket(*address[:3]))
+    def __init__(self, proxy_url: str, on_open: Callable[[socket.socket], socket.socket], idle_seconds: float) -> None:
+        super().__init__(lambda address: socket.socket(*address[:3]), idle_seconds)
         self._proxy_url, self._on_open = proxy_url, on_open
 
     async def _create_connection(self, req: aiohttp.ClientRequest, *_: Any, **__: Any) -> Any:
@@ -103,6 +131,12 @@ class HttpTransport:
         self._session: aiohttp.ClientSession | None = None
         self._connector: _Connector | None = None
         self._reserved: HttpTransport | None = None
+        self._is_reserved = False
+        self._in_flight: InFlight | None = None
+        self.max_requests = MAX_REQUESTS
+        """The limit on requests in flight, apart from watches and streams. Set it before the first request."""
+        self.updates = 0
+        """How many updates and patches have succeeded. While it grows, the server and its store work."""
         self._sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
         self._server_name = self._options.server_name
         self.reloader: Reloader[ssl.SSLContext] | None = None
@@ -111,7 +145,37 @@ class HttpTransport:
         """Called when a connection to the server fails."""
 
     async def request(self, request: HttpRequest) -> HttpResponse:
-        """Send a request and read the whole response."""
+        """Send a request and read the whole response. Its timeout starts when it has a slot among `max_requests`."""
+        flow = flow_of(request)
+        if flow is None:
+            return await self._send(request)
+        transport = self.reserved() if flow.is_heartbeat and not self._is_reserved else self
+        response = await transport._send_in_slot(request, flow)  # noqa: SLF001 - of this class
+        if response.status == HTTPStatus.OK and request.method in ("PUT", "PATCH"):
+            self.updates += 1
+        return response
+
+    async def _send_in_slot(self, request: HttpRequest, flow: Flow) -> HttpResponse:
+        if self._in_flight is None:
+            self._in_flight = InFlight(self.max_requests, REQUEST_SECONDS)
+        in_flight = self._in_flight
+        await in_flight.acquire(flow)
+        try:
+            response = await self._send(request)
+        except ApiError:
+            in_flight.release_after_backoff(flow)
+            raise
+        except BaseException:
+            in_flight.release(flow)
+            raise
+        if response.status in OVERLOAD_STATUSES:
+            in_flight.release_after_backoff(flow)
+        else:
+            in_flight.note_response()
+            in_flight.release(flow)
+        return response
+
+    async def _send(self, request: HttpRequest) -> HttpResponse:
         if self._connector is not None:
             await self._connector.wait_for_turn()
         timeout = aiohttp.ClientTimeout(total=REQUEST_SECONDS, connect=CONNECT_SECONDS)
@@ -159,6 +223,9 @@ class HttpTransport:
 
     async def close(self) -> None:
         """Close the connections."""
+        if self._in_flight is not None:
+            self._in_flight.close()
+            self._in_flight = None
         if self._session is not None:
             await self._session.close()
             self._session = self._connector = None
@@ -176,15 +243,17 @@ class HttpTransport:
         """Return a transport with the same server and credentials, and its own connections."""
         other = HttpTransport(self.server, self._ssl, self._token, options=self._options)
         other.reloader, other._server_name = self.reloader, self._server_name
+        other.max_requests = self.max_requests
         return other
 
     def reserved(self) -> "HttpTransport":
         """Return a transport for requests that must not wait behind this one's, such as the renewal of a Lease.
 
-        It has its own connections, and follows `switch` and `close`.
+        It has its own connections, and follows `switch` and `close`. `request` uses it for Leases and Nodes' status.
         """
         if self._reserved is None:
             self._reserved = self.copy()
+            self._reserved._is_reserved = True  # noqa: SLF001 - of this class
             self._reserved.on_failure = lambda: self.on_failure()  # noqa: PLW0108 - the attribute may be set later
         return self._reserved
 
@@ -217,10 +286,12 @@ class HttpTransport:
     def _current_session(self) -> aiohttp.ClientSession:
         if self._session is None:
             proxy_url = self._options.proxy_url
+            idle_seconds = RESERVED_IDLE_SECONDS if self._is_reserved else IDLE_SECONDS
             if proxy_url and proxy_url.lower().startswith("socks5:"):
-                self._connector, proxy_url = _SocksConnector(proxy_url, self._track), None
+                self._connector = _SocksConnector(proxy_url, self._track, idle_seconds)
+                proxy_url = None
             else:
-                self._connector = _Connector(lambda address: self._track(socket.socket(*address[:3])))
+                self._connector = _Connector(lambda address: self._track(socket.socket(*address[:3])), idle_seconds)
             self._session = aiohttp.ClientSession(
                 connector=self._connector, proxy=proxy_url, middlewares=[_raise_rejection]
             )

@@ -19,6 +19,10 @@ per pod) take over half of the idle CPU time.
 - CPU and memory include every process except the workloads: control plane, store, agent, proxy, DNS, dockerd,
   containerd, shims and pause processes.
 
+With `--burst N`, it only starts and deletes N pods without probes, after one to warm up: on Kubernetes, `process` and
+`docker`, unless `--node` is given. The CPU time is the whole machine's, so run nothing else. It includes the work that
+follows each step, until no Event has been written for 5 s. The kubelet keeps its default limit of 50 requests a second.
+
 With `--peers`, it compares Windlass with Nomad and Docker Swarm instead. One round takes about seven minutes.
 `harness/peers.py` has that method, and `harness/orchestrators.py` the configuration of each side.
 """
@@ -31,18 +35,20 @@ import statistics
 import subprocess
 import sys
 import time
-from contextlib import ExitStack, suppress
+import traceback
+from contextlib import ExitStack, aclosing, suppress
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))  # the nodes' launchers are in `tests`
 
 from harness import peers
 from harness.orchestrators import SIDES
-from harness.usage import cluster_processes, idle_usage
+from harness.usage import cluster_processes, idle_usage, machine_cpu_seconds
 from servers import clean_up_on_sigterm
 
 from tests.reference.node.images import BUSYBOX
 from tests.reference.node.nodes import KUBERNETES, RUNTIMES, node
+from tests.reference.node.real_node import MAX_PODS
 from tests.reference.servers import _program
 from windlass.client.kubeconfig import load_kubeconfig
 from windlass.client.transport import HttpRequest
@@ -67,6 +73,12 @@ ROWS = {
     "exec": "`kubectl exec true`, ms",
     "logs": "`kubectl logs` of 5 MB, ms",
 }
+MAX_BURST = 250
+"""A node has a /24 for its pods."""
+BURST_STEP_SECONDS = 600
+BURST_CPU_REQUEST = "3m"
+"""The largest burst fits on one core."""
+BURST_NODES = (KUBERNETES, "process", "docker")
 
 
 def server_script():
@@ -74,9 +86,9 @@ def server_script():
     return f"{SERVER} # {Path('/proc/self/ns/net').readlink()}"
 
 
-def pod_spec(script, **fields):
+def pod_spec(script, cpu="10m", **fields):
     container = {"name": "main", "image": BUSYBOX, "command": ["sh", "-c", script], **fields}
-    return {"restartPolicy": "Never", "containers": [{**container, "resources": {"requests": {"cpu": "10m"}}}]}
+    return {"restartPolicy": "Never", "containers": [{**container, "resources": {"requests": {"cpu": cpu}}}]}
 
 
 def metadata(name, group):
@@ -105,8 +117,10 @@ def milliseconds(command):
 class Measurement:
     """Measures one cluster, from inside its network namespace."""
 
-    def __init__(self, kubeconfig, *, verbose=False):
-        self._kubeconfig, self._verbose = kubeconfig, verbose
+    def __init__(self, kubeconfig, *, verbose=False, step_seconds=STEP_SECONDS):
+        self._kubeconfig = kubeconfig
+        self._verbose = verbose
+        self._step_seconds = step_seconds
         self._transport = load_kubeconfig(kubeconfig)
 
     async def run(self):
@@ -118,6 +132,24 @@ class Measurement:
             return figures | {"job": await self._job(), "logs": await self._logs()}
         finally:
             await self._transport.close()
+
+    async def burst(self, count):
+        try:
+            await self._start("warm", 1)
+            await self._delete("warm", 1)
+            await self._settle()
+            start, start_cpu = await self._with_cpu(self._start("burst", count, cpu=BURST_CPU_REQUEST), count)
+            delete, delete_cpu = await self._with_cpu(self._delete("burst", count), count)
+            return {"start": start, "start_cpu": start_cpu, "delete": delete, "delete_cpu": delete_cpu}
+        finally:
+            await self._transport.close()
+
+    async def _with_cpu(self, step, count):
+        """Return a step's result, and the machine's CPU time per pod in milliseconds."""
+        before = machine_cpu_seconds()
+        result = await step
+        await self._settle()
+        return result, 1000 * (machine_cpu_seconds() - before) / count
 
     async def start_exec_target(self):
         try:
@@ -135,18 +167,38 @@ class Measurement:
 
     async def _time(self, path, group, count, is_done, act):
         """Return the seconds from the start of `act` until a watch has seen `count` objects of the group as done."""
-        selector, done, rest = f"group={group}", set(), b""
+        selector = f"group={group}"
+        done = set()
         version = (await self._call("GET", path, labelSelector=selector))["metadata"]["resourceVersion"]
-        watch = HttpRequest("GET", path, [("watch", "1"), ("labelSelector", selector), ("resourceVersion", version)])
-        async with asyncio.timeout(STEP_SECONDS), self._transport.stream(watch) as stream:
-            began = time.perf_counter()
-            await act()
-            async for chunk in stream.chunks:
-                *lines, rest = (rest + chunk).split(b"\n")
-                done |= {event["object"]["metadata"]["name"] for event in map(json.loads, lines) if is_done(event)}
-                if len(done) == count:
-                    return time.perf_counter() - began
-        raise RuntimeError(f"the watch of {path} ended")
+        events = self._watch(path, selector, version)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(self._step_seconds), aclosing(events), asyncio.TaskGroup() as tasks:
+                await anext(events)
+                began = time.perf_counter()
+                tasks.create_task(act())  # a server closes a watch that is not read meanwhile
+                async for event in events:
+                    if event and is_done(event):
+                        done.add(event["object"]["metadata"]["name"])
+                    if len(done) == count:
+                        return time.perf_counter() - began
+        raise RuntimeError(f"{path}: timed out with {len(done)} of {count} done")
+
+    async def _watch(self, path, selector, version):
+        """Yield None whenever the watch has connected, and its events. A watch that the server closes is resumed."""
+        while True:
+            query = [("watch", "1"), ("labelSelector", selector), ("resourceVersion", version)]
+            async with self._transport.stream(HttpRequest("GET", path, query)) as stream:
+                if stream.status >= 300:
+                    raise RuntimeError(f"the watch of {path} failed with status {stream.status}")
+                yield None
+                rest = b""
+                async for chunk in stream.chunks:
+                    *lines, rest = (rest + chunk).split(b"\n")
+                    for event in map(json.loads, lines):
+                        if event["type"] == "ERROR":
+                            raise RuntimeError(f"the watch of {path} failed: {event['object']}")
+                        version = event["object"]["metadata"]["resourceVersion"]
+                        yield event
 
     async def _start(self, group, count, **fields):
         spec = pod_spec(server_script(), **fields)
@@ -174,7 +226,7 @@ class Measurement:
     async def _settle(self):
         """Wait until no Event has been written for a while. Both nodes write those of a burst with a delay."""
         watch = HttpRequest("GET", EVENTS, [("watch", "1")])
-        async with asyncio.timeout(STEP_SECONDS), self._transport.stream(watch) as stream:
+        async with asyncio.timeout(self._step_seconds), self._transport.stream(watch) as stream:
             with suppress(TimeoutError):
                 async with asyncio.timeout(SETTLE_SECONDS) as quiet:
                     async for _ in stream.chunks:
@@ -226,18 +278,18 @@ def cell(value):
     return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
 
 
-def print_table(results):
+def print_table(results, rows):
     real = results.pop(KUBERNETES, None)
     titles = [title for name in results for title in (f"`{name}`", "Ratio")[: 2 if real else 1]]
     titles = ["Kubernetes", *titles] if real else titles
     print(f"| | {' | '.join(titles)} |\n|---|{'--:|' * len(titles)}")
-    for key, title in ROWS.items():
+    for key, title in rows.items():
         cells = [cell(real[key])] if real else []
         for figures in results.values():
             cells += [cell(figures[key]), f"{real[key] / figures[key]:.2f}"] if real else [cell(figures[key])]
         print(f"| {title} | {' | '.join(cells)} |")
     if real:
-        means = [statistics.geometric_mean(real[key] / figures[key] for key in ROWS) for figures in results.values()]
+        means = [statistics.geometric_mean(real[key] / figures[key] for key in rows) for figures in results.values()]
         print(f"| Geometric mean | |{''.join(f' | {mean:.2f} |' for mean in means)}")
 
 
@@ -250,7 +302,31 @@ def compare_with_kubernetes(names, verbose):
     print("Measuring exec", file=sys.stderr)
     for name, value in measure_exec(list(results)).items():
         results[name]["exec"] = value
-    print_table(results)
+    print_table(results, ROWS)
+
+
+def compare_bursts(names, count):
+    """Print the table of a burst. If a node fails, the others are still measured."""
+    results = {}
+    failed = []
+    for name in names:
+        print(f"Measuring {name}", file=sys.stderr)
+        try:
+            with node(name, stock=True, max_pods=max(count + 1, MAX_PODS)) as kubeconfig:
+                results[name] = asyncio.run(Measurement(kubeconfig, step_seconds=BURST_STEP_SECONDS).burst(count))
+                print(*(f"  {key} {cell(value)}" for key, value in results[name].items()), file=sys.stderr)
+        except Exception:
+            traceback.print_exc()
+            failed.append(name)
+    rows = {
+        "start": f"{count} pods until Ready, s",
+        "delete": "Deleting them, s",
+        "start_cpu": "CPU time per started pod, ms",
+        "delete_cpu": "CPU time per deleted pod, ms",
+    }
+    print_table(results, rows)
+    if failed:
+        raise SystemExit(f"these nodes failed: {', '.join(failed)}")
 
 
 def compare_with_peers(sides, rounds, verbose):
@@ -270,6 +346,7 @@ def main():
     everything = (KUBERNETES, *RUNTIMES)
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--node", action="append", choices=everything, help="measure only this node; may be repeated")
+    parser.add_argument("--burst", type=int, metavar="N", help="measure only the start and deletion of N pods")
     parser.add_argument("--peers", action="store_true", help="compare with Nomad and Docker Swarm")
     parser.add_argument("--side", action="append", choices=SIDES, help="with --peers: only this one; may be repeated")
     parser.add_argument("--rounds", type=int, help="with --peers: print the medians of this many rounds (default: 1)")
@@ -279,11 +356,17 @@ def main():
         parser.error("--side and --rounds need --peers, and --node cannot be combined with it")
     if options.rounds is not None and options.rounds < 1:
         parser.error("--rounds must be at least 1")
+    if options.burst is not None and not 1 <= options.burst <= MAX_BURST:
+        parser.error(f"--burst must be from 1 to {MAX_BURST}")
+    if options.burst and (options.peers or options.verbose):
+        parser.error("--burst cannot be combined with --peers or --verbose")
     if not can(Ability.NODE):
         raise SystemExit(f"this benchmark needs {lacking(Ability.NODE)}")
     clean_up_on_sigterm()
     if options.peers:
         compare_with_peers(options.side or SIDES, options.rounds or 1, options.verbose)
+    elif options.burst:
+        compare_bursts(options.node or BURST_NODES, options.burst)
     else:
         compare_with_kubernetes(options.node or everything, options.verbose)
 

@@ -49,6 +49,12 @@ def cpu_seconds_with_children(pid):
     return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
 
 
+def machine_cpu_seconds():
+    """Return the CPU time of the whole machine. Only that includes kernel threads and processes that have exited."""
+    user, nice, system, _idle, _iowait, irq, softirq = map(int, Path("/proc/stat").read_text().split()[1:8])
+    return (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK")
+
+
 def read_each(read, pids):
     values = {}
     for pid in pids:

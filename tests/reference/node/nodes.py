@@ -7,7 +7,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from tests.reference.node import images
-from tests.reference.node.real_node import real_node
+from tests.reference.node.real_node import MAX_PODS, real_node
 from tests.support.cluster import Cluster
 from windlass.testing.dockerd import PrivateDockerd
 from windlass.testing.netns import private_network
@@ -19,7 +19,7 @@ RESOLV_CONF = "nameserver 192.0.2.53\nsearch node.test\noptions timeout:1\n"
 
 
 @contextmanager
-def node(name, *, stock=False):
+def node(name, *, stock=False, max_pods=MAX_PODS):
     """Run the real node or Windlass with a runtime, and yield the path of a kubeconfig.
 
     With `stock`, for benchmarks, the real node has none of the settings that shorten the scenarios.
@@ -28,20 +28,24 @@ def node(name, *, stock=False):
         directory = Path(temporary)
         resolv_conf = directory / "resolv.conf"
         resolv_conf.write_text(RESOLV_CONF)
-        is_real = name == KUBERNETES
-        with real_node(directory, resolv_conf, stock) if is_real else _windlass(directory, resolv_conf, name) as path:
+        if name == KUBERNETES:
+            running = real_node(directory, resolv_conf, stock, max_pods)
+        else:
+            running = _windlass(directory, resolv_conf, name, max_pods)
+        with running as path:
             yield path
 
 
 @contextmanager
-def _windlass(directory, resolv_conf, runtime):
+def _windlass(directory, resolv_conf, runtime, max_pods):
     config = directory / "windlass.toml"
     config.write_text(f'[hostagent]\nresolv_conf = "{resolv_conf}"\n')
     environment = {**os.environ, "WINDLASS_LOG_ROOT": str(directory / "log")}
     with ExitStack() as stack:
         if runtime == "docker":
             environment["DOCKER_HOST"] = stack.enter_context(PrivateDockerd.temporary()).endpoint
-        cluster = Cluster(directory / "data", 6443, environment, runtime=runtime, extra=["--config", str(config)])
+        extra = ["--config", str(config), "--max-pods", str(max_pods)]
+        cluster = Cluster(directory / "data", 6443, environment, runtime=runtime, extra=extra)
         stack.callback(cluster.down, "--purge")
         cluster.up()
         import_images(cluster)

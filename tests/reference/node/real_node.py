@@ -23,6 +23,8 @@ from windlass.testing.netns import is_private_network
 
 NODE_IP, DNS_IP, API_IP = "10.243.0.1", "10.96.0.10", "10.96.0.1"
 PODS, SERVICES = "10.244.0.0/24", "10.96.0.0/12"
+MAX_PODS = 110
+"""The default of both the kubelet and Windlass."""
 NETWORK = f"""
 ip link add node type bridge
 ip address add {NODE_IP}/32 dev node
@@ -122,14 +124,14 @@ PROXY = (
 
 
 @contextmanager
-def real_node(directory, resolv_conf, stock):
+def real_node(directory, resolv_conf, stock, max_pods=MAX_PODS):
     """Run the node with the scenarios' images, and yield the path of its administrator's kubeconfig."""
     assert is_private_network(), "the node changes links, routes and firewall rules"
     subprocess.run(["sh", "-ec", NETWORK], check=True)
     with ExitStack() as stack:
         node = _Node(directory, stack, stock)
         node.write_credentials()
-        node.write_configuration(stack.enter_context(_cgroup_root()), resolv_conf)
+        node.write_configuration(stack.enter_context(_cgroup_root()), resolv_conf, max_pods)
         node.start_control_plane()
         node.start_node()
         yield directory / "admin.kubeconfig"
@@ -151,7 +153,7 @@ class _Node:
             path, server = self._directory / f"{name}.kubeconfig", f"https://{NODE_IP}:6443"
             write_kubeconfig(path, server=server, ca=authority.certificate_path, certificate=certificate, key=key)
 
-    def write_configuration(self, cgroup, resolv_conf):
+    def write_configuration(self, cgroup, resolv_conf, max_pods=MAX_PODS):
         signals = (
             "memory.available",
             "nodefs.available",
@@ -169,6 +171,7 @@ class _Node:
             "resolvConf": str(resolv_conf),
             "volumePluginDir": "/var/lib/kubelet/volume-plugins",
             "cgroupRoot": f"/{cgroup}",
+            "maxPods": max_pods,
             "failSwapOn": False,
             "oomScoreAdj": 0,
             "maxOpenFiles": resource.getrlimit(resource.RLIMIT_NOFILE)[1],

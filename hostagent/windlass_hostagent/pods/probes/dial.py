@@ -11,6 +11,7 @@ from functools import lru_cache
 
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_hostagent.pods.probes.results import Outcome, Result
+from windlass_hostagent.pods.probes.timeout import probe_timeout
 
 DIAL_ERRORS = (OSError, TimeoutError, ssl.SSLError)
 READ_BYTES = 16 * 1024
@@ -96,10 +97,20 @@ def _family(host: str) -> socket.AddressFamily | None:
         return None
 
 
+async def _handshake(host: str, port: int) -> None:
+    family = _family(host)
+    if family is None:
+        async with connect(host, port):
+            return
+    with socket.socket(family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK) as connection:
+        await asyncio.get_running_loop().sock_connect(connection, (host, port))
+
+
 async def probe_tcp(host: str, port: int, timeout_seconds: float) -> Outcome:
     """Connect and disconnect. Errors of the server are returned, not raised."""
     try:
-        async with asyncio.timeout(timeout_seconds), connect(host, port):
+        async with probe_timeout(timeout_seconds):
+            await _handshake(host, port)
             return Outcome(Result.SUCCESS)
     except TimeoutError:
         return Outcome(Result.FAILURE, f"dial tcp {host_text(host)}:{port}: i/o timeout")

@@ -1,6 +1,5 @@
 """The gRPC health protocol (grpc.health.v1.Health/Check) over plain-text HTTP/2. One connection, limited response."""
 
-import asyncio
 import struct
 
 import h2.config
@@ -12,6 +11,7 @@ from windlass.version import KUBERNETES_LEVEL
 from windlass_hostagent.pods.probes.dial import connect, host_text
 from windlass_hostagent.pods.probes.results import Outcome, Result
 from windlass_hostagent.pods.probes.spec import ProbeError
+from windlass_hostagent.pods.probes.timeout import probe_timeout
 
 MAX_RESPONSE_BYTES = 64 * 1024
 UNIMPLEMENTED = "12"
@@ -107,7 +107,7 @@ async def probe_grpc(host: str, port: int, service: str, timeout_seconds: float)
     authority = f"{host_text(host)}:{port}"
     lost = f'timeout: failed to connect service "{authority}" within {timeout_seconds:g}s'
     try:
-        async with asyncio.timeout(timeout_seconds):
+        async with probe_timeout(timeout_seconds):
             return await _check(host, port, service)
     except (OSError, TimeoutError) as error:
         reason = "context deadline exceeded" if isinstance(error, TimeoutError) else str(error)

@@ -4,7 +4,6 @@ An HTTP client library is not used: hundreds of pods are probed continuously, an
 redirect to another host, or read without a limit.
 """
 
-import asyncio
 import re
 import ssl
 from collections.abc import Mapping, Sequence
@@ -20,6 +19,7 @@ from windlass.version import KUBERNETES_LEVEL
 from windlass_hostagent.pods.probes.dial import DIAL_ERRORS, dial_failure, exchange, host_text
 from windlass_hostagent.pods.probes.results import Outcome, Result
 from windlass_hostagent.pods.probes.spec import ProbeError, http_headers, resolve_port
+from windlass_hostagent.pods.probes.timeout import probe_timeout
 
 MAX_RESPONSE_BYTES = 64 * 1024
 MAX_BODY_BYTES = 10 * 1024
@@ -172,7 +172,7 @@ async def _probe(target: HttpTarget) -> Outcome:
 async def probe_http(target: HttpTarget, timeout_seconds: float) -> Outcome:
     """Probe once, within the timeout. Errors of the server are returned, not raised."""
     try:
-        async with asyncio.timeout(timeout_seconds):
+        async with probe_timeout(timeout_seconds):
             return await _probe(target)
     except DIAL_ERRORS as error:
         return Outcome(Result.FAILURE, f'Get "{target.url}": {dial_failure(error, target.host, target.port)}')

@@ -12,6 +12,7 @@ from windlass_hostagent.pods.probes.dial import probe_tcp
 from windlass_hostagent.pods.probes.http import http_target, probe_http
 from windlass_hostagent.pods.probes.results import Outcome, Result
 from windlass_hostagent.pods.probes.spec import ProbeError, ProbeSpec, resolve_port
+from windlass_hostagent.pods.probes.timeout import Countdown
 
 MAX_OUTPUT_BYTES = 10 * 1024
 RUNTIME_SLACK_SECONDS = 10.0
@@ -22,18 +23,23 @@ async def probe_exec(
     runtime: RuntimeDriver, container_id: str, command: Sequence[str], timeout_seconds: float
 ) -> Outcome:
     """Run a command in the container once. A runtime that fails leaves the outcome unknown."""
+    countdown = Countdown(timeout_seconds)
     try:
         async with asyncio.timeout(timeout_seconds + RUNTIME_SLACK_SECONDS):
             done = await runtime.exec_sync(
                 container_id, command, timeout_seconds=timeout_seconds, max_output_bytes=MAX_OUTPUT_BYTES
             )
     except ExecTimeoutError:
+        if countdown.lag_seconds > timeout_seconds / 2:
+            return Outcome(Result.UNKNOWN, "the host agent was too busy to wait for the command")
         line = shlex.join(command)[:200]
         return Outcome(Result.FAILURE, f'command timed out: "{line}" timed out after {timeout_seconds:g}s')
     except TimeoutError:
         return Outcome(Result.UNKNOWN, "the container runtime did not respond")
     except RuntimeDriverError as error:
         return Outcome(Result.UNKNOWN, str(error))
+    finally:
+        countdown.close()
     text = done.output[:MAX_OUTPUT_BYTES].decode(errors="replace")
     return Outcome(Result.SUCCESS if done.exit_code == 0 else Result.FAILURE, text)
 

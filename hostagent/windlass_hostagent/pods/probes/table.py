@@ -186,6 +186,8 @@ class ProbeTable:
 
     def _clock_for_waiting(self) -> Clock:
         """Return the housekeeping clock if the probes are frequent and only confirm what is known."""
+        if housekeeping(self._context.clock) is self._context.clock:  # as in production, which is spared the scan
+            return self._context.clock
         is_routine = all(
             probe.tally.passed
             and probe.tally.run >= probe.spec.success_threshold

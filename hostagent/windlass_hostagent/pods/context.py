@@ -13,6 +13,7 @@ from windlass_hostagent.attachment import HeldContainers
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.devices.manager import DeviceManager
 from windlass_hostagent.pausing.pauses import Pauses
+from windlass_hostagent.pods.config.service_env import ServiceEnvCache
 from windlass_hostagent.pods.features import NodeFeatures
 from windlass_hostagent.pods.listeners import ContainerListeners
 from windlass_hostagent.pods.log_files import PodLogFiles
@@ -157,6 +158,7 @@ class AgentContext:
     pauses: Pauses = field(default_factory=Pauses)
     start_checks: list[Callable[[Obj, Obj], Awaitable[str]]] = field(default_factory=list)
     on_node: list[Callable[[Obj], None]] = field(default_factory=list)
+    service_env: ServiceEnvCache = field(default_factory=ServiceEnvCache)
     starts: Slots = field(init=False)
     removals: Slots = field(init=False)
     status_writes: Slots = field(init=False)

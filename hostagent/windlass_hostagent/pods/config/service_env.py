@@ -1,10 +1,27 @@
-"""The environment variables with Services' addresses, named as by the kubelet and Docker links. Pure."""
+"""The environment variables with Services' addresses, named as by the kubelet and Docker links."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from windlass import ObjView
 
 MASTER = ("default", "kubernetes")
+CACHED_NAMESPACES = 64
+
+
+class ServiceEnvCache:
+    """Builds the variables once for all pods of a namespace, and again when its Services have changed."""
+
+    def __init__(self) -> None:
+        self._built: dict[str, tuple[Sequence[ObjView], dict[str, str]]] = {}
+
+    def linked(self, services: Sequence[ObjView], namespace: str) -> dict[str, str]:
+        """Return `service_env` with links. Never mutate the result."""
+        known = self._built.get(namespace)
+        if known is None or known[0] != services:  # an informer's unchanged objects compare by identity
+            if len(self._built) >= CACHED_NAMESPACES:
+                self._built.clear()
+            self._built[namespace] = (services, service_env(services, namespace, links=True))
+        return self._built[namespace][1]
 
 
 def service_env(services: Iterable[ObjView], namespace: str, *, links: bool) -> dict[str, str]:

@@ -15,7 +15,7 @@ from windlass_hostagent.pods.config.env import EnvContext, EnvError, build_env, 
 from windlass_hostagent.pods.config.host_devices import host_devices
 from windlass_hostagent.pods.config.resources import container_resources
 from windlass_hostagent.pods.config.security import SecurityError, container_security
-from windlass_hostagent.pods.config.service_env import service_env
+from windlass_hostagent.pods.config.service_env import MASTER, service_env
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_CONTAINER, LABEL_GRACE, LABEL_HASH, LABEL_RECURSIVE
 from windlass_hostagent.pods.plan import ContainerStart, definition_hash
@@ -62,8 +62,11 @@ async def service_variables(context: AgentContext, pod: Obj) -> dict[str, str]:
         message = "services have not yet been read at least once, cannot construct envs"
         raise RuntimeDriverError(message, reason=CONFIG_ERROR) from None
     namespace = pod["metadata"]["namespace"]
-    links = pod["spec"].get("enableServiceLinks") is not False
-    return service_env(informer.list(), namespace, links=links)
+    master = informer.get(*MASTER)
+    services = [] if master is None else [master]
+    if pod["spec"].get("enableServiceLinks") is False:
+        return service_env(services, namespace, links=False)
+    return context.service_env.linked([*services, *informer.list(namespace)], namespace)
 
 
 def container_config(

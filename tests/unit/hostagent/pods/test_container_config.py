@@ -122,7 +122,10 @@ class Services:
     async def wait_settled(self):
         await self.synced.wait()
 
-    def list(self):
+    def get(self, _namespace, _name):
+        return None
+
+    def list(self, _namespace):
         return self.found
 
 
@@ -138,6 +141,8 @@ async def test_services_are_in_the_environment_unless_unwanted(context, pod):
     env = await resolve_env(context, pod(), spec, [])
     assert (env["URL"], env["DB_PORT"], env["DB_SERVICE_PORT"]) == ("x-10.0.0.1", "own", "5")
     assert await service_variables(context, pod(enableServiceLinks=False)) == {}
+    context.services.found = []
+    assert await service_variables(context, pod()) == {}
 
 
 async def test_a_container_waits_for_services_to_be_known(context, pod, monkeypatch):

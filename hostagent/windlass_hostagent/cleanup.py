@@ -1,9 +1,13 @@
-"""`windlass hostagent --cleanup`: removes everything that this node's pods left on the host. Needs no API server."""
+"""`windlass hostagent --cleanup`: removes everything that this node's pods left on the host. Needs no API server.
+
+Each finished step calls `beat`, and `windlass down` waits for as long as that goes on.
+"""
 
 import asyncio
+import math
 from collections import defaultdict
-from collections.abc import Container, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable, Container, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from itertools import starmap
 from pathlib import Path
@@ -11,6 +15,7 @@ from typing import Any
 
 from windlass import NetworkInUseError, WindlassError
 from windlass.aio import every
+from windlass.aio.liveness import beat
 from windlass.clock import SystemClock
 from windlass.logs import get_logger
 from windlass.plugin.hostfs import mounts
@@ -29,10 +34,15 @@ from windlass_hostagent.pods.steps.termination import DEFAULT_GRACE_SECONDS
 from windlass_hostagent.pods.volumes.manager import SUBPATHS, VOLUMES
 from windlass_hostagent.pods.volumes.uses import STAGING, VolumeUses
 from windlass_hostagent.pods.watching.watchers import ContainerWatchers, RuntimeNode
+from windlass_hostlib.leftovers import UNREMOVED
 
 REMOVALS = 16
 """The number of pods that are removed at a time. With hundreds at once, the daemon's last responses would time out."""
+ATTEMPTS = 3
+"""The number of rounds of removals without any progress."""
+SHOWN_ERRORS = 5
 UNMOUNT_SECONDS = 60.0
+"""Without any progress."""
 MAY_RUN = (ContainerState.RUNNING, ContainerState.UNKNOWN)
 log = get_logger(__name__)
 
@@ -77,6 +87,7 @@ async def stop_containers(
         labels = container.labels
         granted = float(labels.get(LABEL_GRACE, DEFAULT_GRACE_SECONDS))
         await runtime.stop_container(container.id, min(granted, longest_seconds))
+        beat()
         stopped = await runtime.container_status(container.id) if granted > longest_seconds > 0 else None
         if stopped is not None and stopped.exit_code == KILLED:
             pod = f"{labels.get(LABEL_NAMESPACE)}/{labels.get(LABEL_NAME)}"
@@ -94,9 +105,10 @@ async def stop_containers(
     except Exception as error:  # noqa: BLE001 - isolation: see above
         log.warning("containers_not_asked_to_end", error=str(error))
         return []
-    await asyncio.gather(
-        *(stop(container) for container in running), return_exceptions=True
-    )  # one failure does not stop the others
+    results = await asyncio.gather(*map(stop, running), return_exceptions=True)  # one failure does not stop the others
+    errors = [describe_error(result) for result in results if isinstance(result, Exception)]
+    if errors:
+        killed_early.add(f"{len(errors)} of {len(running)} containers did not stop gracefully: {errors[0]}")
     return sorted(killed_early)
 
 
@@ -105,7 +117,7 @@ async def call_watchers(runtime: RuntimeDriver, workers: Sequence[Extension[Any]
     watchers = ContainerWatchers()
     watchers.add(workers, RuntimeNode(runtime, SystemClock()))
     try:
-        await watchers.before_removal(await runtime.list_containers() if watchers else ())
+        await watchers.before_removal(await runtime.list_containers() if watchers else (), beat)
     except Exception as error:  # noqa: BLE001 - isolation: `clean_up` reports a runtime that fails
         log.warning("workers_not_called", error=describe_error(error))
 
@@ -134,11 +146,20 @@ async def unpublish_brokered(
 
 async def _unmount_all(path: Path) -> None:
     """Unmount everything below a path. A file server that is down must not keep the rest of the cleanup from running."""
-    try:
-        await asyncio.wait_for(in_own_thread(mounts.unmount_all, str(path)), UNMOUNT_SECONDS)
-    except TimeoutError:
-        message = f"unmounting the volumes in {path} took over {UNMOUNT_SECONDS:g} s; check their file servers"
-        raise WindlassError(message) from None
+    left = len(mounts.mounts_at_or_below(str(path)))
+    unmounting = asyncio.ensure_future(in_own_thread(mounts.unmount_all, str(path)))
+    while True:
+        await asyncio.wait([unmounting], timeout=UNMOUNT_SECONDS)
+        if unmounting.done():
+            unmounting.result()
+            return
+        before = left
+        left = len(mounts.mounts_at_or_below(str(path)))
+        if left >= before:
+            unmounting.cancel()
+            message = f"unmounting the volumes in {path} took over {UNMOUNT_SECONDS:g} s; check their file servers"
+            raise WindlassError(message)
+        beat()
 
 
 def _brokered_targets(data_dir: Path, drivers: Mapping[str, NodeVolumeDriver]) -> dict[Path, NodeVolumeDriver]:
@@ -158,10 +179,12 @@ async def clean_up(
     The files of disk-backed emptyDirs are kept, for pods that start again. Return a message for each failure.
     """
     problems: list[str] = []
+    with suppress(OSError):  # an earlier cleanup's result cannot be confirmed if the runtime was uninstalled since
+        (data_dir / UNREMOVED).unlink()
     if runtime is not None:
         with _collecting_errors(problems, "runtime"):
             await runtime.start()
-            problems += await _remove_sandboxes(runtime)
+            problems += await _remove_pods(runtime, data_dir)
             if isinstance(runtime, HostCleaning):
                 await runtime.teardown()
         with _collecting_errors(problems, "runtime"):
@@ -196,6 +219,7 @@ async def starts(runtime: RuntimeDriver) -> bool:
 def _collecting_errors(problems: list[str], part: str) -> Iterator[None]:
     try:
         yield
+        beat()
     except Exception as error:  # noqa: BLE001 - isolation: whatever one driver raises, the others clean up
         problems.append(f"{part}: {describe_error(error)}")
 
@@ -205,20 +229,46 @@ def describe_error(error: Exception) -> str:
     return str(error) if isinstance(error, WindlassError) else f"{type(error).__name__}: {error}"
 
 
-async def _remove_sandboxes(runtime: RuntimeDriver) -> Sequence[str]:
+async def _remove_pods(runtime: RuntimeDriver, data_dir: Path) -> Sequence[str]:
+    """Remove sandboxes and containers until the runtime lists none, or their number no longer falls. Return the errors.
+
+    On a busy machine a call may time out although it takes effect, and a start may outlast the agent that began it.
+    """
+    errors: list[str] = []
+    fewest = math.inf
+    attempts = 0
+    while True:
+        sandboxes = await runtime.list_pod_sandboxes()
+        strays = () if sandboxes else await runtime.list_containers()
+        left = len(sandboxes) + len(strays)
+        if not left:
+            (data_dir / UNREMOVED).unlink(missing_ok=True)
+            return []
+        with suppress(OSError):  # a full disk must not keep containers running
+            (data_dir / UNREMOVED).touch()
+        if left < fewest:
+            fewest = left
+            attempts = 0
+        if attempts == ATTEMPTS:
+            return [f"sandboxes or containers that remain: {left}", *list(dict.fromkeys(errors))[:SHOWN_ERRORS]]
+        attempts += 1
+        errors = await _remove_each(runtime.remove_container, [container.id for container in strays])
+        for ready in (True, False):  # a stopped sandbox may share its cgroup with a running one
+            errors += await _remove_each(runtime.remove_pod_sandbox, [s.id for s in sandboxes if s.ready is ready])
+        log.info("sandboxes_removed", count=left - len(errors), errors=errors[:SHOWN_ERRORS])
+
+
+async def _remove_each(remove: Callable[[str], Awaitable[None]], ids: Sequence[str]) -> list[str]:
     slots = asyncio.Semaphore(REMOVALS)
+    errors: list[str] = []
 
-    async def remove(sandbox_id: str) -> None:
+    async def remove_one(identifier: str) -> None:
         async with slots:
-            await runtime.remove_pod_sandbox(sandbox_id)
+            with _collecting_errors(errors, "runtime"):
+                await remove(identifier)
 
-    sandboxes = await runtime.list_pod_sandboxes()
-    results: list[BaseException | None] = []
-    for ready in (True, False):  # a stopped sandbox may share its cgroup with a running one
-        results += await asyncio.gather(*(remove(s.id) for s in sandboxes if s.ready is ready), return_exceptions=True)
-    problems = [str(result) for result in results if isinstance(result, BaseException)]
-    log.info("sandboxes_removed", count=len(sandboxes) - len(problems))
-    return problems
+    await every(*map(remove_one, ids))
+    return errors
 
 
 async def _remove_network(network: NetworkDriver, config: NodeNetworkConfig) -> None:

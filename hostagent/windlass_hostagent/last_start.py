@@ -33,6 +33,7 @@ from windlass_hostagent.dns_server.driver import STATE_DIR, stop_standby
 from windlass_hostagent.extensions import build_extensions
 from windlass_hostagent.node.peers import remembered_pod_cidrs
 from windlass_hostagent.pausing.pauses import resume_from_journal
+from windlass_hostlib.leftovers import describe_leftovers
 
 T = TypeVar("T")
 KINDS = {
@@ -123,7 +124,10 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
         left = await clean_up(
             used, network, node, config.data_dir, [driver for driver in (proxy, policies) if driver is not None]
         )
-        if used is not None or not last.in_use:  # otherwise containers may still write to the volumes
+        has_containers = bool(left and describe_leftovers(config.data_dir))
+        if not has_containers and (
+            used is not None or not last.in_use
+        ):  # otherwise containers may still write to the volumes
             left = [*left, *await release_volumes(config.data_dir, volumes)]
         return warnings, [*last.problems, *left]
 

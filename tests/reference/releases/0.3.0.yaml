@@ -145,3 +145,9 @@ differences:
     tests:
       e2e/test_diagnosis.py::test_the_commands_of_the_troubleshooting_page_work_without_kubectl:
         "| log: starting"
+  - class: the test uses a private name
+    reason: >-
+      It replaces `subprocess.run` to simulate the fixed deadline of a node's cleanup. `down` now waits while there is progress.
+    tests:
+      unit/cluster/test_commands.py::test_an_agent_that_hangs_in_cleanup_is_reported:
+        "not enough values to unpack"

@@ -109,3 +109,9 @@ differences:
     tests:
       e2e/test_guides_operations.py::test_a_lost_cluster_is_restored:
         "or restore with --take-over"
+  - class: the test uses a private name
+    reason: >-
+      It replaces `subprocess.run` to simulate the fixed deadline of a node's cleanup. `down` now waits while there is progress.
+    tests:
+      unit/plugins/cluster/test_commands.py::test_an_agent_that_hangs_in_cleanup_is_reported:
+        "not enough values to unpack"

@@ -13,6 +13,8 @@ from windlass_hostagent.pods.observation import LABEL_NAMESPACE, LABEL_UID
 from windlass_hostlib.workers import ContainerWatching, LogFiles, PodContainers, PodInspecting, PodStage, PodUsage
 
 CALL_SECONDS = 30.0
+PODS_AT_ONCE = 16
+"""With all pods of a node at once, the last calls would exceed `CALL_SECONDS`."""
 
 
 async def contained(worker: Extension[Any], method: Callable[..., Awaitable[Any]], *arguments: Any) -> Any:
@@ -96,13 +98,17 @@ class ContainerWatchers:
             for worker in self._workers:
                 _call(worker, worker.driver.on_containers, pod)
 
-    async def before_removal(self, containers: Sequence[ContainerStatus]) -> None:
+    async def before_removal(
+        self, containers: Sequence[ContainerStatus], on_progress: Callable[[], None] = lambda: None
+    ) -> None:
         """Wait for the workers before containers are removed, of any pods that stay on the node."""
         by_pod = defaultdict(list)
         for container in containers if self._workers else ():
             by_pod[container.labels.get(LABEL_UID, ""), container.labels.get(LABEL_NAMESPACE, "")].append(container)
         pods = [PodContainers(*key, self._stage(key[0]), found) for key, found in by_pod.items()]
-        await every(*map(self._before_removal, pods))
+        for start in range(0, len(pods), PODS_AT_ONCE):
+            await every(*map(self._before_removal, pods[start : start + PODS_AT_ONCE]))
+            on_progress()
 
     async def before_deletion(self, uid: str, namespace: str, containers: Sequence[ContainerStatus]) -> None:
         """Wait for the workers before a deleted pod's containers are removed."""

@@ -20,7 +20,7 @@ from windlass_cluster.growth.lock import unchanged
 from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.docker_volumes import purge_docker_volumes
 from windlass_cluster.lifecycle.ingress import PROCESS, remove_ingress
-from windlass_cluster.lifecycle.members import members, remove_members, stop_agent
+from windlass_cluster.lifecycle.members import containers_left, members, remove_members, stop_agent
 from windlass_cluster.lifecycle.sequence import stop_apiserver, stop_keeping_pods, was_started
 from windlass_cluster.lifecycle.workers import purge_workers
 from windlass_cluster.lifecycle.zookeeper import stop_member
@@ -35,6 +35,10 @@ POD_GRACE_SECONDS = 30.0
 ADVICE = (
     "The cluster's processes are stopped. Fix the cause (for example, reinstall a missing plugin) and repeat the "
     "command, or run `windlass down --force` and remove the rest by hand."
+)
+CONTAINERS_ADVICE = (
+    "The cluster's processes are stopped. Its data is kept, also with --force, because these containers still need it. "
+    "Fix the cause or remove them by hand, and repeat the command."
 )
 
 
@@ -54,7 +58,11 @@ ADVICE = (
     is_flag=True,
     help="With --keep-pods: leave this machine's ZooKeeper member running, so that `windlass restore` has a quorum.",
 )
-@click.option("--force", is_flag=True, help="Continue after cleanup errors and list what could not be removed.")
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Continue after cleanup errors and list what could not be removed. A remaining container is still an error.",
+)
 @click.option(
     "--grace",
     type=click.FloatRange(0),
@@ -165,6 +173,7 @@ def _stop_all(
             if started:
                 drivers = Drivers.recall(data_dir)
                 problems += remove_members(cluster, data_dir, processes, drivers, grace_seconds=grace, force=force)
+            _check_no_containers(cluster, data_dir, problems)
             if force or not problems:  # otherwise the records make the next `down` try again
                 for member in members(cluster, data_dir):
                     stop_agent(member, processes)
@@ -179,6 +188,13 @@ def _stop_all(
     for problem in problems:
         click.echo(f"warning: {problem}", err=True)
     data_dir.pods_kept.unlink(missing_ok=True)
+
+
+def _check_no_containers(cluster: Cluster, data_dir: DataDir, problems: list[str]) -> None:
+    """Raise WindlassError if a failed cleanup has left containers. Without their records, nothing could remove them."""
+    left = containers_left(cluster, data_dir) if problems else []
+    if left:
+        raise WindlassError("\n".join([*problems, *left, CONTAINERS_ADVICE]))
 
 
 def _remove_ingresses(cluster: Cluster | None, data_dir: DataDir, processes: ProcessTable) -> list[str]:

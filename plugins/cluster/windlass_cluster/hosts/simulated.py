@@ -28,7 +28,8 @@ NEEDED = ("ip", "nsenter")
 POOL = ipaddress.IPv4Network("10.88.0.0/16")
 MAX_HOSTS = 250
 """The underlay is a /24."""
-COMMAND_SECONDS = 30
+COMMAND_SECONDS = 300
+"""`ip` waits for a lock that the kernel holds while it removes the network namespaces of thousands of pods."""
 
 
 class HostError(WindlassError):

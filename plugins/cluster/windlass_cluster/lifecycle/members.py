@@ -24,13 +24,15 @@ from windlass_cluster.lifecycle.daemons import start_daemon, stop_daemons
 from windlass_cluster.lifecycle.ready import wait_for_node, wait_untainted
 from windlass_cluster.planning.command_lines import agent_options, node_options
 from windlass_cluster.processes import ProcessTable
+from windlass_cluster.processes.progress import run_while_progressing
+from windlass_hostlib.leftovers import describe_leftovers, pod_processes
 
 if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
     from windlass_cluster.planning.drivers import Drivers
 
 GRACE_SECONDS = 20
 CLEANUP_SECONDS = 300
-"""For removing a full node's containers, after their grace period."""
+"""How long a node's cleanup may make no progress, beyond the pods' grace period."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -160,22 +162,17 @@ def clean_member(
     """
     if member.host is not None and not member.host.exists:  # as after a reboot, which leaves only the records
         stop_daemons(cluster, data_dir, member.name, processes)
+        if pod_processes(data_dir.agent(member.name)):
+            raise WindlassError(f"the network namespace of host {member.name} was deleted while its pods run")
         return
     options = {"cleanup": True, "cleanup_grace": str(grace_seconds), "config": cluster.config}
     command = member.inside([*WINDLASS, "hostagent", *arguments(options | member.options(cluster, data_dir))])
     environment = clean_environment(cluster.environment_in(data_dir, member.name))
     try:
         _start_daemon(cluster, data_dir, member, processes, drivers)  # only the daemon can remove its containers
-        result = subprocess.run(  # noqa: S603 - our own command
-            command,
-            capture_output=True,
-            text=True,
-            timeout=2 * grace_seconds + CLEANUP_SECONDS,  # pods with CSI volumes stop before the others
-            check=False,
-            env=environment,
-        )
+        result = run_while_progressing(command, environment, grace_seconds + CLEANUP_SECONDS)
     except subprocess.TimeoutExpired as error:
-        raise WindlassError(f"the host agent of {member.name} did not clean up within {error.timeout:g} s") from error
+        raise WindlassError(f"the cleanup of node {member.name} made no progress for {error.timeout:g} s") from error
     finally:
         stop_daemons(cluster, data_dir, member.name, processes)
     if result.returncode != 0:
@@ -184,6 +181,12 @@ def clean_member(
         raise WindlassError(text if is_own_error else crash)
     for killed_early in result.stdout.splitlines():
         progress(f"{member.name}: {killed_early}")
+
+
+def containers_left(cluster: Cluster, data_dir: DataDir) -> list[str]:
+    """Return a message for each node that still has containers after a failed cleanup."""
+    found = {member.name: describe_leftovers(data_dir.agent(member.name)) for member in members(cluster, data_dir)}
+    return [f"node {name}: {what}" for name, what in found.items() if what]
 
 
 def remove_members(
@@ -197,7 +200,8 @@ def remove_members(
 ) -> list[str]:
     """Clean up the stopped members concurrently and remove the hosts. Continues after errors, and returns them.
 
-    If a member could not be cleaned up, the hosts are kept for another attempt, unless `force` is set.
+    If a member could not be cleaned up, the hosts are kept for another attempt, unless `force` is set and no container
+    is left.
     """
 
     def clean(member: Member) -> list[str]:
@@ -211,6 +215,7 @@ def remove_members(
     with ThreadPoolExecutor(len(found)) as pool:
         problems = [problem for member in pool.map(clean, found) for problem in member]
     underlay = cluster.underlay_of(simulated.cluster_tag(data_dir))
-    if underlay is not None and (force or not problems):
+    may_remove = not problems or (force and not containers_left(cluster, data_dir))
+    if underlay is not None and may_remove:
         problems += simulated.remove_hosts(underlay, underlay.hosts(cluster.nodes))
     return problems

@@ -1,7 +1,6 @@
 import errno
 import importlib
 import socket
-import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -41,16 +40,13 @@ def test_join_rejects_an_invalid_server(server, tmp_path):
 
 
 def test_an_agent_that_hangs_in_cleanup_is_reported(tmp_path, monkeypatch):
-    def hang(command, *, timeout, **_options):
-        raise subprocess.TimeoutExpired(command, timeout)
-
-    monkeypatch.setattr(members.subprocess, "run", hang)
+    monkeypatch.setattr(members, "CLEANUP_SECONDS", 0)
     cluster = Cluster("sqlite", "hollow", 6443, "n1", "127.0.0.1", "10.244.0.0/24")
     data_dir = DataDir(tmp_path)
     (problem,) = members.remove_members(
         cluster, data_dir, ProcessTable(data_dir.run, data_dir.logs), Drivers.recall(data_dir)
     )
-    assert problem == "the host agent of n1 did not clean up within 300 s"
+    assert problem == "the cleanup of node n1 made no progress for 0 s"
 
 
 def test_kubeconfig_without_a_cluster_names_the_fix(tmp_path):

@@ -58,4 +58,5 @@ async def _withdraw(context: AgentContext) -> None:
 async def _mark_unready(context: AgentContext, pod: Obj) -> None:
     if patch := unready_patch(pod, rfc3339(context.clock.now())):
         namespace, name = namespaced_name(pod)
-        await context.client.patch(PODS, name, patch, namespace, subresource="status")
+        async with context.status_writes.holding(pod):
+            await context.client.patch(PODS, name, patch, namespace, subresource="status")

@@ -1,11 +1,15 @@
 """Reads of the objects that pods name."""
 
 import asyncio
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from windlass import aio
 from windlass.errors import ApiError, NotFoundError
+from windlass.testing.clock import FakeClock
 from windlass_hostagent.fetch import ObjectFetcher
+from windlass_hostagent.pods.volumes import objects
 
 CLASS = ("RuntimeClass", "", "fast")
 
@@ -75,3 +79,32 @@ async def test_an_error_reaches_all_waiters_and_is_not_cached():
             await task
     api.answers.put_nowait({"handler": "runc"})
     assert await fetch(*CLASS) == {"handler": "runc"}
+
+
+async def test_a_caller_does_not_join_a_request_that_was_sent_before():
+    api = SlowApi()
+    fetch = ObjectFetcher(api)
+    tasks = await asked_together(fetch, 1) + await asked_together(fetch, 2)
+    for handler in ("old", "new"):
+        api.answers.put_nowait({"handler": handler})
+    assert [found["handler"] for found in await asyncio.gather(*tasks)] == ["old", "new", "new"]
+
+
+async def test_a_new_pod_gets_a_volume_that_is_newer_than_the_watch(monkeypatch):
+    old = {"metadata": {"resourceVersion": "1"}}
+    new = {"metadata": {"resourceVersion": "2"}}
+    informer = Mock(run=AsyncMock(), wait_synced=AsyncMock(), get=Mock(return_value=old))
+    monkeypatch.setattr(objects, "Informer", Mock(return_value=informer))
+    api = Mock(get=AsyncMock(return_value=old))
+    clock = FakeClock()
+    changed = []
+    key = ("Secret", "default", "login")
+    watched = objects.WatchedObjects(api, clock, changed.append)
+    assert await watched.fetch("first", *key) == old
+    await aio.first(watched.run(), clock.settle())
+    api.get.return_value = new
+    assert await watched.fetch("second", *key) == new
+    assert not changed
+    (handler,) = informer.on_event.call_args.args
+    handler("MODIFIED", old, new)
+    assert changed == [key], "the first pod still has the old content"

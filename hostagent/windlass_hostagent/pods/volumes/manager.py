@@ -100,6 +100,7 @@ class VolumeManager:
         self._pods: dict[str, PodVolumes] = {}
         self._readers: dict[Key, set[tuple[str, str]]] = {}
         self._due = asyncio.Event()
+        self._next_refresh = float("inf")
         self._with_spares: asyncio.Queue[PodVolumes] = asyncio.Queue()
         self.on_claim_published: list[Callable[[], None]] = []
         self.prepare_claim: Callable[[Obj, Obj, Obj], Awaitable[Obj]] | None = None
@@ -117,7 +118,8 @@ class VolumeManager:
             return Mounted(ready=True)
         async with entry.lock:
             await self._publish_due(entry, absent_only=True)
-        if entry.due_at() is not None:
+        due_at = entry.due_at()
+        if due_at is not None and due_at < self._next_refresh:  # each wake-up looks at all pods
             self._due.set()
         if entry.ready:
             return Mounted(ready=True)
@@ -441,6 +443,7 @@ class VolumeManager:
                         group.create_task(self._refresh_in_turn(entry, slots, group))
                     else:
                         wait = min(wait, at - now)
+                self._next_refresh = now + wait
                 await wait_event(self._due, self._clock, wait)
 
     async def _refresh_in_turn(self, entry: PodVolumes, slots: asyncio.Semaphore, group: asyncio.TaskGroup) -> None:

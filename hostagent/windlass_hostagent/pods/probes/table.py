@@ -226,6 +226,8 @@ class ProbeTable:
     def _record_outcome(self, probe: _Probe, outcome: Outcome) -> None:
         watched, spec = probe.watched, probe.spec
         self._record_event(probe, outcome)
+        # On a busy node, the first attempt may be late and still come before the server listens.
+        is_first = probe.tally.passed is None and outcome.result is Result.FAILURE and not spec.initial_delay_seconds
         probe.tally = count(probe.tally, outcome)
         before = watched.health
         watched.health = next_health(before, spec, passed=threshold_result(probe.tally, spec))
@@ -236,7 +238,7 @@ class ProbeTable:
                 self._after_startup(watched, age)
         if spec.kind == "startup" and watched.health.started:
             return
-        delay = next_delay(spec, watched.health, age)
+        delay = next_delay(spec, watched.health, 0.0 if is_first else age)
         steady = probe.tally.passed and probe.tally.run > spec.success_threshold and not spec.handler.get("exec")
         self._push(probe, self._on_beat(delay) if steady else delay)
 

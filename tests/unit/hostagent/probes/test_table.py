@@ -339,3 +339,17 @@ async def test_a_response_is_recorded_once_and_only_from_the_pod_itself(boxes, p
     await node.advance(20)
     responses = [event[2] for event in node.recorder.events if event[1] == "ProbeResponse"]
     assert responses == ["Readiness probe got status 503: database down"] * expected
+
+
+async def test_a_late_first_readiness_probe_is_repeated_soon(boxes, pod):
+    node, commands, create = await run(boxes, pod, container={"readinessProbe": probe("ready")})
+
+    async def late_failure(*_arguments, **_options):
+        node.runtime.exec_sync = commands.exec_sync
+        await node.clock.sleep(3)
+        return ExecResult(1, b"")
+
+    node.runtime.exec_sync = late_failure
+    create()
+    await node.advance(4)
+    assert main_of(node)["ready"]

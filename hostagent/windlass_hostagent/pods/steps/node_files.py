@@ -9,6 +9,7 @@ import os
 import socket
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import lru_cache
 from pathlib import Path, PurePosixPath
 
 from windlass import Obj
@@ -38,10 +39,16 @@ def _is_current(path: Path, text: str) -> bool:
     return found == wanted or (path.name != HOSTS and bool(found))
 
 
+@lru_cache(maxsize=1)
+def _host_dns(path: Path) -> HostDns:
+    """Return one reader for all pods. It parses the files again only when they have changed."""
+    return HostDns(path)
+
+
 def resolver(context: AgentContext, pod: Obj) -> tuple[str, list[DnsWarning]]:
     """Return the pod's resolv.conf and the warnings about it."""
     options = context.options
-    config, warnings = pod_dns(pod, options.dns, HostDns(options.resolv_conf).config())
+    config, warnings = pod_dns(pod, options.dns, _host_dns(options.resolv_conf).config())
     return config.text(), warnings
 
 

@@ -6,12 +6,12 @@ killed one stopped. Times are from the monotonic clock.
 """
 
 import asyncio
-import random
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from typing import Any
 
 from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError, VolumeDriverError
 from windlass.aio import Deadline, Interrupt, every, first, wait_event, yield_to_loop
+from windlass.client.backoff import jittered
 from windlass.clock import Ages, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
@@ -197,7 +197,7 @@ class PodWorker:
         )
         wait, self._retry = self._retry, min(self._retry * 2, MAX_RETRY_SECONDS)
         if isinstance(error, ApiError):  # all pods fail together while the API server is down
-            wait *= random.uniform(0.5, 1.0)  # noqa: S311 - not a secret
+            wait = jittered(wait)
         return min(wait, self._active_seconds_left() or wait)
 
     async def _unless_interrupted(self, work: Coroutine[Any, Any, Any]) -> bool:

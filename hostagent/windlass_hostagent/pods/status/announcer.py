@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from windlass import Clock
+from windlass.client.backoff import jittered
 from windlass.logs import get_logger
 
 ANNOUNCE_SECONDS = 1.0
@@ -73,4 +74,4 @@ class Announcer:
         except Exception as error:  # noqa: BLE001 - no pod waits for this
             log.warning("pod_not_announced", pod_uid=uid, error=repr(error))
             self.schedule(uid, report)
-            await self._clock.sleep(RETRY_SECONDS)
+            await self._clock.sleep(jittered(RETRY_SECONDS))

@@ -14,7 +14,7 @@ from windlass_hostagent.pods.status.containers import build_container_status, ha
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
 from windlass_kinds.core.v1.pods.qos import pod_qos_class
 from windlass_kinds.objects.pods import COMPLETED, has_completed, restart_limits
-from windlass_kinds.rules.restart_limits import runs_once
+from windlass_kinds.rules.restart_limits import runs_once, single_runs
 
 QUEUED = "waiting for its turn to start: the node is starting other pods"
 """Only a message, because clients take an unknown reason for an error."""
@@ -105,6 +105,9 @@ def _container_statuses(pod: Obj, observed: PodObservation, node: NodeFacts) -> 
     reason = "PodInitializing" if spec.get("initContainers") else "ContainerCreating"
     default = Waiting(reason, QUEUED if observed.is_queued else "")
     policy = restart_policy(pod)
+    restarts_all = policy == "Always" and not (restart_limits(pod) or single_runs(pod))
+    if observed.is_queued and observed.sandbox is None and restarts_all:  # after a reboot, they would look crashed
+        observed = observed._replace(waiting={container["name"]: default for container in spec["containers"]})
     init_policy = "OnFailure" if policy == "Always" else policy
     build = partial(build_container_status, observed=observed, default=default, node=node)
     init = [build(container, policy=init_policy) for container in spec.get("initContainers") or ()]

@@ -138,6 +138,21 @@ async def test_a_pod_whose_restart_waits_is_not_ready(node):
     assert not status(node, "a")["containerStatuses"][0]["ready"]
 
 
+async def test_after_a_reboot_important_pods_are_first_and_the_others_wait(node, boxes):
+    await add(node, "ab")
+    await add(node, "c", priority=10)
+    await node.crash()
+    for sandbox in await node.runtime.list_pod_sandboxes():
+        await node.runtime.stop_pod_sandbox(sandbox.id)
+    gate = Gate(node.runtime, "run_pod_sandbox")
+    successor = await start(boxes(runtime=node.runtime, api=node.api))
+    await successor.advance(announcer.ANNOUNCE_SECONDS)
+    assert [config.name for (config,) in gate.calls] == ["c", "a"]
+    assert status(node, "b")["containerStatuses"][0]["state"]["waiting"]["message"] == QUEUED
+    await release(successor, gate)
+    assert status(node, "b")["containerStatuses"][0]["ready"]
+
+
 async def test_a_newer_status_replaces_one_that_is_not_sent(node):
     gate = Gate(node.api, "patch")
     await add(node, "abc")

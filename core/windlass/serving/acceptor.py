@@ -2,14 +2,20 @@
 
 `loop.create_server` reveals a connection only after its TLS handshake, so idle ones can neither be counted nor closed.
 With uvloop it also hides that the process has run out of file descriptors.
+
+In a flood, new connections wait in the kernel's backlog, where they cost nothing. After each batch of handshakes, the
+established connections get the loop for some iterations. These pass in microseconds if there is no other work.
 """
 
 import asyncio
 import resource
+import select
 import socket
 import ssl
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any
 
 from windlass.certificates import Reloader
@@ -20,8 +26,29 @@ from windlass.serving.links import Link, Links
 BACKLOG = 2048
 ACCEPTED_AT_ONCE = 2
 """Each is followed by a TLS handshake, which takes no turn and blocks the loop for a millisecond or two."""
+CHECKED_AT_ONCE = 64
+"""Includes abandoned connections, which are only closed."""
+PAUSE_ITERATIONS = 16
+"""The pause after a full batch. It is enough for a request to complete."""
+PAUSE_CPU_SECONDS = 0.015
+"""The pause ends early after this much work, so that a busy server still accepts connections."""
 RETRY_SECONDS = 0.1
 log = get_logger(__name__)
+
+
+@dataclass(slots=True)
+class _Pause:
+    """What is left of one listener's pause."""
+
+    iterations: int = 0
+    until_cpu_seconds: float = 0.0
+
+
+def _is_abandoned(connection: socket.socket) -> bool:
+    """Return whether the client has given up while it waited in the backlog, as many do during a restart."""
+    poll = select.poll()
+    poll.register(connection, getattr(select, "POLLRDHUP", select.POLLHUP))  # only Linux has the first
+    return bool(poll.poll(0))
 
 
 class Acceptor:
@@ -59,10 +86,14 @@ class Acceptor:
 
     def _resume(self) -> None:
         for listener in self._listeners:
-            self._loop.add_reader(listener.fileno(), self._accept, listener)
+            self._loop.add_reader(listener.fileno(), self._accept, listener, _Pause())
 
-    def _accept(self, listener: socket.socket) -> None:
-        for _ in range(ACCEPTED_AT_ONCE):
+    def _accept(self, listener: socket.socket, pause: _Pause) -> None:
+        if pause.iterations and time.thread_time() < pause.until_cpu_seconds:
+            pause.iterations -= 1  # the listener stays readable, so the next iteration calls again
+            return
+        accepted = 0
+        for _ in range(CHECKED_AT_ONCE):
             try:
                 connection, address = listener.accept()
             except (BlockingIOError, ConnectionAbortedError):
@@ -73,11 +104,19 @@ class Acceptor:
                 self.close()
                 self._retry = self._loop.call_later(RETRY_SECONDS, self._resume)
                 return
+            if self._tls and _is_abandoned(connection):
+                connection.close()
+                continue
             link = Link(self._links, address[0])
             link.handshake = self._loop.create_task(self._open(connection, link))
             self._handshakes.add(link.handshake)
             link.handshake.add_done_callback(self._handshakes.discard)
             self._loop.call_soon(self._links.enforce, self._links.unauthenticated)  # once the task owns the socket
+            accepted += 1
+            if accepted == ACCEPTED_AT_ONCE:
+                pause.iterations = PAUSE_ITERATIONS
+                pause.until_cpu_seconds = time.thread_time() + PAUSE_CPU_SECONDS
+                return
 
     async def _open(self, connection: socket.socket, link: Link) -> None:
         tls = self._tls.current if self._tls else None

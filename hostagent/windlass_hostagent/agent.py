@@ -40,7 +40,7 @@ from windlass_hostagent.node.cpu_weights import CpuWeights
 from windlass_hostagent.node.devices import NodeDevices
 from windlass_hostagent.node.dns import START_SECONDS, NodeDns
 from windlass_hostagent.node.fingerprint import read_capacity, read_node_info
-from windlass_hostagent.node.lease import DURATION_SECONDS, NodeLease
+from windlass_hostagent.node.lease import DURATION_SECONDS, NodeLease, renew_while_starting
 from windlass_hostagent.node.maintenance import MaintenanceSettings, NodeMaintenance, no_volumes
 from windlass_hostagent.node.network import (
     PLUGIN_NOT_READY,
@@ -89,7 +89,8 @@ from windlass_hostlib.presence import PresenceProviding
 from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 from windlass_hostlib.reachability.verdicts import write_verdicts
 
-RUNTIME_TIMEOUT_SECONDS = 5.0
+RUNTIME_TIMEOUT_SECONDS = 15.0
+"""Generous, because a runtime that starts hundreds of pods is slow, not down."""
 START_RETRY_SECONDS = 2.0
 SHUTTING_DOWN = "node is shutting down"
 log = get_logger(__name__)
@@ -272,8 +273,9 @@ class HostAgent:
             node = self.registered = self.context.node = await register_node(self._client, wanted, self._clock)
             log.info("node_registered", node=self.settings.node_name, pod_cidr=pod_cidrs(node))
             if (node.get("status") or {}).get("conditions"):  # an earlier agent has reported
+                await renew_while_starting(self._client, self.settings.node_name, self._clock)
                 await withdraw_unprivileged_conditions(self._client, node)
-                await withdraw_stale_readiness(self.context)  # before the Lease, whose renewal ends `windlass up`
+                await withdraw_stale_readiness(self.context)  # before the Lease is held, which ends `windlass up`
             await self._run_parts(node, static, listener)
         finally:
             if listener is not None:

@@ -3,7 +3,9 @@
 from typing import Any
 
 from windlass import ApiError, Clock, ConflictError, NotFoundError, Obj
+from windlass.aio import within
 from windlass.apis.resources import LEASES
+from windlass.client.backoff import jittered
 from windlass.clock import housekeeping, rfc3339_micro
 from windlass.logs import get_logger
 
@@ -12,11 +14,22 @@ DURATION_SECONDS = 40
 """The kubelet's default."""
 RENEWALS_PER_DURATION = 4
 RETRY_SECONDS = 1.0
+TIMEOUT_SECONDS = 15.0
+"""After a partition, TCP may not retransmit a request before the Lease expires. A new connection is faster."""
 log = get_logger(__name__)
 
 
+async def renew_while_starting(client: Any, node_name: str, clock: Clock) -> None:
+    """Renew an existing Lease once, without a holder: `windlass up` takes a holder as proof that the agent has started."""
+    patch = {"spec": {"holderIdentity": "", "renewTime": rfc3339_micro(clock.now())}}
+    try:
+        await client.patch(LEASES, node_name, patch, NAMESPACE)
+    except (ApiError, OSError) as error:
+        log.info("node_lease_not_renewed", error=str(error))
+
+
 class NodeLease:
-    """Renews the Lease until cancelled. A failed renewal is retried every second."""
+    """Renews the Lease until cancelled. A failed renewal is retried within a second."""
 
     def __init__(self, client: Any, node: Obj, clock: Clock, duration_seconds: int = DURATION_SECONDS) -> None:
         self.duration_seconds = duration_seconds
@@ -30,13 +43,16 @@ class NodeLease:
     async def run(self) -> None:
         """Renew until cancelled."""
         while True:
-            wait, requested_at = self.duration_seconds / RENEWALS_PER_DURATION, self._clock.monotonic()
+            requested_at = self._clock.monotonic()
             try:
-                await self.renew()
+                await within(housekeeping(self._clock), TIMEOUT_SECONDS, self.renew())
                 self.renewed_at = requested_at
+                # A slow response must not lengthen the interval.
+                took = self._clock.monotonic() - requested_at
+                wait = max(self.duration_seconds / RENEWALS_PER_DURATION - took, 0.0)
             except (ApiError, OSError) as error:
                 log.warning("node_lease_not_renewed", error=str(error))
-                wait = RETRY_SECONDS
+                wait = jittered(RETRY_SECONDS)
             await housekeeping(self._clock).sleep(wait)
 
     async def renew(self) -> None:

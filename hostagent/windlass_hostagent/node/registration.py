@@ -6,6 +6,7 @@ from typing import Any
 from windlass import ApiError, Clock, ConfigError, ForbiddenError, NotFoundError, Obj, WindlassError
 from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.apis.resources import NODES
+from windlass.client.backoff import jittered
 from windlass.clock import housekeeping
 from windlass.errors import UnauthorizedError
 from windlass.logs import get_logger
@@ -89,7 +90,7 @@ async def register_node(client: Any, wanted: Obj, clock: Clock) -> Obj:
             raise ConfigError(f"node {name} is not allowed to register: {error}{advice}") from error
         except (ApiError, OSError) as error:
             log.warning("node_not_registered", node=name, error=str(error))
-            await clock.sleep(RETRY_SECONDS)
+            await clock.sleep(jittered(RETRY_SECONDS))
 
 
 def _report_reserved(wanted: Obj, keys: set[str]) -> None:

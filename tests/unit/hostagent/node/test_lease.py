@@ -6,7 +6,7 @@ import pytest
 
 from windlass.errors import AlreadyExistsError, NotFoundError
 from windlass.testing.clock import FakeClock
-from windlass_hostagent.node.lease import RETRY_SECONDS, NodeLease
+from windlass_hostagent.node.lease import RETRY_SECONDS, TIMEOUT_SECONDS, NodeLease
 from windlass_hostagent.plugin import AgentSchema
 
 
@@ -38,7 +38,7 @@ async def test_an_existing_lease_is_renewed_at_once():
     await clock.settle()
     assert lease.renewed_at == float("-inf"), "the API has taken no heartbeat yet"
     await clock.advance(RETRY_SECONDS)
-    assert lease.renewed_at == clock.monotonic()
+    assert 5 < lease.renewed_at <= clock.monotonic()
     assert client.lease["spec"]["holderIdentity"] == "n1"
     running.cancel()
     await asyncio.gather(running, return_exceptions=True)
@@ -56,6 +56,27 @@ async def test_the_lease_states_its_duration_and_is_renewed_four_times_in_it():
     assert lease.renewed_at == first
     await clock.advance(1)
     assert lease.renewed_at == first + 3
+    running.cancel()
+    await asyncio.gather(running, return_exceptions=True)
+
+
+async def test_a_lost_renewal_is_repeated_and_a_slow_one_does_not_delay_the_next():
+    clock = FakeClock()
+    sent_at = []
+
+    class SlowClient(Client):
+        async def update(self, _resource, lease):
+            sent_at.append(clock.monotonic())
+            await clock.sleep(3600 if len(sent_at) == 1 else 8)
+            return lease
+
+    client = SlowClient()
+    client.lease = {"spec": {}}
+    running = asyncio.ensure_future(NodeLease(client, {"metadata": {"name": "n1"}}, clock).run())
+    await clock.settle()
+    await clock.advance(TIMEOUT_SECONDS + RETRY_SECONDS + 10)
+    _lost, slow, following = sent_at
+    assert following - slow == pytest.approx(10)
     running.cancel()
     await asyncio.gather(running, return_exceptions=True)
 

@@ -136,6 +136,31 @@ def test_a_pod_without_containers_is_not_ready_when_the_lease_is_renewed(windlas
     assert [get_condition({"status": status}, "Ready")["status"] for status in shown] == ["False", "True"]
 
 
+def test_a_restarted_agent_renews_its_lease_before_it_reports_on_pods(windlass_cluster, tmp_path, monkeypatch):
+    async def restart(client):
+        reporting = asyncio.Event()
+
+        async def report_forever(_context):
+            reporting.set()
+            await asyncio.Event().wait()
+
+        monkeypatch.setattr("windlass_hostagent.agent.withdraw_stale_readiness", report_forever)
+        metadata = {"name": "slow"}
+        status = {"conditions": [{"type": "Ready", "status": "True"}]}
+        await client.create(NODES, {"metadata": metadata, "status": status})
+        await client.create(LEASES, {"metadata": metadata, "spec": {"holderIdentity": "slow"}}, "kube-node-lease")
+        clock = FakeClock()
+        runtime = build({"clock": clock, "node_name": "slow"})
+        settings = NodeSettings("slow", "127.0.0.1", tmp_path)
+        agent = HostAgent(settings, client=client, runtime=runtime, runtime_name="hollow", network=None, clock=clock)
+        await first(agent.run(), reporting.wait())
+        return (await client.get(LEASES, "slow", "kube-node-lease"))["spec"]
+
+    spec = windlass_cluster.run(restart)
+    assert spec["renewTime"]
+    assert not spec.get("holderIdentity"), "`windlass up` would return"
+
+
 class Network:
     """A pod network that cannot be made, until it can."""
 

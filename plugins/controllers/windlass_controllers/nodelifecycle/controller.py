@@ -4,8 +4,8 @@ A node is alive while its Lease changes. The time since the last observed change
 clock, so neither clock skew on a node nor a pause of the controller makes a node look dead. Each node declares its
 grace period as the duration of its Lease, so the period cannot disagree with the node's heartbeat interval.
 
-The cache of Leases may lag in a busy or disconnected manager, so the Lease is read from the API server before a node is
-marked.
+The caches may lag in a busy or disconnected manager. So the Lease is read from the API server before a node is marked,
+and the Node before its pods are.
 """
 
 import math
@@ -31,6 +31,8 @@ from windlass_controllers.nodelifecycle.plan import (
 
 LEASE_NAMESPACE = "kube-node-lease"
 CHECK_SECONDS = 5.0
+CONFIRMED_SECONDS = 1.0
+"""How long a read of a Node justifies marking its pods. On a slow API server, it may recover before the last one."""
 NODE_INDEX, READY_INDEX = "node", "ready"
 
 
@@ -129,13 +131,25 @@ class NodeLifecycleController(KeyedController):
 
     async def _mark_pods(self, name: str) -> None:
         """Take the pods of a node that is not ready out of Services. The next sync retries what fails now."""
+        confirmed_until = -math.inf
         for pod in self._pods.by_index(NODE_INDEX, name):
             conditions = not_ready_pod(pod, rfc3339(self._clock.now()))
             if conditions is None:
                 continue
+            if self._clock.monotonic() >= confirmed_until:
+                if await self._has_recovered(name):
+                    return
+                confirmed_until = self._clock.monotonic() + CONFIRMED_SECONDS
             status = {**(pod.get("status") or {}), "conditions": conditions}
             if await self._update_status(PODS, pod, status):
                 self._recorder.event(pod, "Warning", "NodeNotReady", "Node is not ready")
+
+    async def _has_recovered(self, name: str) -> bool:
+        """Return whether the API server shows the node as ready. Raises ApiError."""
+        try:
+            return ready_status(await self._client.get(NODES, name)) == "True"
+        except NotFoundError:
+            return False
 
     async def _set_taints(self, node: Obj) -> None:
         may_evict, ready = False, self._nodes.count(READY_INDEX, "True")

@@ -2,11 +2,12 @@
 
 import asyncio
 import threading
+from contextlib import suppress
 from types import SimpleNamespace
 
 import pytest
 
-from tests.support.pods import build_pod
+from tests.support.pods import build_pod, pod_manifest, ready_condition
 from tests.support.waiting import most_per_iteration
 from windlass.apis.resources import (
     DAEMONSETS,
@@ -28,6 +29,7 @@ from windlass.client import EventRecorder, InformerFactory, list_pages
 from windlass.controllers import batches
 from windlass.controllers.garbagecollector.controller import GarbageCollector
 from windlass.controllers.garbagecollector.graph import FOREGROUND, node_of
+from windlass.errors import ConflictError
 from windlass.objects import find_condition, new_controller_ref
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.testing.clock import FakeClock
@@ -90,6 +92,25 @@ async def test_a_node_is_marked_only_when_the_api_server_has_no_renewal_either(c
         assert await status_after(60) == "True"
     assert await status_after(30) == "True"
     assert await status_after(11) == "Unknown"
+
+
+@pytest.mark.parametrize("has_recovered", [True, False])
+async def test_pods_stay_ready_if_only_the_cache_shows_their_node_as_not_ready(cluster, has_recovered):
+    client = cluster.client
+
+    async def set_ready(resource, name, is_ready):
+        patch = {"status": {"conditions": [ready_condition(is_ready)]}}
+        await client.patch(resource, name, patch, "default", subresource="status")
+
+    await client.create(NODES, {"metadata": {"name": "far"}})
+    await client.create(PODS, pod_manifest("web", nodeName="far"), "default")
+    await set_ready(PODS, "web", True)
+    await set_ready(NODES, "far", False)
+    controller = await with_frozen_caches(cluster, NodeLifecycleController, (NODES, LEASES, PODS), FakeClock())
+    await set_ready(NODES, "far", has_recovered)
+    with suppress(ConflictError):  # a taint for the outdated Node
+        await controller.reconcile("far")
+    assert ready_status(await client.get(PODS, "web", "default")) == str(has_recovered)
 
 
 @pytest.mark.parametrize(

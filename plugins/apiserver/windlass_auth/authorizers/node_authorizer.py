@@ -2,15 +2,14 @@
 
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader, Rules, UserInfo
 from windlass_auth.authorizers.node_devices import authorize_devices
+from windlass_auth.authorizers.node_references import is_referenced
 from windlass_auth.authorizers.node_storage import (
     STORAGE,
     authorize_storage,
     is_volume_secret,
-    pods_of,
     requested_name,
     selected,
 )
-from windlass_kinds.rules.pod_references import referenced_names
 
 NODE_GROUP = "system:nodes"
 NODE_PREFIX = "system:node:"
@@ -143,10 +142,10 @@ def _own_pods(attributes: Attributes, node: str, reader: ObjectReader) -> Decisi
 
 def _own_accounts(attributes: Attributes, node: str, reader: ObjectReader) -> Decision:
     """Allow the service accounts of the node's pods, and their tokens. A token's binding is checked with the body."""
-    if (attributes.verb, attributes.subresource) in (("create", "token"), ("get", "")) and attributes.namespace:
-        for pod in pods_of(node, attributes.namespace, reader):
-            if pod["spec"].get("serviceAccountName") == attributes.name:
-                return ALLOWED
+    is_use = (attributes.verb, attributes.subresource) in (("create", "token"), ("get", ""))
+    namespace = attributes.namespace
+    if is_use and namespace and is_referenced("serviceaccounts", namespace, attributes.name, node, reader):
+        return ALLOWED
     return _denied(f"no pod on node {node} runs as service account {attributes.namespace}/{attributes.name}")
 
 
@@ -154,9 +153,8 @@ def _referenced(attributes: Attributes, node: str, reader: ObjectReader) -> Deci
     kind = attributes.resource
     name = requested_name(attributes)
     if attributes.verb in READ_VERBS and name and attributes.namespace:
-        for pod in pods_of(node, attributes.namespace, reader):
-            if name in set(referenced_names(pod["spec"], kind)):
-                return ALLOWED
+        if is_referenced(kind, attributes.namespace, name, node, reader):
+            return ALLOWED
         if kind == "secrets" and is_volume_secret(attributes.namespace, name, node, reader):
             return ALLOWED
     return _denied(f"no pod on node {node} refers to {kind} {attributes.namespace}/{name}")

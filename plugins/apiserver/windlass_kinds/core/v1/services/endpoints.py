@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime
+from functools import lru_cache
 from ipaddress import ip_address as ip_address_of
 from ipaddress import ip_network
 from typing import Any
@@ -17,11 +18,13 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import ENDPOINTS
+from windlass.caches import transient
 from windlass.errors import FieldError
 from windlass_kinds.address_warnings import address_warnings
 
 NONE = "<none>"
 SHOWN = 3
+KNOWN_ADDRESSES = 8192
 LINK_LOCAL_MULTICAST = (ip_network("224.0.0.0/24"), ip_network("ff02::/16"))
 PROTOCOLS = ("TCP", "UDP", "SCTP")
 
@@ -30,16 +33,24 @@ def endpoint_ip(value: str, path: str) -> Sequence[FieldError]:
     """Reject addresses that cannot belong to a pod or an external server. Another check reports malformed ones."""
     if validate_ip_address(value):
         return ()
+    problem = _special_range_problem(value)
+    return [invalid(path, value, problem)] if problem else ()
+
+
+@transient
+@lru_cache(maxsize=KNOWN_ADDRESSES)
+def _special_range_problem(value: str) -> str:
+    """Return why an address is rejected, or ''. Cached, because each new pod has all addresses of its Service checked."""
     address = ip_address_of(value)
     if address.is_unspecified:
-        return [invalid(path, value, f"may not be unspecified ({value})")]
+        return f"may not be unspecified ({value})"
     if address.is_loopback:
-        return [invalid(path, value, "may not be in the loopback range (127.0.0.0/8, ::1/128)")]
+        return "may not be in the loopback range (127.0.0.0/8, ::1/128)"
     if address.is_link_local:
-        return [invalid(path, value, "may not be in the link-local range (169.254.0.0/16, fe80::/10)")]
+        return "may not be in the link-local range (169.254.0.0/16, fe80::/10)"
     if any(address in block for block in LINK_LOCAL_MULTICAST):
-        return [invalid(path, value, "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)")]
-    return ()
+        return "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)"
+    return ""
 
 
 def validate_app_protocols(ports: Sequence[Mapping[str, Any]], path: str) -> list[FieldError]:

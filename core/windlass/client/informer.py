@@ -22,6 +22,7 @@ from windlass.apimachinery.label_index import Selection
 from windlass.apimachinery.meta import namespaced_name
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
+from windlass.client.backoff import jittered
 from windlass.client.client import Client, WatchEvent, list_pages
 from windlass.client.indexer import Indexer, IndexFunction, Key, Objects, SelectionsFunction
 from windlass.client.sharing import SharedParts
@@ -259,7 +260,7 @@ class Informer:
 
     def _delay(self) -> float:
         longest = min(MAX_DELAY_SECONDS, BASE_DELAY_SECONDS * 2.0 ** min(self._failures, 16))
-        return random.uniform(longest / 2, longest)  # noqa: S311 - jitter
+        return jittered(longest)
 
     async def _relist(self) -> None:
         """List all pages and notify handlers of the differences from the cache."""

@@ -16,6 +16,7 @@ from typing import Any
 from prometheus_client import Counter
 
 from windlass.apimachinery.scheme import Resource
+from windlass.client.backoff import jittered
 from windlass.client.client import Client
 from windlass.clock import Clock, rfc3339, rfc3339_micro
 from windlass.errors import AlreadyExistsError, ApiError, NotFoundError
@@ -196,7 +197,7 @@ class EventRecorder:
                     self._drop("refused")
                     log.warning("event_not_written", reason=record.key[-2], error=str(error))
                     return
-                await self._clock.sleep(2.0**attempt)
+                await self._clock.sleep(jittered(2.0**attempt))
             else:
                 self._counts["written"] += 1
                 return

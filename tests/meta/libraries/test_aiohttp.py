@@ -32,3 +32,13 @@ async def test_a_connector_opens_its_connections_in_create_connection():
     ):
         assert await response.text() == "tunnel"
         assert calls == [(direct.port, False, False, "name", 600)]
+
+
+async def test_a_connector_keeps_its_idle_connections_in_conns():
+    """The client reads them, so that a request does not wait for a handshake that it does not need."""
+    async with server_named("one") as server, aiohttp.ClientSession() as session:
+        async with session.get(server.make_url("/")) as response:
+            await response.read()
+        [(key, [(protocol, _)])] = session.connector._conns.items()
+        assert key.port == server.port
+        assert protocol.is_connected()

@@ -329,6 +329,8 @@ class HostAgent:
             NodeDevices(self.context, self.pods.pods, reporter.poke).start(group)
             if self.context.volumes is not None:
                 group.create_task(self.context.volumes.run(), name="volumes")
+                self.context.volumes.exclusive.fail_pod = self.pods.fail
+                group.create_task(self.context.volumes.exclusive.run(), name="volume-grants")
                 switching = self.context.volumes.switch_spares(self.context.runtime, self.pods.status)
                 group.create_task(switching, name="spares")
                 drivers = self.settings.volumes.values()

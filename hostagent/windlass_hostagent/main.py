@@ -35,6 +35,7 @@ from windlass.plugin.loading.manager import DriverHook, PluginManager
 from windlass.plugin.reports.publishing import publish_node_report
 from windlass.serving.api_servers import MEMORY
 from windlass_hostagent.agent import HostAgent, NodeSettings
+from windlass_hostagent.driver_threads import AgentExecutor
 from windlass_hostagent.eviction.image_gc import ImageGcPolicy
 from windlass_hostagent.eviction.manager import EvictionPolicy
 from windlass_hostagent.eviction.thresholds import DEFAULT_HARD, parse_soft_thresholds, parse_thresholds
@@ -357,6 +358,7 @@ async def run_until_signal(config: AgentConfig) -> None:
     """Run the agent until SIGTERM or SIGINT. Containers keep running."""
     if config.kubeconfig is None:
         raise ConfigError("--kubeconfig is required to connect to the API server")
+    asyncio.get_running_loop().set_default_executor(AgentExecutor())
     transport = load_kubeconfig(config.kubeconfig)
     transport.max_requests = MAX_API_REQUESTS
     client = Client(transport, user_agent="windlass-hostagent")

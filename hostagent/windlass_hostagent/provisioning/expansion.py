@@ -7,6 +7,7 @@ next pod does. The claim's conditions show the progress, as in Kubernetes. Its c
 import asyncio
 from collections.abc import Callable, Mapping
 from enum import Enum
+from functools import partial
 from typing import Any
 
 from windlass import Clock, Obj, VolumeDriverError
@@ -15,7 +16,7 @@ from windlass.apimachinery.quantity import from_bytes
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.clock import rfc3339
 from windlass.plugin.interfaces.volume import NodeVolumeExpander, VolumeExpander
-from windlass_hostagent.driver_calls import PROVISION_SECONDS, call_driver
+from windlass_hostagent.provisioning.ownership import OwnedCalls
 from windlass_kinds.rules.claimed_volumes import is_bound, is_claimed_by, storage_of
 from windlass_kinds.rules.volume_matching import capacity, requested
 
@@ -56,6 +57,7 @@ class VolumeExpansion:
     def __init__(self, client: Any, recorder: Any, clock: Clock, staging_of: Callable[[str], str | None]) -> None:
         self._client, self._recorder, self._clock = client, recorder, clock
         self._staging_of = staging_of
+        self._calls = OwnedCalls(client, clock)
 
     async def expand(self, claim: Obj, volume: Obj, driver: Any) -> str:
         """Run the remaining steps. Return the PersistentVolume's resource version if it was written, otherwise ''.
@@ -93,7 +95,7 @@ class VolumeExpansion:
         if not isinstance(driver, VolumeExpander):
             raise VolumeDriverError("the volume's driver does not support expansion")
         self._record_event(claim, "Resizing", f"External resizer is resizing volume {name}")
-        size = await call_driver(driver.expand_volume(volume, requested(claim)), PROVISION_SECONDS)
+        size = await self._calls.call(volume, partial(driver.expand_volume, volume, requested(claim)))
         grown = {**volume, "spec": {**volume["spec"], "capacity": {"storage": from_bytes(size)}}}
         written: Obj = await self._client.update(PERSISTENTVOLUMES, grown)
         return written
@@ -103,7 +105,7 @@ class VolumeExpansion:
         staging = await asyncio.to_thread(self._staging_of, volume["metadata"]["name"])
         if staging is None:
             return False
-        await call_driver(driver.node_expand_volume(volume, staging), PROVISION_SECONDS)
+        await self._calls.call(volume, partial(driver.node_expand_volume, volume, staging))
         return True
 
     async def _patch_status(self, claim: Obj, status: Obj) -> bool:

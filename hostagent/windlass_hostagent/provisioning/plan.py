@@ -1,7 +1,7 @@
 """Decides which claims a node provisions, builds their PersistentVolumes, and decides when those are deleted. Pure."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any
 
@@ -12,6 +12,7 @@ from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest
 from windlass_kinds.core.v1.volumes.access_modes import storage_class_of
 from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE, STORAGE_PROVISIONER
 from windlass_kinds.rules.claimed_volumes import PROVISIONER_FINALIZER, WAIT_FOR_FIRST_CONSUMER
+from windlass_kinds.rules.remote_volumes import SECRET_CLASS, secret_of_class
 from windlass_kinds.rules.snapshots import RESTORED_CONTENT
 from windlass_kinds.rules.volume_matching import capacity, claim_ref, content_to_restore, requested
 
@@ -53,6 +54,8 @@ class Content:
     volume: Obj | None = None
     snapshot: str = ""
     size: int = 0
+    origin: Obj | None = field(default=None, compare=False)
+    """The PersistentVolume or the VolumeSnapshotContent."""
 
 
 def find_content(claim: Mapping[str, Any], volumes: Iterable[Obj], snapshots: Iterable[Obj]) -> Content:
@@ -67,13 +70,19 @@ def find_content(claim: Mapping[str, Any], volumes: Iterable[Obj], snapshots: It
     match wanted["kind"]:
         case "PersistentVolumeClaim":
             found = [
-                Content(v, size=capacity(v)) for v in volumes if _is_of(claim_ref(v), key) and _phase(v) == "Bound"
+                Content(v, size=capacity(v), origin=v)
+                for v in volumes
+                if _is_of(claim_ref(v), key) and _phase(v) == "Bound"
             ]
         case "VolumeSnapshot":
             candidates = (snapshot for snapshot in snapshots if _is_of(snapshot["spec"]["volumeSnapshotRef"], key))
             ready = content_to_restore(candidates, annotations_of(claim).get(RESTORED_CONTENT, ""))
             status = ready["status"] if ready else {}
-            found = [Content(snapshot=status["snapshotHandle"], size=status.get("restoreSize") or 0)] if status else []
+            found = (
+                [Content(snapshot=status["snapshotHandle"], size=status.get("restoreSize") or 0, origin=ready)]
+                if status
+                else []
+            )
         case kind:
             raise VolumeDriverError(f"dataSource kind {kind} is not supported", reason="InvalidArgument")
     if not found:
@@ -137,12 +146,15 @@ def persistent_volume(claim: Obj, storage_class: Obj, created: CreatedVolume, no
     if created.node_local:
         term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node_name]}]}
         spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [term]}}
+    annotations = {PROVISIONED_BY: storage_class["provisioner"], MADE_BY_NODE: node_name}
+    if any(secret_of_class(storage_class)):
+        annotations[SECRET_CLASS] = storage_class_of(claim)
     return {
         "apiVersion": "v1",
         "kind": "PersistentVolume",
         "metadata": {
             "name": volume_name(claim),
-            "annotations": {PROVISIONED_BY: storage_class["provisioner"], MADE_BY_NODE: node_name},
+            "annotations": annotations,
             "finalizers": [PROVISIONER_FINALIZER],
         },
         "spec": spec,

@@ -1,26 +1,33 @@
 """Provisions volumes for the pending claims of this node, and deletes released volumes.
 
 The scheduler selects the node with Kubernetes' annotation, and the binder names the provisioner. The node watches only those
-claims and the volumes that it created. Creation and deletion are idempotent, so a new agent finishes interrupted work.
+claims and the volumes that it created or took over. Creation and deletion are idempotent, so a new agent finishes interrupted work.
 """
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Any
+from weakref import WeakValueDictionary
 
-from windlass import AlreadyExistsError, NotFoundError, Obj, VolumeDriverError
+from windlass import AlreadyExistsError, ForbiddenError, NotFoundError, Obj, VolumeDriverError
 from windlass.apimachinery.meta import annotations_of, key_of
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, STORAGECLASSES, VOLUMESNAPSHOTCONTENTS
-from windlass.client import Informer, WorkQueue, reconcile_loop
+from windlass.client import Informer, WorkQueue, split_key
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest, VolumeProvisioner
-from windlass_hostagent.driver_calls import PROVISION_SECONDS, UnknownOutcomeError, call_driver
+from windlass.plugin.interfaces.volume_secrets import using_secret
+from windlass_hostagent.driver_calls import UnknownOutcomeError
+from windlass_hostagent.driver_threads import own_threads
 from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.volumes.grants import describe_writer, find_writer
 from windlass_hostagent.provisioning.claim_names import ClaimNames
+from windlass_hostagent.provisioning.dispatch import reconcile_concurrently
 from windlass_hostagent.provisioning.docker_volumes import DockerVolumes
 from windlass_hostagent.provisioning.expansion import VolumeExpansion
 from windlass_hostagent.provisioning.intents import Intents
+from windlass_hostagent.provisioning.ownership import OwnedCalls
 from windlass_hostagent.provisioning.plan import (
     Reclaim,
     can_reschedule,
@@ -37,6 +44,7 @@ from windlass_hostagent.provisioning.snapshots import NodeSnapshots
 from windlass_kinds.core.v1.volumes.access_modes import storage_class_of
 from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE
 from windlass_kinds.rules.claimed_volumes import PROVISIONER_FINALIZER, PROVISIONER_NODE, is_claimed_by
+from windlass_kinds.rules.remote_volumes import is_remote, remote_class_of
 from windlass_kinds.rules.volume_matching import claim_ref
 
 CLAIM, VOLUME, SNAPSHOT = "claim:", "volume:", "snapshot:"
@@ -45,8 +53,10 @@ FIRST_RETRY_SECONDS = 1.0
 IN_USE_SECONDS = 5.0
 STALE_CACHE_SECONDS = 0.2
 EXHAUSTED = "ResourceExhausted"
+NOT_SELECTED = "was not selected for the claim"
+"""Tells NodeRestriction's denial from that of an admission policy."""
 WORKERS = 16
-"""Enough workers to provision small volumes while most of them wait for long copies."""
+"""For each StorageClass: enough to provision small volumes while most of them wait for long copies."""
 log = get_logger(__name__)
 
 
@@ -80,6 +90,8 @@ class Provisioner:
         self._expansion = VolumeExpansion(node.client, node.recorder, node.clock, staging_of)
         self._intents = Intents(node.data_dir / MAKING)
         self._claim_names = ClaimNames(node.data_dir)
+        self._calls = OwnedCalls(node.client, node.clock)
+        self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
         self._written = "0"
         self._queue = WorkQueue(node.clock, base_delay_seconds=FIRST_RETRY_SECONDS)
         self._claims = Informer(
@@ -91,7 +103,7 @@ class Provisioner:
         self._contents = Informer(
             node.client, VOLUMESNAPSHOTCONTENTS, clock=node.clock, field_selector=f"{MADE_BY_NODE}={self._name}"
         )
-        self._snapshots = NodeSnapshots(node.client, node.clock, provisioners, lambda name: self._volumes.get("", name))
+        self._snapshots = NodeSnapshots(node.client, node.clock, provisioners, self._volume_with_handle)
         self._contents.on_event(lambda _type, old, new: self._queue.add(SNAPSHOT + key_of(new or old or {})))
         self._claims.on_event(lambda _type, old, new: self._queue.add(CLAIM + key_of(new or old or {})))
         self._volumes.on_event(lambda _type, old, new: self._queue.add(VOLUME + key_of(new or old or {})))
@@ -106,7 +118,25 @@ class Provisioner:
             group.create_task(self._claims.run())
             await self._claims.wait_synced()
             self._queue.add(MAKING)
-            await reconcile_loop(self._queue, self.reconcile, controller="node-provisioner", workers=WORKERS)
+            await reconcile_concurrently(self._queue, self._reconcile_in_turn, controller="node-provisioner")
+
+    async def _reconcile_in_turn(self, key: str) -> float | None:
+        """Limit the work for each class separately, so that a server that hangs delays no other class."""
+        async with self._slots.setdefault(self._class_of(key), asyncio.Semaphore(WORKERS)):
+            return await self.reconcile(key)
+
+    def _class_of(self, key: str) -> str:
+        informer = self._volumes if key.startswith(VOLUME) else self._claims
+        name = split_key(key.partition(":")[2])
+        if key.startswith(SNAPSHOT):
+            content = self._contents.get(*name)
+            return remote_class_of(content) if content else ""
+        obj = informer.get(*name)
+        return storage_class_of(obj) if obj else MAKING
+
+    def _volume_with_handle(self, handle: str) -> Obj | None:
+        matching = (one for one in self._volumes.list() if (one["spec"].get("csi") or {}).get("volumeHandle") == handle)
+        return self._volumes.get("", handle) or next(matching, None)
 
     async def reconcile(self, key: str) -> float | None:
         """Reconcile a claim, volume or snapshot. Raises VolumeDriverError and ApiError, and is then retried with back-off."""
@@ -163,8 +193,12 @@ class Provisioner:
         try:
             storage_class = await self._client.get(STORAGECLASSES, class_name)
             content = find_content(claim, self._volumes.list(), self._contents.list())
+            secret = await self._calls.contexts.secret_of(storage_class)
             await asyncio.to_thread(self._intents.begin, volume_name(claim), claim, storage_class)
-            created = await self._create(provisioner, claim, volume_request(claim, storage_class, content))
+            with using_secret(secret):
+                created = await self._create(
+                    provisioner, claim, volume_request(claim, storage_class, content), content.origin
+                )
         except (VolumeDriverError, NotFoundError) as error:
             text = f'failed to provision volume with StorageClass "{class_name}": {error}'
             self._recorder.event(claim, "Warning", "ProvisioningFailed", text)
@@ -176,10 +210,13 @@ class Provisioner:
             text = f"Successfully provisioned volume {volume_name(claim)}"
             self._recorder.event(claim, "Normal", "ProvisioningSucceeded", text)
 
-    async def _create(self, provisioner: VolumeProvisioner, claim: Obj, request: CreateVolumeRequest) -> CreatedVolume:
+    async def _create(
+        self, provisioner: VolumeProvisioner, claim: Obj, request: CreateVolumeRequest, origin: Obj | None = None
+    ) -> CreatedVolume:
         """Create a volume whose intent is recorded. If the driver rejects it, the intent is removed."""
         try:
-            return await call_driver(provisioner.create_volume(request), PROVISION_SECONDS)
+            with own_threads(request.name):
+                return await self._calls.while_owning(origin, partial(provisioner.create_volume, request))
         except UnknownOutcomeError:
             raise
         except VolumeDriverError:
@@ -211,7 +248,12 @@ class Provisioner:
             if provisioner is None or (current is not None and current["metadata"]["uid"] == metadata["uid"]):
                 continue
             try:
-                created = await self._create(provisioner, claim, volume_request(claim, storage_class))
+                if await self._is_taken_over(claim, storage_class):
+                    log.warning("provisioning_taken_over", volume=volume_name(claim))
+                    await asyncio.to_thread(self._intents.end, volume_name(claim))
+                    continue
+                with using_secret(await self._calls.contexts.secret_of(storage_class)):
+                    created = await self._create(provisioner, claim, volume_request(claim, storage_class))
             except UnknownOutcomeError as error:
                 unknown_outcome = error
                 continue
@@ -221,6 +263,20 @@ class Provisioner:
             await self._create_persistent_volume(claim, storage_class, created)
         if unknown_outcome is not None:
             raise unknown_outcome
+
+    async def _is_taken_over(self, claim: Obj, storage_class: Obj) -> bool:
+        """Return whether a claim went to another node. Finishing here could then put an empty volume in a clone's place.
+
+        This node may no longer read the claim, but a dry run shows whether it may still provision it.
+        """
+        trial = persistent_volume(claim, storage_class, CreatedVolume(1, {"local": {"path": "/unused"}}), self._name)
+        try:
+            await self._client.raw("POST", "/api/v1/persistentvolumes", params={"dryRun": "All"}, body=trial)
+        except AlreadyExistsError:
+            return True
+        except ForbiddenError as error:
+            return NOT_SELECTED in str(error)
+        return False
 
     async def _reschedule(self, claim: Obj) -> None:
         """Let the scheduler choose another node, as Kubernetes' provisioners do."""
@@ -235,12 +291,18 @@ class Provisioner:
             await asyncio.to_thread(self._intents.end, name)
             await asyncio.to_thread(self._claim_names.note, volume)
             reference = claim_ref(volume)
+            if is_remote(volume):
+                self.note_use(name)  # after a takeover, its claim may have arrived first
             await self._attach(self._claims.get(reference.get("namespace", ""), reference.get("name", "")), volume)
             return None
         if plan is Reclaim.DELETE:
             if await asyncio.to_thread(self._staging_of, name) is not None:
                 return IN_USE_SECONDS  # a force-deleted pod is still terminating
             if is_shared(volume, self._volumes.list()):
+                return IN_USE_SECONDS
+            writer = await find_writer(self._client, volume)
+            if writer is not None:
+                self._recorder.event(volume, "Warning", "VolumeFailedDelete", describe_writer(writer))
                 return IN_USE_SECONDS
             await self._delete(volume)
             await asyncio.to_thread(self._claim_names.forget, name)
@@ -264,7 +326,7 @@ class Provisioner:
             try:
                 if self._docker_volumes is not None:
                     await self._docker_volumes.release(volume)
-                await call_driver(provisioner.delete_volume(volume), PROVISION_SECONDS)
+                await self._calls.call(volume, partial(provisioner.delete_volume, volume))
             except VolumeDriverError as error:
                 problem = str(error)
         if problem:

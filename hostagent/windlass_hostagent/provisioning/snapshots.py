@@ -1,6 +1,7 @@
 """Creates and deletes the snapshots of this node's volumes."""
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 from windlass import Clock, Obj, VolumeDriverError
@@ -8,19 +9,20 @@ from windlass.apimachinery.meta import annotations_of, is_being_deleted
 from windlass.apis.resources import VOLUMESNAPSHOTCONTENTS
 from windlass.clock import rfc3339
 from windlass.plugin.interfaces.volume import VolumeSnapshotter
-from windlass_hostagent.driver_calls import PROVISION_SECONDS, call_driver
+from windlass_hostagent.provisioning.ownership import OwnedCalls
 from windlass_kinds.rules.snapshots import BEING_DELETED, CONTENT_FINALIZER
 
 NANOSECONDS = 1_000_000_000
 
 
 class NodeSnapshots:
-    """`drivers` is keyed by the driver name in snapshot classes. `volume_of` returns a volume of this node by name."""
+    """`drivers` is keyed by the driver name in snapshot classes. `volume_of` returns a volume of this node by handle."""
 
     def __init__(
         self, client: Any, clock: Clock, drivers: Mapping[str, Any], volume_of: Callable[[str], Obj | None]
     ) -> None:
         self._client, self._clock, self._drivers, self._volume_of = client, clock, drivers, volume_of
+        self._calls = OwnedCalls(client, clock)
 
     async def reconcile(self, content: Obj) -> None:
         """Create or delete a content's snapshot. Raises ApiError, and VolumeDriverError after writing it to the status."""
@@ -43,8 +45,8 @@ class NodeSnapshots:
         if volume is None:
             raise VolumeDriverError(f"volume {name} is not on this node")
         began = self._clock.now().timestamp()
-        snapshot = await call_driver(
-            _snapshotter(driver).create_snapshot(content["metadata"]["name"], volume), PROVISION_SECONDS
+        snapshot = await self._calls.call(
+            volume, partial(_snapshotter(driver).create_snapshot, content["metadata"]["name"], volume)
         )
         status = {
             "snapshotHandle": snapshot.handle,
@@ -61,7 +63,7 @@ class NodeSnapshots:
         if CONTENT_FINALIZER not in finalizers:
             return
         if content["spec"]["deletionPolicy"] == "Delete":
-            await call_driver(_snapshotter(driver).delete_snapshot(handle), PROVISION_SECONDS)
+            await self._calls.call(content, partial(_snapshotter(driver).delete_snapshot, handle))
         kept = [finalizer for finalizer in finalizers if finalizer != CONTENT_FINALIZER]
         await self._client.update(VOLUMESNAPSHOTCONTENTS, {**content, "metadata": {**metadata, "finalizers": kept}})
 

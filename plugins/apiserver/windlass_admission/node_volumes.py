@@ -4,7 +4,8 @@ from typing import Any
 
 from windlass import AdmissionRequest, ForbiddenError, ObjView
 from windlass.objects import annotations_of
-from windlass_kinds.objects.volumes import MADE_BY_NODE, SELECTED_NODE, claims_of
+from windlass_admission.node_grants import changes_only_grant, grant_problem
+from windlass_kinds.objects.volumes import GRANTED_TO, MADE_BY_NODE, SELECTED_NODE, claims_of, needs_grant
 
 HOSTNAME = "kubernetes.io/hostname"
 RESIZE_FIELDS = frozenset({"capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"})
@@ -15,13 +16,20 @@ def check_volume(request: AdmissionRequest, node: str) -> None:
     """Reject a PersistentVolume that belongs to another node or claim, or exposes another node's files."""
     volume, old = request.obj, request.old
     reason = ""
-    if old is not None and annotations_of(old).get(MADE_BY_NODE) != node:
+    if volume is not None and annotations_of(volume).get(GRANTED_TO) != annotations_of(old or {}).get(GRANTED_TO):
+        if old is not None and changes_only_grant(volume, old):
+            reason = grant_problem(volume, old, node, request)
+        else:
+            reason = "a node may not write a volume's grant together with other fields"
+    elif old is not None and annotations_of(old).get(MADE_BY_NODE) != node:
         reason = f"node {node} did not provision it"
     elif volume is not None and annotations_of(volume).get(MADE_BY_NODE) != node:
         reason = f"node {node} may only write volumes that it provisioned"
     elif volume is not None and old is not None:
         if volume["spec"].get("claimRef") != old["spec"].get("claimRef"):
             reason = "a node may not rebind a volume to another claim"
+        elif needs_grant(old) and not needs_grant(volume):
+            reason = "a node may not exempt a volume from its grant"
     elif volume is not None:
         reason = _new_volume_problem(volume, request, node)
     if reason:

@@ -31,4 +31,6 @@ COMMANDS = [
     _node_command("drain", "drain:drain", "Cordon a node and evict its pods."),
     _node_command("cordon", "cordon:cordon", "Stop scheduling new pods on a node."),
     _node_command("uncordon", "cordon:uncordon", "Schedule pods on a node again."),
+    _node_command("fence", "fence:fence", "Declare a lost node out of service."),
+    _node_command("unfence", "fence:unfence", "Return a fenced node to service."),
 ]

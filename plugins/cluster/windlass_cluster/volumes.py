@@ -9,6 +9,7 @@ from windlass.plugin.hostfs.files import read_or_empty
 CLAIM_NAMES = "agent/*/claim-names/[!.]*"
 """The agents' records: each has the name of a volume, and contains NAMESPACE/NAME of its claim."""
 VOLUMES, SNAPSHOTS = "agent/*/volumes/*/pvc-*", "agent/*/volumes/*/.snapshots/[!.]*"
+REMOTE_DRIVERS = "agent/*/remote-drivers/[!.]*"
 RETAINED_NOTES = "agent/*/volumes/local/.retained/[!.]*"
 """Each has a path outside the data directory, and on the next line what to know about it."""
 
@@ -30,6 +31,8 @@ def describe_retained(data_dir: DataDir) -> list[str]:
         name = link.readlink().parent.name
         advice = f"to remove it, run `docker volume rm {name}` there"
         notes[str(link)] = f"the Docker volume {name} stays on its node; {advice}"
+    for record in data_dir.root.glob(REMOTE_DRIVERS):
+        notes[str(record)] = f"the data of remote volumes ({record.name}) is not deleted; it stays on their servers"
     return sorted({note for path, note in notes.items() if os.path.exists(path)})  # noqa: PTH110 - never raises
 
 

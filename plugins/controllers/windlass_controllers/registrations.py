@@ -19,6 +19,7 @@ from windlass_controllers.nodelifecycle.controller import NodeLifecycleControlle
 from windlass_controllers.orphanedstorage.controller import OrphanedStorageController
 from windlass_controllers.persistentvolume.controller import PersistentVolumeBinder
 from windlass_controllers.podgc.controller import PodGcController
+from windlass_controllers.remotestorage.controller import RemoteStorageController
 from windlass_controllers.replicaset.controller import ReplicaSetController
 from windlass_controllers.replicationcontroller.controller import ReplicationControllerController
 from windlass_controllers.resourcequota.controller import ResourceQuotaController
@@ -53,6 +54,7 @@ CONTROLLERS = (
     ControllerRegistration("nodeipam", NodeIpamController),
     ControllerRegistration("nodelifecycle", NodeLifecycleController),
     ControllerRegistration("orphaned-storage", OrphanedStorageController),
+    ControllerRegistration("remote-storage", RemoteStorageController),
     ControllerRegistration("persistentvolume-binder", PersistentVolumeBinder),
     ControllerRegistration("persistentvolume-protection", VolumeProtection),
     ControllerRegistration("persistentvolumeclaim-protection", ClaimProtection),

@@ -13,6 +13,7 @@ from typing import Any
 
 from windlass.errors import RuntimeDriverError, WindlassError
 from windlass.logs import get_logger
+from windlass.plugin.interfaces.volume_secrets import class_secret, using_secret
 from windlass.plugin.isolation.contracts import STREAMING
 from windlass.plugin.isolation.wire import LENGTH_BYTES, decode, encode
 
@@ -78,7 +79,8 @@ class Peer:
 
     async def call(self, number: int, name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         """Call and wait. Raises what the method raised, RemoteError, LostError."""
-        return await self._awaited(*self._begin("call", number, name, args, kwargs))
+        # Context does not cross processes by itself.
+        return await self._awaited(*self._begin("call", number, name, args, kwargs, dict(class_secret())))
 
     async def _awaited(self, identifier: int, replies: "asyncio.Queue[tuple[str, Any]]") -> Any:
         try:
@@ -171,10 +173,17 @@ class Peer:
         return found
 
     async def _serve_call(
-        self, identifier: int, number: int, name: str, args: tuple[Any, ...], kwargs: dict[str, Any]
+        self,
+        identifier: int,
+        number: int,
+        name: str,
+        args: tuple[Any, ...],
+        kwargs: dict[str, Any],
+        secret: dict[str, str] | None = None,
     ) -> None:
         try:
-            value = await self._method(number, name)(*args, **kwargs)
+            with using_secret(secret or {}):
+                value = await self._method(number, name)(*args, **kwargs)
             self._send_facts()
             self._send("return", identifier, value)
         except BaseException as error:  # noqa: BLE001 - sent to the caller

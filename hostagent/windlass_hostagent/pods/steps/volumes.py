@@ -26,6 +26,8 @@ async def mount(context: AgentContext, pod: Obj, ips: Sequence[str], wake: Calla
 
 async def container_mounts(context: AgentContext, pod: Obj, container: Obj, env: Mapping[str, str]) -> Sequence[Mount]:
     """Return what a container mounts. Raises RuntimeDriverError whose reason is shown as waiting."""
+    if context.volumes is not None and (container.get("volumeMounts") or container.get("volumeDevices")):
+        await context.volumes.confirm_grants(pod)
     if context.volumes is None or not container.get("volumeMounts"):
         return ()
     return await context.volumes.container_mounts(pod, container, env)

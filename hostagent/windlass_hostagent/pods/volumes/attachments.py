@@ -56,8 +56,7 @@ class NodeAttachments:
         status = volume.get("status") or {}
         if METADATA in status or not driver_of(volume):
             return volume
-        described = await self._read("CSIDriver", "", driver_of(volume))
-        if not (is_attach_required(described) if described else driver_of(volume) in node_ids(self._current())):
+        if not await self.has_attacher(volume):
             return {**volume, "status": {**status, METADATA: None}}
         name = unique_name(volume)
         (await self._load()).add(name)
@@ -68,6 +67,14 @@ class NodeAttachments:
         found = await self._read("VolumeAttachment", "", attachment_name(name, node["metadata"]["name"]))
         noted = ((found or {}).get("status") or {}).get(METADATA) or {}
         return {**volume, "status": {**status, METADATA: noted}}
+
+    async def has_attacher(self, volume: Obj) -> bool:
+        """Return whether a PersistentVolume must be attached. Raises ApiError."""
+        status = volume.get("status") or {}
+        if METADATA in status or not driver_of(volume):
+            return status.get(METADATA) is not None
+        described = await self._read("CSIDriver", "", driver_of(volume))
+        return is_attach_required(described) if described else driver_of(volume) in node_ids(self._current())
 
     async def release(self, volume: Obj) -> None:
         """Note that a volume is no longer used or recorded on this node. Safe for volumes without an attacher."""

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -17,11 +17,14 @@ from windlass.plugin.hostfs import beneath, trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Device, Mount, RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess, VolumeBroker
-from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
+from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver, without_secret
 from windlass_hostagent.fetch import Key, ObjectFetcher
 from windlass_hostagent.pod_fields import spare_volumes, used_volumes
 from windlass_hostagent.pods.volumes.attachments import NodeAttachments
 from windlass_hostagent.pods.volumes.claims import ClaimError, check_claim, check_node, check_volume
+from windlass_hostagent.pods.volumes.exclusive import ExclusiveVolumes
+from windlass_hostagent.pods.volumes.grants import NodeGrants, NotGrantedError
+from windlass_hostagent.pods.volumes.health import VolumeHealth, has_started
 from windlass_hostagent.pods.volumes.objects import WatchedObjects
 from windlass_hostagent.pods.volumes.records import PodVolume, PodVolumes
 from windlass_hostagent.pods.volumes.selinux import relabel_mode
@@ -37,8 +40,11 @@ from windlass_hostagent.pods.volumes.translate import (
 )
 from windlass_hostagent.pods.volumes.unpacking import Unpacker
 from windlass_hostagent.pods.volumes.uses import CLAIMS, Use, VolumeUses
+from windlass_hostagent.provisioning.claim_names import ClaimNames
+from windlass_hostagent.volume_calls import Fetch
 from windlass_kinds.core.v1.volumes.annotations import PROVISIONED_BY
 from windlass_kinds.rules.claimed_volumes import claim_of, source_of
+from windlass_kinds.rules.remote_volumes import is_remote
 
 VOLUMES, SUBPATHS = "volumes", "volume-subpaths"
 CSI = "csi"
@@ -49,7 +55,6 @@ SLOW_REFRESH_SECONDS = 1.0
 STATS_SECONDS = 2.0
 """How long statistics and eviction wait for all volumes together. Slower measurements appear in a later sample."""
 RecordEvent = Callable[[Obj, str, str, str], None]
-Fetch = Callable[[str, str, str], Awaitable[Obj | None]]
 StatusOf = Callable[[str, str, str], Mapping[str, Any] | None]
 """Returns the latest status of a pod, given its namespace, name and UID."""
 log = get_logger(__name__)
@@ -90,11 +95,16 @@ class VolumeManager:
         self._clock = clock
         self._objects = WatchedObjects(client, clock, self._object_changed)
         self._read = ObjectFetcher(client)
-        self.uses = VolumeUses(node.data_dir, self._drivers)
+        self.uses = VolumeUses(node.data_dir, self._drivers, client)
         self._attachments = NodeAttachments(
             client, clock, read=self._read, current=node.current, recorded=self.uses.volumes
         )
-        self.uses.attach, self.uses.release = self._attachments.attach, self._attachments.release
+        grants = NodeGrants(client, node.data_dir, node.current)
+        self.exclusive = ExclusiveVolumes(client, clock, grants, self.uses, self._attachments.has_attacher)
+        self.uses.admit = self.exclusive.admit
+        self.uses.attach = self._attachments.attach
+        self.uses.release = self._release
+        self._health = VolumeHealth(self.uses, clock, self._users, node.record_event)
         self._tokens = PodTokens(client, clock)
         self._unpacker = Unpacker(node.record_event)
         self._pods: dict[str, PodVolumes] = {}
@@ -132,6 +142,15 @@ class VolumeManager:
         if entry is not None and entry.take(pod):
             self._due.set()
 
+    async def confirm_grants(self, pod: Obj) -> None:
+        """Raise RuntimeDriverError unless this node still has a pod's ReadWriteOnce volumes. Call it before each start."""
+        for use in [volume.use for volume in self._entry(pod).volumes.values() if volume.use is not None]:
+            try:
+                await self.exclusive.confirm(use.name)
+            except (ApiError, OSError, NotGrantedError) as error:
+                text = f'cannot confirm that this node still has volume "{use.name}": {error}'
+                raise RuntimeDriverError(text, reason="CreateContainerConfigError") from error
+
     async def container_mounts(self, pod: Obj, container: Obj, env: Mapping[str, str]) -> list[Mount]:
         """Return a container's mounts, after preparing each subPath. Raises RuntimeDriverError."""
         entry = self._entry(pod)
@@ -141,7 +160,7 @@ class VolumeManager:
         found, plan = [], plan_mounts(container, published, env)
         await self._unpack(entry)
         for volume, path in nested_mount_points(pod, plan):
-            self._create_mount_point(volume, path)
+            await in_own_thread(self._create_mount_point, volume, path)  # its file server may be down
         for index, planned in enumerate(plan):
             mode = await relabel_mode(pod, entry.volumes[planned.volume], planned.mount.host_path)
             mount = replace(planned.mount, selinux_relabel=mode)
@@ -195,6 +214,7 @@ class VolumeManager:
         async with asyncio.TaskGroup() as group:
             group.create_task(self._attachments.run())
             group.create_task(self._objects.run())
+            group.create_task(self._health.run())
             group.create_task(self._refresh())
             group.create_task(self._follow_clock())
 
@@ -258,7 +278,8 @@ class VolumeManager:
         for uid, entry in list(self._pods.items()):
             for name, volume in list(entry.volumes.items()):
                 try:
-                    used = await volume.usage(max(0.0, deadline - self._clock.monotonic()))
+                    with self._calling(volume):
+                        used = await volume.usage(max(0.0, deadline - self._clock.monotonic()))
                 except Exception as error:  # noqa: BLE001 - one volume that cannot be measured must not hide the others
                     log.warning("volume_not_measured", pod_uid=uid, volume=name, error=repr(error))
                     continue
@@ -291,6 +312,22 @@ class VolumeManager:
 
     def _pod_dir(self, uid: str) -> Path:
         return self._node.data_dir / "pods" / uid
+
+    def _calling(self, volume: PodVolume) -> AbstractContextManager[None]:
+        return self.uses.calls.as_before(volume.use.persistent_volume) if volume.use else nullcontext()
+
+    def _users(self, volume_name: str) -> list[tuple[Obj, str]]:
+        """Return the pods for which a PersistentVolume is published, with their names for it."""
+        return [
+            (entry.pod, name)
+            for entry in self._pods.values()
+            for name, volume in entry.volumes.items()
+            if volume.use and volume.use.name == volume_name and (volume.published or has_started(entry.pod))
+        ]
+
+    async def _release(self, persistent_volume: Obj) -> None:
+        await self._attachments.release(persistent_volume)
+        await self.exclusive.release(persistent_volume["metadata"]["name"])
 
     def _spares(self, entry: PodVolumes) -> list[Spare]:
         return spares_of(entry, self._pod_dir(entry.pod["metadata"]["uid"]))
@@ -334,6 +371,10 @@ class VolumeManager:
         try:
             async with asyncio.timeout(MOUNT_SECONDS):
                 published = await self._call_publish(entry, volume)
+        except NotGrantedError as error:
+            if volume.not_granted(str(error), self._clock.monotonic()):
+                self._node.record_event(entry.pod, "Warning", "FailedAttachVolume", str(error))
+            return
         except Exception as error:
             if not isinstance(error, VolumeDriverError | ApiError | OSError):
                 log.exception("volume_driver_failed", volume=name, source=volume.source)
@@ -345,7 +386,8 @@ class VolumeManager:
         stale = volume.stale
         volume.succeeded(published, self._clock.monotonic())
         volume.stale = stale
-        if claim_of(entry.pod, volume.spec):
+        if volume.use is not None:
+            self._health.follow(volume.use)
             for notify in self.on_claim_published:
                 notify()
 
@@ -378,7 +420,8 @@ class VolumeManager:
             allocatable=self._node.allocatable,
         )
         access = VolumeAccess(fetch, self._tokens.get, self._node.memory_bytes)
-        return await volume.driver.node_publish_volume(request, access)
+        with self._calling(volume):
+            return await without_secret(volume.driver.node_publish_volume(request, access))
 
     async def _stage_claim(self, pod: Obj, volume: PodVolume, claim: str, fetch: Fetch) -> tuple[Obj, str]:
         """Resolve and stage a claim's volume. Return the PersistentVolume and its staging path."""
@@ -386,7 +429,12 @@ class VolumeManager:
         use = await self.uses.recorded(uid, name) or await self._find(pod, volume.spec, claim, fetch)
         volume.driver = self._drivers.get(use.driver)
         volume.target = self._pod_dir(uid) / VOLUMES / use.driver / name
-        return await self.uses.begin(uid, name, use)
+        volume.use = use
+        if has_started(pod):  # its mount is from an earlier agent, and staging it again may hang
+            self._health.follow(use)
+        if is_remote(use.persistent_volume):
+            await asyncio.to_thread(ClaimNames(self._node.data_dir).note, use.persistent_volume)
+        return await self.uses.begin(uid, name, use, fetch)
 
     async def _find(self, pod: Obj, volume: Obj, claim_name: str, fetch: Fetch) -> Use:
         """Resolve a claim to its volume and driver. The claim is watched, because it may be bound later."""
@@ -484,14 +532,17 @@ class VolumeManager:
             return
         problems: list[str] = []
         try:
+            await self.exclusive.before_unmount(uid)
             await in_own_thread(trees.remove, str(folder / SUBPATHS))
-        except OSError as error:
+        except (ApiError, OSError) as error:
             raise VolumeDriverError(str(error), reason="FailedUnMount") from error
         for driver_name in await asyncio.to_thread(_names, folder / VOLUMES):
             for name in await asyncio.to_thread(_names, folder / VOLUMES / driver_name):
                 target = folder / VOLUMES / driver_name / name
+                use = await self.uses.recorded(uid, name) if (folder / CLAIMS / name).exists() else None
                 try:
-                    await self._unpublish(driver_name, str(target))
+                    with await self.uses.calls.for_teardown(use.persistent_volume) if use else nullcontext():
+                        await self._unpublish(driver_name, str(target))
                 except VolumeDriverError as error:
                     problems.append(f'volume "{name}": {error}')
         if problems:

@@ -8,11 +8,16 @@ from pathlib import Path
 from windlass import Obj
 from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, VolumeUsage
+from windlass_hostagent.driver_calls import without_secret
 from windlass_hostagent.pod_fields import desired_resources
+from windlass_hostagent.pods.volumes.uses import Use
 
 FIRST_RETRY_SECONDS = 0.5
 MAX_RETRY_SECONDS = 122.0
 """With `FIRST_RETRY_SECONDS`, the kubelet's back-off for volume operations: from 500 ms to 2 min 2 s."""
+GRANT_RETRY_SECONDS = 4.0
+"""The longest back-off of a volume that waits for another node. A node may not watch another's volumes."""
+REPORT_AGAIN_SECONDS = 300.0
 HUNG_POLLS = 4
 """A measurement that has not finished by this sample is logged."""
 FOLLOWS_POD = frozenset({"downwardAPI", "projected"})
@@ -23,8 +28,8 @@ CLAIM = "persistentVolumeClaim"
 class PodVolume:
     """One volume. Times are on the monotonic clock. `error` is why the last attempt to publish it failed.
 
-    For a claim, `driver`, `target` and `is_provisioned` are known once its PersistentVolume is. `measured` caches the usage of a volume
-    that only its driver writes to, until it is published again.
+    For a claim, `use`, `driver`, `target` and `is_provisioned` are known once its PersistentVolume is. `measured` caches the usage
+    of a volume that only its driver writes to, until it is published again.
     """
 
     spec: Obj
@@ -32,6 +37,7 @@ class PodVolume:
     driver: NodeVolumeDriver | None
     target: Path
     published: Published | None = None
+    use: Use | None = field(default=None, kw_only=True)
     is_provisioned: bool = False
     backing: Obj = field(default_factory=dict)
     """What describes the storage: the spec of a claim's PersistentVolume, and otherwise `spec`."""
@@ -40,6 +46,7 @@ class PodVolume:
     retry_at: float = 0.0
     delay_seconds: float = FIRST_RETRY_SECONDS
     error: str = ""
+    reported_at: float = 0.0
     measured: VolumeUsage | None = None
     last_usage: VolumeUsage = field(default_factory=VolumeUsage)
     polls: int = 0
@@ -63,6 +70,15 @@ class PodVolume:
         self.error, self.stale = error, True
         self.retry_at = now + self.delay_seconds
         self.delay_seconds = min(self.delay_seconds * 2, MAX_RETRY_SECONDS)
+
+    def not_granted(self, why: str, now: float) -> bool:
+        """Record that another node has the volume. Return whether an Event is due."""
+        is_due = why != self.error or now - self.reported_at >= REPORT_AGAIN_SECONDS
+        if is_due:
+            self.reported_at = now
+        self.delay_seconds = min(self.delay_seconds, GRANT_RETRY_SECONDS)
+        self.failed(why, now)
+        return is_due
 
     def changed(self) -> None:
         """Mark the content as stale, so that the volume is published again at once."""
@@ -94,7 +110,7 @@ class PodVolume:
             return VolumeUsage()
         if self.measured is not None:
             return self.measured
-        found = await driver.node_get_volume_stats(published.path)
+        found = await without_secret(driver.node_get_volume_stats(published.path))
         if published is self.published and published.readonly and self.source != CLAIM:
             self.measured = found
         return found

@@ -17,7 +17,8 @@ from weakref import WeakValueDictionary
 from windlass import Obj, VolumeDriverError
 from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
-from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
+from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver, without_secret
+from windlass_hostagent.volume_calls import Fetch, VolumeCalls
 from windlass_kinds.rules.claimed_volumes import READ_WRITE_ONCE_POD
 
 CLAIMS, STAGING = "claims", "staging"
@@ -40,9 +41,12 @@ class Use:
 class VolumeUses:
     """The uses of all pods of a node. One volume is staged or unstaged by one task at a time."""
 
-    def __init__(self, data_dir: Path, drivers: Mapping[str, NodeVolumeDriver]) -> None:
+    def __init__(self, data_dir: Path, drivers: Mapping[str, NodeVolumeDriver], client: Any = None) -> None:
         self._pods, self._staging = data_dir / "pods", data_dir / STAGING
         self._drivers = drivers
+        self.calls = VolumeCalls(client)
+        self.admit: Callable[[str, Use], Awaitable[None]] | None = None
+        """Called with a pod's UID before its use is recorded; see `ExclusiveVolumes`."""
         self.on_use: Callable[[str], None] = lambda _name: None
         """Called with the name of each PersistentVolume that is staged."""
         self.attach: Callable[[Obj], Awaitable[Obj]] = _unchanged
@@ -54,46 +58,66 @@ class VolumeUses:
         """Return the record for one of a pod's volumes, or None."""
         return await asyncio.to_thread(_read, self._pods / uid / CLAIMS / volume)
 
-    async def begin(self, uid: str, volume: str, use: Use) -> tuple[Obj, str]:
+    async def begin(self, uid: str, volume: str, use: Use, fetch: Fetch | None = None) -> tuple[Obj, str]:
         """Record a use and stage its volume. Return the volume and its staging path, or ''. Safe to repeat.
 
-        Raises VolumeDriverError.
+        `fetch` reads and watches the Secret of the volume's class. Raises VolumeDriverError and ApiError.
         """
-        driver = self._driver(use)
-        async with self._lock(use):
+        driver = self.driver(use)
+        async with self.lock(use.name):
             modes = use.persistent_volume["spec"].get("accessModes") or ()
             if READ_WRITE_ONCE_POD in modes and await self._others(uid, use):
                 raise VolumeDriverError(ONE_POD_ONLY)
+            if self.admit is not None:
+                await self.admit(uid, use)
             record = self._pods / uid / CLAIMS / volume
             await asyncio.to_thread(_write, record, use)
             attached = await self.attach(use.persistent_volume)
             if attached is not use.persistent_volume:
                 await asyncio.to_thread(_write, record, Use(use.driver, attached))
+            context = await self.calls.current(attached, fetch)
             if not driver.stages:
                 return attached, ""
             staging = self._staging / use.name
             await asyncio.to_thread(lambda: staging.parent.mkdir(parents=True, exist_ok=True, mode=0o750))
-            await driver.node_stage_volume(attached, str(staging))
+            with context:
+                await without_secret(driver.node_stage_volume(attached, str(staging)))
         self.on_use(use.name)
         return attached, str(staging)
 
     async def end(self, uid: str) -> None:
         """Release a pod's volumes after they were unpublished. Safe to repeat. Raises VolumeDriverError."""
         for path, use in await asyncio.to_thread(lambda: list(_uses(self._pods / uid))):
-            async with self._lock(use):
+            async with self.lock(use.name):
                 is_last = not await self._others(uid, use)
                 if is_last:
                     # The record is removed last, so that the next agent unstages again after a crash here.
                     staging = str(self._staging / use.name)
-                    await call_driver(
-                        self._driver(use).node_unstage_volume(use.persistent_volume, staging), MOUNT_SECONDS
-                    )
+                    with await self.calls.for_teardown(use.persistent_volume):
+                        await call_driver(
+                            self.driver(use).node_unstage_volume(use.persistent_volume, staging), MOUNT_SECONDS
+                        )
                 await asyncio.to_thread(path.unlink, missing_ok=True)
                 if is_last:
                     await self.release(use.persistent_volume)
 
-    def _lock(self, use: Use) -> asyncio.Lock:
-        return self._locks.setdefault(use.name, asyncio.Lock())
+    def lock(self, name: str) -> asyncio.Lock:
+        """Return the lock under which a PersistentVolume's uses begin and end."""
+        return self._locks.setdefault(name, asyncio.Lock())
+
+    async def of_pod(self, uid: str) -> list[Use]:
+        """Return a pod's recorded uses."""
+        return await asyncio.to_thread(lambda: [use for _, use in _uses(self._pods / uid)])
+
+    async def users(self, name: str) -> dict[str, Use]:
+        """Return the recorded uses of a PersistentVolume, by pod UID."""
+        return await asyncio.to_thread(
+            lambda: {pod.name: use for pod in self._pods.glob("*") for _, use in _uses(pod) if use.name == name}
+        )
+
+    def staging_path(self, name: str) -> str:
+        """Return a PersistentVolume's staging directory, which may not exist."""
+        return str(self._staging / name)
 
     def pods(self) -> list[str]:
         """Return the uids of pods that use persistent volumes. Blocking."""
@@ -114,7 +138,8 @@ class VolumeUses:
         pods = [pod for pod in self._pods.glob("*") if pod.name != uid]
         return any(other.name == name for pod in pods for _, other in _uses(pod))
 
-    def _driver(self, use: Use) -> NodeVolumeDriver:
+    def driver(self, use: Use) -> NodeVolumeDriver:
+        """Return a use's driver. Raises VolumeDriverError."""
         driver = self._drivers.get(use.driver)
         if driver is None:
             raise VolumeDriverError(f"driver {use.driver} is no longer installed")

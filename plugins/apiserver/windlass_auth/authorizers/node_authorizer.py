@@ -6,6 +6,7 @@ from windlass_auth.authorizers.node_references import is_referenced
 from windlass_auth.authorizers.node_storage import (
     STORAGE,
     authorize_storage,
+    is_class_secret,
     is_volume_secret,
     requested_name,
     selected,
@@ -156,5 +157,7 @@ def _referenced(attributes: Attributes, node: str, reader: ObjectReader) -> Deci
         if is_referenced(kind, attributes.namespace, name, node, reader):
             return ALLOWED
         if kind == "secrets" and is_volume_secret(attributes.namespace, name, node, reader):
+            return ALLOWED
+        if kind == "secrets" and is_class_secret(attributes.namespace, name, node, reader):
             return ALLOWED
     return _denied(f"no pod on node {node} refers to {kind} {attributes.namespace}/{name}")

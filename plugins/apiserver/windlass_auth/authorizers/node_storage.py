@@ -3,12 +3,13 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.apimachinery.selectors import parse_field_selector
 from windlass.errors import BadRequestError
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader
 from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE, SELECTED_NODE
-from windlass_kinds.rules.claimed_volumes import claims_of, is_claimed_by
+from windlass_kinds.rules.claimed_volumes import PROVISIONER_NODE, claims_of, is_claimed_by
+from windlass_kinds.rules.remote_volumes import GRANTED_TO, holder_of, needs_grant, remote_class_of, secret_of_class
 
 CONTENTS, ATTACHMENTS = "volumesnapshotcontents", "volumeattachments"
 STORAGE = frozenset({
@@ -32,6 +33,9 @@ def authorize_storage(attributes: Attributes, node: str, reader: ObjectReader) -
     }
     if decide[attributes.resource](attributes, node, reader):
         return ALLOWED
+    if (attributes.verb, attributes.resource) == ("patch", "persistentvolumes"):
+        # An agent takes the message below to mean that this server has no grants.
+        return Decision(False, f"no pod on node {node} uses the volume, and it is not granted to the node")
     what = f"{attributes.resource} {attributes.namespace}/{attributes.name}".replace(" /", " ")
     return Decision(False, f"{what}: no pod on node {node} uses it, and the node does not provision it")
 
@@ -78,7 +82,7 @@ def pods_of(node: str, namespace: str, reader: ObjectReader) -> Iterator[Mapping
 
 
 def _may_use_volume(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
-    """Allow the volumes that the node provisioned, and reading those that are bound to its pods' claims."""
+    """Allow the volumes that the node provisioned, and reading and taking those that are bound to its pods' claims."""
     if attributes.verb == "create":
         return True  # NodeRestriction checks the volume's owner and source
     if _is_own(attributes, node, reader, "persistentvolumes"):
@@ -87,9 +91,16 @@ def _may_use_volume(attributes: Attributes, node: str, reader: ObjectReader) -> 
         # A node's cache can outlast its volume, and then the response is 404. If this cache is the stale one,
         # NodeRestriction checks the owner of the stored volume.
         return reader.get("persistentvolumes", "", attributes.name) is None
-    if attributes.verb != "get" or not attributes.name:
+    if attributes.verb in ("list", "watch"):
+        return selected(attributes, GRANTED_TO) == node
+    if attributes.verb not in ("get", "patch") or not attributes.name:
         return False
+    # NodeRestriction limits a patch to the grant.
     volume = reader.get("persistentvolumes", "", attributes.name) or {}
+    if holder_of(volume) == node:
+        return True
+    if attributes.verb == "patch" and not (volume and needs_grant(volume)):
+        return False
     reference = (volume.get("spec") or {}).get("claimRef") or {}
     return _is_used(reference.get("namespace", ""), reference.get("name", ""), node, reader)
 
@@ -99,6 +110,21 @@ def is_volume_secret(namespace: str, name: str, node: str, reader: ObjectReader)
     sources = (volume["spec"].get("csi") or {} for volume in _volumes_of(node, reader))
     references = (source.get(field) or {} for source in sources for field in NODE_SECRETS)
     return any((ref.get("namespace"), ref.get("name")) == (namespace, name) for ref in references)
+
+
+def is_class_secret(namespace: str, name: str, node: str, reader: ObjectReader) -> bool:
+    """Return whether a StorageClass names a Secret for a driver of this node.
+
+    A node sets its own labels. So this covers only Windlass's parameters, and never the Secrets of a CSI controller.
+    """
+    for storage_class in reader.list("storageclasses.storage.k8s.io"):
+        if secret_of_class(storage_class) != (namespace, name):
+            continue
+        if labels_of(reader.get("nodes", "", node) or {}).get(storage_class["provisioner"]) == PROVISIONER_NODE:
+            return True
+        if storage_class["metadata"]["name"] in map(remote_class_of, _volumes_of(node, reader)):
+            return True
+    return False
 
 
 def _volumes_of(node: str, reader: ObjectReader) -> Iterator[Mapping[str, Any]]:

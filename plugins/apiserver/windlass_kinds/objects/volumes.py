@@ -26,7 +26,19 @@ from windlass_kinds.rules.claimed_volumes import (
     node_terms,
     storage_of,
 )
-from windlass_kinds.rules.remote_volumes import GRANTED_TO, holder_of, is_remote, needs_grant
+from windlass_kinds.rules.remote_volumes import (
+    GRANTED_TO,
+    OUT_OF_SERVICE,
+    REMOTE_CLASS,
+    has_remote_data,
+    holder_of,
+    is_fenced,
+    is_remote,
+    may_write,
+    needs_grant,
+    remote_class_of,
+    snapshot_annotations,
+)
 from windlass_kinds.rules.snapshots import CONTENT_FINALIZER, IS_DEFAULT, RESTORED_CONTENT
 from windlass_kinds.rules.storage_classes import is_default_class
 from windlass_kinds.rules.volume_attaching import attachment_name, driver_of, is_attach_required, node_ids, unique_name

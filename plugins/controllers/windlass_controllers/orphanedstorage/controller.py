@@ -1,7 +1,8 @@
 """Handles the storage of a deleted Node, which no agent will provision or delete any more.
 
 Its volumes and snapshot contents are kept, because the machine may join again with their data. They get an Event, and
-lose the agent's finalizer once they are deleted. A claim that waits for the node goes to another one.
+lose the agent's finalizer once they are deleted. A claim that waits for the node goes to another one, also if the
+node is out of service. Remote data is left to `remotestorage`.
 """
 
 from collections.abc import Mapping
@@ -16,7 +17,14 @@ from windlass.objects import annotations_of, is_being_deleted, is_condition_true
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.persistentvolume.placement import source_of_content
 from windlass_controllers.persistentvolume.steps import phase_of, with_annotations
-from windlass_kinds.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, PROVISIONER_FINALIZER, SELECTED_NODE
+from windlass_kinds.objects.volumes import (
+    CONTENT_FINALIZER,
+    MADE_BY_NODE,
+    PROVISIONER_FINALIZER,
+    SELECTED_NODE,
+    has_remote_data,
+    is_fenced,
+)
 
 NODE_INDEX = "storage-node"
 FINALIZERS = {PERSISTENTVOLUMES: PROVISIONER_FINALIZER, VOLUMESNAPSHOTCONTENTS: CONTENT_FINALIZER}
@@ -28,7 +36,7 @@ REPORT_AGAIN_SECONDS = 900.0
 def node_of(resource: Resource, obj: Mapping[str, Any]) -> list[str]:
     """Return the node that has an object's data, or that was selected for a pending claim and can be replaced."""
     if resource in FINALIZERS:
-        name = annotations_of(obj).get(MADE_BY_NODE)
+        name = None if has_remote_data(obj) else annotations_of(obj).get(MADE_BY_NODE)
     else:
         can_move = not obj["spec"].get("volumeName") and not source_of_content(obj)[0]
         name = annotations_of(obj).get(SELECTED_NODE) if can_move else None
@@ -77,7 +85,7 @@ class OrphanedStorageController(KeyedController):
         is_deleted = await self._is_deleted(node)
         if resource in FINALIZERS:
             return await self._reconcile_data(resource, obj, node, is_deleted=is_deleted)
-        if is_deleted:
+        if is_deleted or is_fenced(self._nodes.get("", node) or {}):
             await update_existing(self._client, resource, with_annotations(obj, {SELECTED_NODE: None}))
         return None
 

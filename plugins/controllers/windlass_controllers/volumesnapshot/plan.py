@@ -19,7 +19,13 @@ from typing import Any
 from windlass import Obj, WindlassError
 from windlass.clock import rfc3339
 from windlass.objects import annotations_of, from_bytes, is_being_deleted
-from windlass_kinds.objects.volumes import CONTENT_FINALIZER, IS_DEFAULT, MADE_BY_NODE, PROVISIONED_BY, is_bound
+from windlass_kinds.objects.volumes import (
+    CONTENT_FINALIZER,
+    IS_DEFAULT,
+    PROVISIONED_BY,
+    is_bound,
+    snapshot_annotations,
+)
 
 PREFIX = "snapshot.storage.kubernetes.io/"
 BEING_CREATED = f"{PREFIX}volumesnapshot-being-created"
@@ -85,13 +91,12 @@ def new_content(snapshot: Obj, claim: Obj | None, volume: Obj | None, classes: I
             f"PV {volume['metadata']['name']} was not provisioned by a driver that supports snapshots"
         )
     chosen, metadata = choose_class(snapshot, driver, classes), snapshot["metadata"]
-    node = annotations_of(volume).get(MADE_BY_NODE)
     return {
         "apiVersion": snapshot["apiVersion"],
         "kind": "VolumeSnapshotContent",
         "metadata": {
             "name": content_name(snapshot),
-            "annotations": {**secret_annotations(chosen, snapshot), **({MADE_BY_NODE: node} if node else {})},
+            "annotations": {**secret_annotations(chosen, snapshot), **snapshot_annotations(volume)},
             "finalizers": [CONTENT_FINALIZER],
         },
         "spec": {

@@ -6,6 +6,7 @@ from datetime import timedelta
 from windlass import Obj
 from windlass.apis.resources import PODS
 from windlass.clock import parse_rfc3339, rfc3339
+from windlass_diagnosis.checks import volumes
 from windlass_diagnosis.problem import Problem
 from windlass_diagnosis.reader import ClusterReader
 from windlass_diagnosis.wording import duration, listed
@@ -53,9 +54,9 @@ async def stuck_deletion(obj: Obj, cluster: ClusterReader) -> AsyncIterator[Prob
     elif obj["kind"] == "Pod" and seconds > POD_SECONDS:
         node = obj["spec"].get("nodeName")
         cause = f"Node {node} has not confirmed that a deleted pod has stopped."
-        yield Problem(
-            "StuckTerminating", cause, f"Run `windlass why node/{node}`.", [f"pod {obj['metadata']['name']}", *evidence]
-        )
+        fix = f"Run `windlass why node/{node}`. {volumes.FENCE.format(node=node)}"
+        stuck = Problem("StuckTerminating", cause, fix, [f"pod {obj['metadata']['name']}", *evidence])
+        yield await volumes.not_released(obj, cluster) or stuck
     elif obj["kind"] == "Namespace" and (remaining := _remaining(obj, seconds)):
         fix = "Start the controllers that own those finalizers, or remove the finalizers from the remaining objects."
         yield Problem(

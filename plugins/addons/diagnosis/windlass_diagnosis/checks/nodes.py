@@ -4,9 +4,11 @@ from collections.abc import Iterator
 
 from windlass import Obj, ObjView
 from windlass.objects import find_condition
+from windlass_diagnosis.checks import volumes
 from windlass_diagnosis.problem import Problem
 from windlass_diagnosis.reader import ClusterReader
 from windlass_diagnosis.wording import duration
+from windlass_kinds.objects.volumes import is_fenced
 
 JOIN_SECONDS = 20.0
 """A new node is not ready until its runtime and its network are."""
@@ -29,8 +31,11 @@ def examine(node: Obj, cluster: ClusterReader) -> Iterator[Problem]:
     ready = find_condition(conditions, "Ready") or {"type": "Ready", "status": "Unknown"}
     if ready["status"] != "True":
         if cluster.age(node) > JOIN_SECONDS:
-            yield _not_ready(ready, cluster)
+            yield _not_ready(node, ready, cluster)
         return  # its other conditions are out of date
+    if is_fenced(node):
+        fix = f"Run `windlass unfence {node['metadata']['name']}`."
+        yield Problem("NodeFenced", "The node is back, but is still declared out of service.", fix, severity="warning")
     for condition in conditions:
         kind, evidence = condition["type"], [_line(condition, cluster)]
         if condition["status"] != "True":
@@ -47,11 +52,13 @@ def examine(node: Obj, cluster: ClusterReader) -> Iterator[Problem]:
             yield Problem(kind, cause, DOCTOR, [f"{kind}: {condition.get('reason', '')}"], severity="warning")
 
 
-def _not_ready(ready: ObjView, cluster: ClusterReader) -> Problem:
+def _not_ready(node: Obj, ready: ObjView, cluster: ClusterReader) -> Problem:
     evidence = [_line(ready, cluster)]
     if ready["status"] == "False":
         return Problem("NodeNotReady", "The node reports that it cannot run pods.", DOCTOR, evidence)
     fix = "Check that the machine runs and can reach the API server, and run `windlass status` on it."
+    if not is_fenced(node):
+        fix += " " + volumes.FENCE.format(node=node["metadata"]["name"])
     return Problem("NodeNotReady", "The node has stopped reporting its status.", fix, evidence)
 
 

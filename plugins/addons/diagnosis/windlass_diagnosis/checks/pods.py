@@ -6,13 +6,25 @@ from dataclasses import replace
 from windlass import Obj
 from windlass.apis.resources import CONTROLLERREVISIONS
 from windlass.objects import annotations_of, find_condition, is_condition_true, labels_of
-from windlass_diagnosis.checks import claims, devices, exits, images, probes, references, running, scheduling, setup
+from windlass_diagnosis.checks import (
+    claims,
+    devices,
+    exits,
+    images,
+    probes,
+    references,
+    running,
+    scheduling,
+    setup,
+    volumes,
+)
 from windlass_diagnosis.containers import Container, containers_of
 from windlass_diagnosis.owners import is_being_replaced, is_observed, owners_of
 from windlass_diagnosis.problem import CERTAIN_SECONDS, Finding, Pending, Problem
 from windlass_diagnosis.reader import ClusterReader
 from windlass_diagnosis.wording import command, duration, event_line
 from windlass_kinds.objects.pods import has_failed_for_good, is_sidecar
+from windlass_kinds.objects.volumes import claims_of
 from windlass_kinds.objects.workloads import is_gated
 
 UNEXPLAINED_SECONDS = 300.0
@@ -50,7 +62,7 @@ async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
 
 async def _in_any_state(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
     """Return the problems that a pod's status does not show."""
-    found = []
+    found = await volumes.unhealthy(pod, cluster)
     if UNPACK_VOLUMES in annotations_of(pod) and (conflicts := await cluster.warnings(pod, "UnpackConflict")):
         cause = "It runs without the newest copy of your files."
         fix = "Delete the conflicting files there, and restart it."
@@ -178,6 +190,8 @@ async def _unexplained(pod: Obj, containers: Sequence[Container], cluster: Clust
     if events and events[0].get("reason") == "NodeNotReady":
         cause = f"A pod runs on node {pod['spec']['nodeName']}, which is not ready."
         fix = f"Run `windlass why node/{pod['spec']['nodeName']}`. By default, the pod is evicted after 5 minutes."
+        if claims_of(pod):
+            fix += " " + volumes.FENCE.format(node=pod["spec"]["nodeName"])
         return [Problem("NodeNotReady", cause, fix, [f"pod {pod['metadata']['name']}"], severity="warning")]
     if seconds < UNEXPLAINED_SECONDS:
         return []

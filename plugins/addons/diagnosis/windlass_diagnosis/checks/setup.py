@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from windlass import Obj
+from windlass_diagnosis.checks import volumes
 from windlass_diagnosis.checks.references import is_about_reference
 from windlass_diagnosis.containers import Container
 from windlass_diagnosis.problem import CERTAIN_SECONDS, CLUSTER_SECONDS, RETRY_SECONDS, Problem
@@ -20,7 +21,10 @@ async def stuck(pod: Obj, containers: Sequence[Container], cluster: ClusterReade
     if not is_waiting or cluster.age(pod) < SETUP_SECONDS:
         return []
     for event in await cluster.warnings(pod, "FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox"):
-        if not is_about_reference(message := event.get("message", "")):
+        message = event.get("message", "")
+        if message.startswith(volumes.MULTI_ATTACH):
+            return [await volumes.held_elsewhere(pod, message, cluster)]
+        if not is_about_reference(message):
             return [_failed_step(pod, event["reason"], message)]
     return []
 

@@ -6,4 +6,7 @@ BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
 PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 MADE_BY_NODE = "volume.windlass.dev/node"
-"""A PersistentVolume annotation: the node that provisioned the volume. Only that node expands or deletes it."""
+"""A PersistentVolume annotation: the only node that expands, copies or deletes the volume.
+
+It is the node that provisioned the volume. A remote volume gets another when that one is not Ready.
+"""

@@ -42,6 +42,9 @@ class VolumeCalls:
                 if SECRET_CLASS in annotations_of(obj):
                     text = f'StorageClass "{name}" names the Secret of this volume, and was deleted; create it again'
                     raise VolumeDriverError(text) from error
+            except ApiError:
+                if name not in self._known:  # otherwise a driver can repair its mount while the API server is down
+                    raise
         return self.as_before(obj)
 
     async def for_teardown(self, obj: Obj) -> AbstractContextManager[None]:

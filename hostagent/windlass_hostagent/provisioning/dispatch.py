@@ -2,7 +2,9 @@
 
 import asyncio
 
-from windlass.client.reconcile import QUEUE_SECONDS, WORK_SECONDS, Reconcile, WorkQueue, reconcile_loop, reconcile_once
+from windlass.client import WorkQueue
+from windlass.client.queue_metrics import QUEUE_SECONDS, WORK_SECONDS
+from windlass.client.reconcile import Reconcile, reconcile_loop, reconcile_once
 
 
 async def reconcile_concurrently(queue: WorkQueue, reconcile: Reconcile, *, controller: str) -> None:

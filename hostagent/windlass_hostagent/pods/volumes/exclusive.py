@@ -113,7 +113,7 @@ class ExclusiveVolumes:
         if users and await self._grants.is_lost(name):
             message = f'Volume "{name}": {LOST}.'
             for uid in users:
-                self.fail_pod(uid, TerminationReason("VolumeLost", message, 0.0, [disruption_target(message)]))
+                self.fail_pod(uid, TerminationReason("VolumeGrantLost", message, 0.0, [disruption_target(message)]))
             async with self._uses.lock(name):
                 if await self._grants.is_lost(name):  # a new pod may have taken it again
                     await self._fence(next(iter(users.values())))
@@ -122,7 +122,10 @@ class ExclusiveVolumes:
             if not await self._uses.users(name):
                 await self._grants.release(name)
             elif name not in self._grants.recorded:
-                await self._grants.take(name)
+                try:
+                    await self._grants.take(name)
+                except NotGrantedError as error:
+                    log.warning("volume_mounted_without_grant", volume=name, error=str(error))
                 return RETRY_SECONDS
         return None
 

@@ -131,7 +131,7 @@ async def test_a_claim_of_an_ephemeral_volume_is_its_pods_own(box, pod, disk):
 
 
 async def test_a_volume_is_staged_with_its_first_pod_and_unstaged_with_its_last(box, pod, disk):
-    disk(source={"csi": {"driver": "disks.example.com", "volumeHandle": "h"}})
+    disk(source={"csi": {"driver": "disks.example.com", "volumeHandle": "h"}}, nodeAffinity=HERE)
     for uid in ("uid-1", "uid-2"):
         assert (await box.mount(pod(CLAIM, uid=uid))).ready
     box.drivers["disks"].asked.clear()
@@ -144,7 +144,7 @@ async def test_a_volume_is_staged_with_its_first_pod_and_unstaged_with_its_last(
 
 @pytest.mark.parametrize("bug", [KeyError("a bug"), TimeoutError("no answer")])
 async def test_each_failed_unstage_records_an_event(box, pod, disk, bug):
-    disk(source={"csi": {"driver": "disks.example.com", "volumeHandle": "h"}})
+    disk(source={"csi": {"driver": "disks.example.com", "volumeHandle": "h"}}, nodeAffinity=HERE)
     await box.mount(pod(CLAIM))
     box.drivers["disks"].bug = bug
     for _ in range(2):
@@ -158,7 +158,7 @@ async def test_each_failed_unstage_records_an_event(box, pod, disk, bug):
 
 async def test_a_new_agent_takes_over_without_claim_and_volume(box, pod, disk):
     """What became of them meanwhile is nothing to a pod that runs."""
-    disk(source={"csi": {"driver": "disks.example.com", "volumeHandle": "h"}})
+    disk(source={"csi": {"driver": "disks.example.com", "volumeHandle": "h"}}, nodeAffinity=HERE)
     await box.mount(pod(CLAIM))
     before = box.mounted()
     box.client.objects.clear()

@@ -23,7 +23,7 @@ def volume(has, uid="u"):
     reference = {"namespace": "ns", "name": "data", "uid": uid}
     return {
         "metadata": {"name": "pv", "resourceVersion": "1"},
-        "spec": {"capacity": {"storage": f"{has}Gi"}, "claimRef": reference},
+        "spec": {"capacity": {"storage": f"{has}Gi"}, "claimRef": reference, "local": {"path": "/v"}},
     }
 
 

@@ -103,6 +103,7 @@ async def test_a_release_is_reported_once_the_api_server_is_back(box, pod, node)
 
 async def test_volumes_without_an_attacher_are_not_waited_for(box, pod, node):
     box.client.put("csidrivers", DRIVER, namespace="", spec={"attachRequired": False})
+    box.client.objects["persistentvolumes", "", "pv"]["spec"]["accessModes"] = ["ReadWriteMany"]  # needs no grant
     await asyncio.wait_for(box.mount(pod(CLAIM)), 30)
     assert box.drivers["disks"].staged == {"pv": None}
     assert "volumesInUse" not in node()

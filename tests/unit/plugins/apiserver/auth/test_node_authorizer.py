@@ -52,7 +52,8 @@ def stored(name, namespace="", annotations=None, **spec):
 
 class Reader(FakeReader):
     def list(self, resource, namespace="", field_selector=""):
-        assert field_selector.startswith("spec.nodeName="), "a namespace may have thousands of pods, a node has few"
+        if not resource.startswith("storageclasses"):
+            assert field_selector.startswith("spec.nodeName="), "a namespace may have thousands of pods, a node has few"
         return super().list(resource, namespace, field_selector)
 
 
@@ -142,7 +143,7 @@ LIMITED = [
     (f"{CLAIMS}/status", "ns/selected-n1", "patch"),
     (f"{CLAIMS}/status", "ns/mine", "patch"),
     (f"{CLAIMS}/status", "ns/theirs", ""),
-    (VOLUMES, "mine", "get create"),
+    (VOLUMES, "mine", "get create patch"),
     (VOLUMES, "made-n1", "get create update patch delete"),
     *((VOLUMES, target, "create") for target in ("", "theirs", "made-n2", f"?{MADE_BY}=n2")),
     (VOLUMES, "absent", "create update delete"),

@@ -1,0 +1,224 @@
+"""Start, roll and delete 2,000 real web servers, and compare each rate with that for 200.
+
+The pods run with the `process` runtime on ten simulated nodes, in Deployments of 50 that have a Service each. Each has
+a TCP readiness probe. Fifty pods warm the cluster up first. A time runs from the first request until a watch has
+delivered the last change. The CPU columns are milliseconds per pod. They need an otherwise idle machine.
+
+With `--overload`, a cgroup limits the API server to a quarter of a core. The pods start, and then all nodes restart at
+once: their agents and containers are killed, as by a power failure. `windlass down` finally stops the full cluster.
+
+The script fails if a node becomes NotReady, if a container or a server restarts unexpectedly, or if `down` leaves a
+process or a mount. It needs root, 8 GB of memory and about a quarter of an hour.
+"""
+
+import argparse
+import asyncio
+import os
+import signal
+import sys
+import tempfile
+import time
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))  # the cluster's launcher is in `tests`
+
+from harness.cpu_time import COLUMNS, PROGRAMS, children_of, cpu_limit, cpu_time, pids_of
+from harness.fleet import REPLICAS, Fleet, time_progress
+from servers import WINDLASS, clean_up_on_sigterm, memory_kib
+
+from tests.support.cluster import Cluster
+from tests.support.containers import import_busybox
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.processes.records import Records
+from windlass.client import Client
+from windlass.client.kubeconfig import load_kubeconfig
+from windlass.plugin.hostfs.mounts import mounts_at_or_below
+from windlass.plugin.hostfs.privileges import Ability, can, lacking
+from windlass.testing.netns import private_network
+from windlass_runtime.process.files import read_json, start_time
+
+SETTLE_SECONDS = 5
+IDLE_SECONDS = 30
+API_MILLICORES = 250
+DOWN_SECONDS = 1800
+NEIGHBOUR_LIMIT = Path("/proc/sys/net/ipv4/neigh/default/gc_thresh3")
+NEIGHBOURS_PER_POD = 4
+"""A pod and its node have an ARP entry for each other, and a rollout doubles the pods."""
+
+
+def pod_processes(data_dir):
+    """Return the start time of each running shim, container and sandbox, by process id."""
+    found = {}
+    for path in data_dir.root.rglob("run.json"):
+        run = read_json(path) or {}
+        for pid, started in (("shim", "shim_start"), ("pid", "start")):
+            if pid in run:
+                found[run[pid]] = run[started]
+    return still_running(found)
+
+
+def still_running(processes):
+    return {pid: started for pid, started in processes.items() if started and start_time(pid) == started}
+
+
+def with_descendants(pids):
+    return [*pids, *(descendant for pid in pids for descendant in with_descendants(children_of(pid)))]
+
+
+class Measurement:
+    """Each step prints a row of the table, and returns its pods per second."""
+
+    def __init__(self, data_dir, fleet):
+        self._data_dir = data_dir
+        self._fleet = fleet
+
+    async def _step(self, title, count, action, done):
+        await asyncio.sleep(SETTLE_SECONDS)
+        with cpu_time(self._data_dir) as used:
+            (half_seconds, seconds), _ = await asyncio.gather(time_progress(done, count), action)
+        cells = [title, count, f"{seconds:.0f}", f"{count / seconds:.1f}", f"{half_seconds / seconds:.0%}"]
+        print_row([*cells, *(f"{1000 * used[column] / count:.0f}" for column in COLUMNS)])
+        return count / seconds
+
+    async def start(self, count):
+        return await self._step("Start", count, self._fleet.apply(count, "1"), lambda: self._fleet.ready["1", 0])
+
+    async def roll(self, count):
+        def replaced():
+            surplus = max(0, self._fleet.pods - count)
+            return self._fleet.ready["2", 0] - surplus
+
+        return await self._step("Roll", count, self._fleet.apply(count, "2"), replaced)
+
+    async def delete(self, count):
+        return await self._step("Delete", count, self._fleet.delete(), lambda: count - self._fleet.pods)
+
+    async def restart_nodes(self, count):
+        pids = [*with_descendants(pids_of(self._data_dir, "hostagent")), *pod_processes(self._data_dir)]
+
+        async def kill():
+            for pid in pids:
+                with suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
+
+        # The supervisor starts the agents again.
+        return await self._step("Restart all nodes", count, kill(), lambda: self._fleet.ready["1", 1])
+
+    def megabytes(self):
+        """Return the PSS of the servers and of all that they have started, which includes the containers."""
+        servers = [pid for program in PROGRAMS for pid in pids_of(self._data_dir, program)]
+        pids = {*with_descendants(servers), *pod_processes(self._data_dir)}
+        total = 0
+        for pid in pids:
+            with suppress(OSError, StopIteration):  # it has exited
+                total += memory_kib(pid, "Pss")
+        return total / 1024
+
+    async def idle(self, count):
+        await asyncio.sleep(SETTLE_SECONDS)
+        with cpu_time(self._data_dir) as used:
+            await asyncio.sleep(IDLE_SECONDS)
+        cells = [f"{1000 * used[column] / count / IDLE_SECONDS:.3f}" for column in COLUMNS]
+        print_row(["Idle, each second", count, IDLE_SECONDS, "", "", *cells])
+
+
+def print_row(cells):
+    print(f"| {' | '.join(map(str, cells))} |", flush=True)
+
+
+async def compare_sizes(measurement, few, many):
+    await measurement.start(REPLICAS)
+    await measurement.delete(REPLICAS)
+    empty_megabytes = measurement.megabytes()
+    small = [await measurement.start(few), await measurement.roll(few), await measurement.delete(few)]
+    large = [await measurement.start(many)]
+    await measurement.idle(many)
+    megabytes = measurement.megabytes()
+    large += [await measurement.roll(many), await measurement.delete(many)]
+    print(f"\nMemory: {megabytes:.0f} MB, of which each pod adds {(megabytes - empty_megabytes) / many:.2f} MB")
+    for title, small_rate, large_rate in zip(("Start", "Roll", "Delete"), small, large, strict=True):
+        print(f"{title}: {large_rate / small_rate:.0%} of the rate for {few} pods")
+
+
+async def measure(data_dir, options):
+    """Print the table, and return what failed."""
+    client = Client(load_kubeconfig(data_dir.root / "admin.kubeconfig"))
+    fleet = Fleet(client)
+    measurement = Measurement(data_dir, fleet)
+    titles = ["Step", "Pods", "Seconds", "Pods/s", "Half done at", *COLUMNS]
+    print_row(titles)
+    print_row(["---", *["--:"] * (len(titles) - 1)])
+    async with asyncio.TaskGroup() as tasks:
+        watches = [tasks.create_task(informer.run()) for informer in fleet.informers]
+        if options.overload:
+            with cpu_limit(pids_of(data_dir, "apiserver"), API_MILLICORES):
+                await measurement.start(options.pods)
+                await measurement.restart_nodes(options.pods)
+        else:
+            await compare_sizes(measurement, options.baseline, options.pods)
+        for watch in watches:
+            watch.cancel()
+    await client.close()
+    print(f"{fleet.restarts} container restarts, {len(fleet.not_ready)} NotReady nodes")
+    failures = [f"node {name} was NotReady" for name in sorted(fleet.not_ready)]
+    if fleet.restarts != (options.pods if options.overload else 0):
+        failures.append(f"containers restarted {fleet.restarts} times")
+    for record in Records(data_dir.run, data_dir.logs).all():
+        was_killed = options.overload and record.name.startswith("hostagent")
+        if record.restarts > (1 if was_killed else 0):
+            failures.append(f"{record.name} restarted {record.restarts} times")
+    return failures
+
+
+def stop(cluster):
+    """Run `down`. Raises RuntimeError if it leaves anything."""
+    processes = pod_processes(DataDir(cluster.data_dir))
+    began = time.monotonic()
+    down = ["down", "--purge", "--force", "--grace", "0", "--data-dir", str(cluster.data_dir)]
+    cluster.run(*WINDLASS, *down, timeout=DOWN_SECONDS)
+    print(f"`windlass down` took {time.monotonic() - began:.0f} s with {len(processes)} processes of pods")
+    left = still_running(processes)
+    mounts = mounts_at_or_below(str(cluster.data_dir))
+    if left or mounts:
+        raise RuntimeError(f"`windlass down` left {len(left)} processes and {len(mounts)} mounts")
+
+
+@contextmanager
+def running_cluster(nodes):
+    with private_network(), tempfile.TemporaryDirectory(prefix="thousands-") as temporary:
+        directory = Path(temporary)
+        environment = {**os.environ, "WINDLASS_LOG_ROOT": str(directory / "log")}
+        extra = ["--nodes", str(nodes), "--max-pods", "250"]
+        cluster = Cluster(directory / "data", 6443, environment, runtime="process", extra=extra)
+        try:
+            cluster.up()
+            import_busybox(cluster)
+            cluster.wait_untainted()
+            yield DataDir(cluster.data_dir)
+        finally:
+            stop(cluster)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--pods", type=int, default=2000)
+    parser.add_argument("--baseline", type=int, default=200, help="the number of pods to compare with")
+    parser.add_argument("--nodes", type=int, default=10)
+    parser.add_argument("--overload", action="store_true", help="limit the API server, and restart all nodes")
+    options = parser.parse_args()
+    if any(count <= 0 or count % REPLICAS for count in (options.pods, options.baseline)):
+        parser.error(f"--pods and --baseline must be positive multiples of {REPLICAS}")
+    if not can(Ability.NODE):
+        raise SystemExit(f"this benchmark needs {lacking(Ability.NODE)}")
+    neighbours = NEIGHBOURS_PER_POD * options.pods
+    if NEIGHBOUR_LIMIT.exists() and int(NEIGHBOUR_LIMIT.read_text()) < neighbours:
+        raise SystemExit(f"the ARP table is too small: run `sysctl net.ipv4.neigh.default.gc_thresh3={neighbours}`")
+    clean_up_on_sigterm()
+    with running_cluster(options.nodes) as data_dir:
+        failures = asyncio.run(measure(data_dir, options))
+    sys.exit("; ".join(failures) or None)
+
+
+if __name__ == "__main__":
+    main()

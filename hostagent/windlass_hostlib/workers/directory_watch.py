@@ -13,7 +13,7 @@ _IN_MODIFY, _IN_CLOSE_WRITE, _IN_MOVED_TO, _IN_CREATE = 0x2, 0x8, 0x80, 0x100
 
 
 class DirectoryWatch:
-    """Watches directories with one inotify descriptor. Use only one of `changes` and `closes`. Both raise OSError."""
+    """Watches directories with one inotify descriptor. Use only one kind of watch. Each raises OSError."""
 
     def __init__(self) -> None:
         self._descriptor = -1
@@ -29,6 +29,10 @@ class DirectoryWatch:
     def closes(self, path: str, callback: Callable[[], None]) -> contextlib.AbstractContextManager[None]:
         """Call back whenever a writer closes a file in a directory, as it does to rotate a log."""
         return self._watching(path, _IN_CLOSE_WRITE, callback)
+
+    def writes(self, path: str, callback: Callable[[], None]) -> contextlib.AbstractContextManager[None]:
+        """Call back whenever a file is modified."""
+        return self._watching(path, _IN_MODIFY, callback)
 
     @contextlib.contextmanager
     def _watching(self, path: str, mask: int, callback: Callable[[], None]) -> Iterator[None]:

@@ -9,7 +9,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from windlass_runtime.linux import device_filter
-from windlass_runtime.linux import syscalls as sys_
 
 ROOT = Path("/sys/fs/cgroup")
 PARENT = "windlass"
@@ -36,7 +35,7 @@ DEVICES = ("c *:* m", "b *:* m", "c 1:3 rwm", "c 1:5 rwm", "c 1:7 rwm", "c 1:8 r
 
 def is_unified(root: Path = ROOT) -> bool:
     """Return whether this machine has only cgroup version 2."""
-    return (root / "cgroup.controllers").exists()
+    return os.access(f"{root}/cgroup.controllers", os.F_OK)
 
 
 def group_of(parent: str, name: str) -> str:
@@ -359,15 +358,8 @@ def oom_kills(group: str, root: Path = ROOT) -> int:
 
 
 def oom_watch(group: str, root: Path = ROOT) -> int:
-    """Return a descriptor that becomes readable at an OOM kill. Read it to arm it again.
-
-    An eventfd of version 1's oom_control, or inotify of version 2's memory.events. Raises OSError.
-    """
+    """Return a descriptor that becomes readable at an OOM kill in a version 1 group. Raises OSError."""
     directory = folder(group, "memory", root)
-    if is_unified(root):
-        descriptor = sys_.inotify_open()
-        sys_.inotify_watch(descriptor, str(directory / "memory.events"), sys_.IN_MODIFY)
-        return descriptor
     with (directory / "memory.oom_control").open() as control:
         descriptor = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
         (directory / "cgroup.event_control").write_text(f"{descriptor} {control.fileno()}")

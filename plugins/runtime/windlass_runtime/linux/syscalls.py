@@ -19,7 +19,6 @@ MS_PRIVATE, MS_SLAVE, MS_SHARED = 1 << 18, 1 << 19, 1 << 20
 MNT_DETACH = 2
 PR_SET_PDEATHSIG, PR_SET_KEEPCAPS, PR_CAPBSET_READ, PR_CAPBSET_DROP, PR_SET_NO_NEW_PRIVS = 1, 8, 23, 24, 38
 PR_SET_DUMPABLE = 4
-IN_MODIFY = 0x2
 _AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE, _OPEN_TREE_CLONE, _RESOLVE_IN_ROOT = -100, 0x1000, 0x8000, 1, 0x10
 _MOVE_FROM_FD, _MOVE_TO_FD = 0x4, 0x40
 _MOUNT_ATTR_RDONLY, _MOUNT_ATTR_IDMAP = 1, 0x100000
@@ -220,13 +219,3 @@ def new_session_keyring() -> None:
 def bpf(command: int, attributes: bytes) -> int:
     """Call bpf and return its result, a descriptor for a load. Raises OSError."""
     return _call("bpf", command, attributes, len(attributes))
-
-
-def inotify_open() -> int:
-    """Return a non-blocking inotify descriptor. Raises OSError."""
-    return _check(_libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC), "inotify_init")
-
-
-def inotify_watch(descriptor: int, path: str, mask: int) -> int:
-    """Watch a path and return the watch's number. Raises OSError."""
-    return _check(_libc.inotify_add_watch(descriptor, os.fsencode(path), ctypes.c_uint32(mask)), f"inotify {path}")

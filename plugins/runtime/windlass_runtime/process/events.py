@@ -6,7 +6,10 @@ import os
 from collections.abc import AsyncIterator, Callable
 
 from windlass.plugin.interfaces.runtime import RuntimeEvent
+from windlass_hostlib.workers import DirectoryWatch
 from windlass_runtime.linux import cgroups
+
+Callback = Callable[[], None]
 
 
 class EventHub:
@@ -37,7 +40,8 @@ class ProcessWatch:
     def __init__(self) -> None:
         self._descriptors: dict[str, int] = {}
         self._ended: dict[str, asyncio.Event] = {}
-        self._memory: dict[str, int] = {}
+        self._memory: dict[str, contextlib.ExitStack] = {}
+        self._files = DirectoryWatch()
         self._on_oom: dict[str, Callable[[], None]] = {}
 
     def is_watching(self, key: str) -> bool:
@@ -58,7 +62,7 @@ class ProcessWatch:
         self._descriptors[key] = descriptor
 
         def ended() -> None:
-            self._release(self._descriptors, key)
+            self._release(key)
             if key in self._on_oom:
                 self._on_oom[key]()  # its notification may still be unread
             self._release_memory(key)
@@ -71,22 +75,45 @@ class ProcessWatch:
         """Call `on_oom` for each OOM kill in a container's cgroup."""
         if key in self._memory:
             return
+        watch = self._watch_events_file if cgroups.is_unified() else self._watch_oom_control
+        self._memory[key] = contextlib.ExitStack()
         with contextlib.suppress(OSError):
-            descriptor = cgroups.oom_watch(group)
-            self._memory[key] = descriptor
+            self._on_oom[key] = watch(group, on_oom, self._memory[key])
 
-            def killed() -> None:
-                with contextlib.suppress(BlockingIOError):
-                    os.read(descriptor, 4096)
-                    # Version 1 notifies before the kill is counted, and once more when the group is removed.
-                    version_1 = not cgroups.is_unified() and cgroups.folder(group, "memory").is_dir()
-                    if version_1 or cgroups.oom_kills(group) > 0:
-                        on_oom()
+    def _watch_events_file(self, group: str, on_oom: Callback, cleanup: contextlib.ExitStack) -> Callback:
+        """Watch a version 2 group. All share one inotify instance, because root usually has only 128 of those."""
+        reported = 0
 
-            self._on_oom[key] = killed
-            asyncio.get_running_loop().add_reader(descriptor, killed)
-            if cgroups.oom_kills(group) > 0:  # before the watch began
+        def check() -> None:
+            nonlocal reported
+            kills = cgroups.oom_kills(group)
+            if kills > reported:
+                reported = kills
                 on_oom()
+
+        path = cgroups.folder(group, "memory") / "memory.events"
+        cleanup.enter_context(self._files.writes(str(path), check))
+        check()  # for a kill before the watch began
+        return check
+
+    def _watch_oom_control(self, group: str, on_oom: Callback, cleanup: contextlib.ExitStack) -> Callback:
+        """Watch a version 1 group."""
+        descriptor = cgroups.oom_watch(group)
+        cleanup.callback(os.close, descriptor)
+
+        def check() -> None:
+            with contextlib.suppress(BlockingIOError):
+                os.read(descriptor, 4096)
+                # The kernel notifies before the kill is counted, and once more when the group is removed.
+                if cgroups.folder(group, "memory").is_dir():
+                    on_oom()
+
+        loop = asyncio.get_running_loop()
+        loop.add_reader(descriptor, check)
+        cleanup.callback(loop.remove_reader, descriptor)
+        if cgroups.oom_kills(group) > 0:  # before the watch began
+            on_oom()
+        return check
 
     async def wait(self, key: str) -> None:
         """Wait until a watched process has exited. Return at once if it is not watched."""
@@ -96,7 +123,7 @@ class ProcessWatch:
 
     def forget(self, key: str) -> None:
         """Stop watching a process."""
-        self._release(self._descriptors, key)
+        self._release(key)
         self._release_memory(key)
         event = self._ended.pop(key, None)
         if event is not None:
@@ -106,14 +133,15 @@ class ProcessWatch:
         """Stop watching everything."""
         for key in list(self._ended):
             self.forget(key)
+        self._files.close()
 
     def _release_memory(self, key: str) -> None:
         self._on_oom.pop(key, None)
-        self._release(self._memory, key)
+        if key in self._memory:
+            self._memory.pop(key).close()
 
-    @staticmethod
-    def _release(descriptors: dict[str, int], key: str) -> None:
-        descriptor = descriptors.pop(key, None)
+    def _release(self, key: str) -> None:
+        descriptor = self._descriptors.pop(key, None)
         if descriptor is not None:
             asyncio.get_running_loop().remove_reader(descriptor)
             os.close(descriptor)

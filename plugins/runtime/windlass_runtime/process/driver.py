@@ -79,7 +79,7 @@ class ProcessDriver:
         self._launcher = Launcher(isolated=settings.isolated)
         self._monitor = MonitorLink(self._launcher, state_dir)
         self._commands = Commands(self._launcher, self._records, clock)
-        self._stats = StatsReader()
+        self._stats = StatsReader(self._records, clock)
         self._pod_cgroups = pod_cgroups.PodCgroups()
         self._adoptions: list[asyncio.Task[Any]] = []
 
@@ -342,7 +342,7 @@ class ProcessDriver:
         found = await self._adopt_container(container_id)
         if found is None or found.state is not ContainerState.RUNNING:
             return
-        config = read_json(self._records.container_dir(container_id) / "config.json") or {}
+        config = self._records.summary(container_id) or {}
         if timeout_seconds > 0:
             _signal(found.pid, stop_signal(config.get("stop_signal", "")))
             if await self._wait_for_exit(container_id, timeout_seconds):
@@ -397,7 +397,7 @@ class ProcessDriver:
 
     def log_files(self, container: ContainerStatus) -> LogFiles | None:
         """Return the files that the shim writes."""
-        config = read_json(self._records.container_dir(container.id) / "config.json")
+        config = self._records.summary(container.id)
         return LogFiles(config["log_path"], "cri", config["log_max_files"]) if config else None
 
     async def pod_usage(self, sandbox_id: str) -> PodUsage | None:
@@ -427,17 +427,7 @@ class ProcessDriver:
 
     async def container_stats(self) -> Sequence[ContainerStats]:
         """Measure every running container."""
-
-        def measure() -> list[ContainerStats]:
-            out = []
-            for found in self._records.containers():
-                directory = self._records.container_dir(found.id)
-                config = read_json(directory / "config.json") if found.state is ContainerState.RUNNING else None
-                if config is not None:
-                    out.append(self._stats.read(found, config, directory, self._clock.now().timestamp()))
-            return out
-
-        return await asyncio.to_thread(measure)
+        return await asyncio.to_thread(self._stats.read_all)
 
     async def import_images(self, archive: str) -> Sequence[str]:
         """Unpack the images of an archive."""

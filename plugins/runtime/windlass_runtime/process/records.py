@@ -15,6 +15,13 @@ from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process.files import boot_id, read_json, start_time, write_json
 
 LOST_EXIT_CODE = 137
+SUMMARY_KEYS = (
+    *("sandbox_id", "name", "attempt", "labels", "created_at", "image", "image_id", "image_ref", "lower"),
+    *("user", "supplemental_groups", "is_resolved", "stop_signal"),
+    *("namespaces", "cgroups", "cgroup", "log_path", "log_max_files"),
+)
+"""What is read from a container's record after its start. The rest has seven variables for every Service."""
+Record = Mapping[str, Any]
 
 
 def alive(run: Mapping[str, Any] | None, pid: str, start: str) -> bool:
@@ -26,10 +33,16 @@ def alive(run: Mapping[str, Any] | None, pid: str, start: str) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Records:
-    """All records under one state directory."""
+    """All records under one state directory.
+
+    The agent reads every record several times a minute. So what cannot change while a process lives is kept in memory.
+    """
 
     root: Path
     _members: dict[str, str] = field(default_factory=dict, repr=False, compare=False)
+    _ready: dict[str, tuple[Record, SandboxStatus]] = field(default_factory=dict, repr=False, compare=False)
+    _running: dict[str, tuple[Record, ContainerStatus]] = field(default_factory=dict, repr=False, compare=False)
+    _summaries: dict[str, Record] = field(default_factory=dict, repr=False, compare=False)
 
     def prepare(self) -> None:
         """Create the directories."""
@@ -47,6 +60,7 @@ class Records:
     def create(self, directory: Path, config: Mapping[str, Any]) -> None:
         """Write the first record; an existing one stays as it is."""
         if read_json(directory / "config.json") is None:
+            self._forget(directory.name)
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
             write_json(directory / "config.json", config)
 
@@ -58,6 +72,9 @@ class Records:
 
     def sandbox(self, sandbox_id: str) -> SandboxStatus | None:
         """Describe a sandbox."""
+        known_run, known = self._ready.get(sandbox_id, (None, None))
+        if alive(known_run, "pid", "start"):
+            return known
         config = self._read("sandboxes", sandbox_id, "config")
         if config is None:
             return None
@@ -65,13 +82,23 @@ class Records:
         ready = alive(run, "pid", "start")
         private = config["namespaces"] and not config["host_network"]
         path = f"/proc/{run['pid']}/ns/net" if ready and private and run else ""
-        return SandboxStatus(
+        status = SandboxStatus(
             sandbox_id, ready, config["created_at"], config["labels"], netns_path=path, attempt=config["attempt"]
         )
+        if run and ready:
+            self._ready[sandbox_id] = (run, status)
+        return status
+
+    def summary(self, container_id: str) -> Record | None:
+        """Return at least the `SUMMARY_KEYS` of a container's record."""
+        return self._summaries.get(container_id) or self._read("containers", container_id, "config")
 
     def container(self, container_id: str) -> ContainerStatus | None:
         """Describe a container."""
-        config = self._read("containers", container_id, "config")
+        known_run, known = self._running.get(container_id, (None, None))
+        if alive(known_run, "shim", "shim_start") and not self._has_file(container_id, "exit"):
+            return known
+        config = self.summary(container_id) if self._has_file(container_id, "config") else None
         if config is None:
             return None
         run = self._read("containers", container_id, "run")
@@ -79,7 +106,7 @@ class Records:
         living = alive(run, "shim", "shim_start")
         ended = self._read("containers", container_id, "exit")
         state, outcome = _state(run, ended, living=living)
-        return ContainerStatus(
+        status = ContainerStatus(
             id=container_id,
             sandbox_id=config["sandbox_id"],
             name=config["name"],
@@ -99,6 +126,13 @@ class Records:
             user=config["user"] if config.get("is_resolved") else "",
             groups=config["supplemental_groups"] if config.get("is_resolved") else (),
         )
+        if run and state is ContainerState.RUNNING:
+            self._running[container_id] = (run, status)
+            self._summaries[container_id] = {key: config[key] for key in SUMMARY_KEYS if key in config}
+        return status
+
+    def _has_file(self, container_id: str, name: str) -> bool:
+        return os.access(f"{self.root}/containers/{_checked(container_id)}/{name}.json", os.F_OK)
 
     def sandboxes(self) -> Iterator[SandboxStatus]:
         """Describe all sandboxes."""
@@ -109,27 +143,30 @@ class Records:
 
     def containers(self, sandbox_id: str = "") -> Iterator[ContainerStatus]:
         """Describe all containers, or one sandbox's."""
-        for container_id in self._ids("containers"):
-            if sandbox_id and self._sandbox_of(container_id) != sandbox_id:
-                continue
+        for container_id in self._members_of(sandbox_id) if sandbox_id else self._ids("containers"):
             found = self.container(container_id)
             if found is not None:
                 yield found
 
-    def _sandbox_of(self, container_id: str) -> str:
-        """Return the sandbox of a container, which never changes: read once, or each sync would read all records."""
-        if container_id not in self._members:
-            config = self._read("containers", container_id, "config")
-            if config is None:
-                return ""
-            self._members[container_id] = str(config["sandbox_id"])
-        return self._members[container_id]
+    def _members_of(self, sandbox_id: str) -> list[str]:
+        """Return a sandbox's containers. A container's sandbox never changes, so it is read once."""
+        members = self._members.copy()  # other threads remove entries
+        present = set(os.listdir(f"{self.root}/containers"))  # noqa: PTH208 - as above
+        for container_id in present.difference(members):
+            config = self.summary(container_id)
+            if config is not None:
+                members[container_id] = self._members[container_id] = str(config["sandbox_id"])
+        return sorted([container_id for container_id, owner in members.items() if owner == sandbox_id])
+
+    def _forget(self, identifier: str) -> None:
+        for cache in (self._members, self._ready, self._running, self._summaries):
+            cache.pop(identifier, None)
 
     def remove(self, directory: Path) -> None:
         """Remove a record with its cgroup and mounts. `config.json` is deleted first, so a partly removed record is ignored."""
         config = read_json(directory / "config.json") or {}
         (directory / "config.json").unlink(missing_ok=True)
-        self._members.pop(directory.name, None)
+        self._forget(directory.name)
         if config.get("cgroup"):
             cgroups.remove(config["cgroup"])
         if config.get("shm") and Path(config["shm"]).parent == directory:

@@ -3,16 +3,19 @@
 import contextlib
 import os
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from windlass.plugin.interfaces.runtime import ContainerStats, ContainerStatus
-from windlass_runtime.process.crilog import rotated
+from windlass import Clock
+from windlass.plugin.interfaces.runtime import ContainerState, ContainerStats, ContainerStatus
+from windlass_runtime.process.records import Records
 from windlass_runtime.usage import Usage, group_usage, tree_bytes
 
 DISK_SECONDS = 15.0
 """How long a measurement of disk usage is reused: it walks every written file."""
+DISK_SECONDS_PER_CONTAINER = 0.5
+MAX_DISK_SECONDS = 60.0
+"""A node with many containers measures each less often, down to the kubelet's rate."""
 
 
 def session_usage(leader: int, proc: Path = Path("/proc")) -> Usage:
@@ -32,17 +35,40 @@ def session_usage(leader: int, proc: Path = Path("/proc")) -> Usage:
     return Usage(cpu, rss, rss, rss, pids)
 
 
-@dataclass(slots=True)
+def _log_bytes(path: str, max_files: int) -> int:
+    """Return the size of a log and of its rotated files, whose numbers have no gaps."""
+    total = 0
+    with contextlib.suppress(FileNotFoundError):
+        total += os.lstat(path).st_size
+    with contextlib.suppress(FileNotFoundError):
+        for number in range(1, max_files):
+            total += os.lstat(f"{path}.{number}").st_size
+    return total
+
+
 class StatsReader:
     """Measures containers, and caches their disk usage."""
 
-    _disk: dict[str, tuple[float, int]] = field(default_factory=dict)
+    def __init__(self, records: Records, clock: Clock) -> None:
+        self._records = records
+        self._clock = clock
+        self._disk: dict[str, tuple[float, int]] = {}
+        self._disk_seconds = DISK_SECONDS
 
-    def read(self, found: ContainerStatus, config: Mapping[str, Any], directory: Path, now: float) -> ContainerStats:
-        """Measure one running container."""
+    def read_all(self) -> list[ContainerStats]:
+        """Measure every running container."""
+        running = [found for found in self._records.containers() if found.state is ContainerState.RUNNING]
+        self._disk_seconds = min(max(DISK_SECONDS, len(running) * DISK_SECONDS_PER_CONTAINER), MAX_DISK_SECONDS)
+        measured = []
+        for found in running:
+            config = self._records.summary(found.id)
+            if config is not None:
+                measured.append(self._read(found, config))
+        return measured
+
+    def _read(self, found: ContainerStatus, config: Mapping[str, Any]) -> ContainerStats:
+        now = self._clock.now().timestamp()
         usage = group_usage(config["cgroup"]) if config["cgroups"] else session_usage(found.pid)
-        log = Path(config["log_path"])
-        parts = [log, *(rotated(log, number) for number in range(1, config["log_max_files"]))]
         return ContainerStats(
             container_id=found.id,
             name=found.name,
@@ -52,12 +78,12 @@ class StatsReader:
             memory_usage_bytes=usage.memory_bytes,
             memory_working_set_bytes=usage.working_set_bytes,
             memory_rss_bytes=usage.rss_bytes,
-            rootfs_bytes=self._written(found, config, directory, now),
-            log_bytes=sum(part.lstat().st_size for part in parts if os.path.lexists(part)),
+            rootfs_bytes=self._written(found, config, now),
+            log_bytes=_log_bytes(config["log_path"], config["log_max_files"]),
             pids=usage.pids,
         )
 
-    def _written(self, found: ContainerStatus, config: Mapping[str, Any], directory: Path, now: float) -> int:
+    def _written(self, found: ContainerStatus, config: Mapping[str, Any], now: float) -> int:
         """Return the size of the container's writable layer; -1 if it is unknown, or the container writes to the host."""
         if not config["namespaces"]:
             return -1
@@ -67,8 +93,8 @@ class StatsReader:
                 return (held.f_blocks - held.f_bfree) * held.f_frsize
             return -1
         when, size = self._disk.get(found.id, (0.0, 0))
-        if now - when >= DISK_SECONDS:
-            size = tree_bytes(directory / "scratch" / "upper")
+        if now - when >= self._disk_seconds:
+            size = tree_bytes(self._records.container_dir(found.id) / "scratch" / "upper")
             self._disk[found.id] = (now, size)
         return size
 

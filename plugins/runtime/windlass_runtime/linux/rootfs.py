@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from windlass_runtime.linux import cgroups, defaults, filling, user_namespaces
+from windlass_runtime.linux import cgroups, defaults, filling, mount_template, user_namespaces
 from windlass_runtime.linux import syscalls as sys_
 
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
@@ -35,15 +35,16 @@ def enter(
     config: Mapping[str, Any],
     user_namespace: int | None = None,
     before_pivot: Callable[[], None] | None = None,
+    template: int | None = None,
 ) -> None:
     """Build the container's root file system and pivot into it. Raises OSError that names the mount that failed.
 
     With a `user_namespace`, the files have the owners in that namespace that they would have on the host without it.
+    `template` is the descriptor from `mount_template.create`.
     """
-    sys_.unshare(sys_.CLONE_NEWNS)
     # Copied while the host's mounts still propagate.
     mounts = [(mount, _copy_of_host_path(mount, user_namespace)) for mount in config.get("mounts") or ()]
-    sys_.mount("none", "/", flags=sys_.MS_REC | sys_.MS_PRIVATE)
+    directory, config = mount_template.unshare(template, directory, config)
     root = directory / "root"
     root.mkdir(exist_ok=True)
     lower, layers = config["lower"], Path(config.get("layers_dir") or "/")

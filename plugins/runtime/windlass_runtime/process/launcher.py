@@ -21,7 +21,7 @@ from typing import Any
 if __name__ == "__main__":
     sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from windlass_runtime.linux import become, defaults
+from windlass_runtime.linux import become, defaults, mount_template
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process import execs, monitor, shim
 from windlass_runtime.process.files import receive
@@ -29,9 +29,10 @@ from windlass_runtime.process.files import receive
 MAX_REQUEST = 128 * 1024
 
 
-def serve(requests: socket.socket) -> None:
+def serve(requests: socket.socket, *, isolated: bool = False) -> None:
     """Fork for each request until the driver closes the socket."""
     defaults.apply()
+    template = mount_template.create() if isolated else None
     gc.collect()
     # Otherwise a collection in a child would write to these objects, and copy the pages that it shares with us.
     gc.freeze()
@@ -41,15 +42,17 @@ def serve(requests: socket.socket) -> None:
             return
         if os.fork() == 0:
             requests.close()
-            _run(json.loads(data), descriptors)
+            _run(json.loads(data), descriptors, template)
         for descriptor in descriptors:
             os.close(descriptor)
 
 
-def _run(request: Mapping[str, Any], descriptors: Sequence[int]) -> None:
+def _run(request: Mapping[str, Any], descriptors: Sequence[int], template: int | None) -> None:
     """Handle one request in its own process. Never returns."""
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     os.setsid()
+    if template is not None and request["kind"] != "container":
+        os.close(template)
     report = socket.socket(fileno=descriptors[0])
     directory = Path(request["directory"])
     try:
@@ -58,7 +61,7 @@ def _run(request: Mapping[str, Any], descriptors: Sequence[int]) -> None:
         elif request["kind"] == "sandbox":
             shim.run_sandbox(directory, shim.load(directory))
         elif request["kind"] == "container":
-            shim.run_container(directory, shim.load(directory), report, descriptors[1])
+            shim.run_container(directory, shim.load(directory), report, descriptors[1], template)
         else:
             execs.run_exec(directory, shim.load(directory), request, report, descriptors[1:])
     except BaseException as error:  # noqa: BLE001 - any failure is reported to the driver
@@ -102,4 +105,4 @@ if __name__ == "__main__":
         _restart_read_only()
     elif sys.argv[2:]:
         _return_to_host(*map(int, sys.argv[2:]))
-    serve(socket.socket(fileno=int(sys.argv[1])))
+    serve(socket.socket(fileno=int(sys.argv[1])), isolated=bool(sys.argv[2:]))

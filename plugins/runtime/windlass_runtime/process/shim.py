@@ -127,7 +127,9 @@ def _log_writer(config: Config) -> LogWriter:
     return LogWriter(Path(config["log_path"]), rotate_bytes=config["log_max_bytes"], max_files=config["log_max_files"])
 
 
-def _spawn(directory: Path, config: Config, lock: int, hooks: Hooks | None) -> tuple[Child, Streams]:
+def _spawn(
+    directory: Path, config: Config, lock: int, hooks: Hooks | None, template: int | None
+) -> tuple[Child, Streams]:
     """Fork the container, and return it with the shim's ends of its streams. Raises OSError."""
 
     def enter() -> None:
@@ -137,7 +139,7 @@ def _spawn(directory: Path, config: Config, lock: int, hooks: Hooks | None) -> t
         os.close(lock)
         users = user_namespaces.of_process(config["sandbox_pid"]) if config.get("first_host_id") else None
         if config["namespaces"]:
-            rootfs.enter(directory, config, users, hooks.before_pivot if hooks else None)
+            rootfs.enter(directory, config, users, hooks.before_pivot if hooks else None, template)
         if users is not None:
             user_namespaces.join(users, config["first_host_id"], theirs)
             sys_.unshare(sys_.CLONE_NEWNS)  # a copy that the pod owns: it may add mounts, but not undo ours
@@ -255,12 +257,14 @@ class Pump:
         return bool(data)
 
 
-def run_container(directory: Path, config: Config, report: socket.socket, lock: int) -> None:
+def run_container(
+    directory: Path, config: Config, report: socket.socket, lock: int, template: int | None = None
+) -> None:
     """Start the container, release the launch lock, report, and stay until the container has exited."""
     stages = {hook["stage"] for hook in (config.get("cdi") or {}).get("hooks", ())}
     hooks = Hooks(directory, config) if stages else None
     try:
-        child, streams = _spawn(directory, config, lock, hooks)
+        child, streams = _spawn(directory, config, lock, hooks, template)
     except OSError as error:
         child, streams = Child(0, -1, become.failure(error)), Streams()
     if problem := child.problem:

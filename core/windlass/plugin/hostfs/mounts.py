@@ -2,10 +2,13 @@
 
 import ctypes
 import os
+import sys
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from windlass.libc import checked, libc
+from windlass.plugin.hostfs._mount_scan import is_free_of_mounts
 from windlass.plugin.hostfs.privileges import Ability, can
 
 MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND = 1, 2, 4, 8, 32, 4096
@@ -93,6 +96,8 @@ def _is_link(path: str) -> bool:
 def mounts_at_or_below(path: str) -> list[MountPoint]:
     """Return the mounts at and below a path, newest first, which is the order for unmounting."""
     real = _real_path(path)
+    if is_free_of_mounts(real):
+        return []
     below = real.rstrip("/") + "/"
     try:
         points = mount_points(containing=_escaped(real))
@@ -121,6 +126,9 @@ def is_shared(path: str) -> bool:
 
 def unmount_all(path: str) -> None:
     """Unmount everything at and below a path, if there is anything. Raises OSError if a mount is busy."""
+    if sys.platform == "linux":
+        with suppress(OSError):  # most often the path is the only mount, and the table then need not be read
+            unmount(path)
     for point in mounts_at_or_below(path):
         unmount(point.path)
 

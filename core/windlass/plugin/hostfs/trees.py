@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from windlass.plugin.hostfs import mounts
+from windlass.plugin.hostfs._mount_scan import is_free_of_mounts
 from windlass.procfs import has_procfs
 
 READ_WRITE, READ_ONLY, ENTER = 0o660, 0o440, 0o110
@@ -179,9 +180,8 @@ def remove(path: str) -> None:
     if not has_procfs():
         _remove_unless_mounted(Path(path))
         return
-    if points := mounts.mounts_at_or_below(path):
-        for point in points:
-            mounts.unmount(point.path)
+    if not is_free_of_mounts(path):
+        mounts.unmount_all(path)
         if mounts.mounts_at_or_below(path):
             raise OSError(f"{path}: something is still mounted there, so it is not removed")
     found = Path(path)

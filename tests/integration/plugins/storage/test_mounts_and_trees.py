@@ -218,3 +218,40 @@ def test_without_procfs_a_link_changes_its_group_and_not_its_target(tmp_path, mo
     trees.give_to_group(str(link.parent), 1234)
     assert [path.lstat().st_gid for path in (link, link.parent, tmp_path)] == [1234, 1234, os.getgid()]
     assert link.lstat().st_uid == os.getuid()
+
+
+def test_a_pods_directories_are_removed_without_reading_the_mount_table(tmp_path, monkeypatch):
+    pod = tmp_path / "pod"
+    volume = pod / "volumes/token"
+    volume.mkdir(parents=True)
+    (pod / "hosts").touch()
+    (pod / "link").symlink_to("/proc")
+    mounts.mount_tmpfs(str(volume))
+    monkeypatch.delattr(mounts, "mount_points")
+    mounts.unmount_all(str(pod / "missing/too"))
+    trees.remove(str(volume))
+    trees.remove(str(pod))
+    assert not pod.exists()
+
+
+@pytest.mark.parametrize("other_files", [0, 100])
+@pytest.mark.parametrize("bound", ["data", "data/file"])
+def test_a_bind_mount_of_the_same_file_system_is_found_and_keeps_its_files(tmp_path, bound, other_files):
+    for top in ("kept", "pod"):
+        (tmp_path / top / "data").mkdir(parents=True)
+        (tmp_path / top / "data/file").write_text(top)
+    for number in range(other_files):
+        (tmp_path / "pod" / str(number)).touch()
+    mounts.bind(str(tmp_path / "kept" / bound), str(tmp_path / "pod" / bound))
+    found = mounts.mounts_at_or_below(str(tmp_path / "pod"))
+    trees.remove(str(tmp_path / "pod"))
+    assert [point.path for point in found] == [str(tmp_path / "pod" / bound)]
+    assert (tmp_path / "kept/data/file").read_text() == "kept"
+
+
+def test_an_old_kernel_finds_mounts_in_the_table(tmp_path, monkeypatch):
+    monkeypatch.setattr("windlass.plugin.hostfs._mount_scan.OPENAT2", -1)
+    mounts.mount_tmpfs(str(tmp_path))
+    found = mounts.mounts_at_or_below(str(tmp_path))
+    mounts.unmount(str(tmp_path))
+    assert [point.path for point in found] == [str(tmp_path)]

@@ -14,6 +14,7 @@ from windlass.controllers.batches import compute
 from windlass.controllers.keyed import KeyedController
 from windlass.objects import is_being_deleted, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.endpoint_batching import EndpointBatching, routing_of
 from windlass_controllers.endpointslice.desired import desired_endpoints, families_of, trigger_time, with_trigger_time
 from windlass_controllers.endpointslice.hints import add_hints, is_automatic, weight_of, zone_of
 from windlass_controllers.endpointslice.plan import (
@@ -59,6 +60,7 @@ class EndpointSliceController(KeyedController):
         self._services.add_index(AUTOMATIC, lambda service: [AUTOMATIC] if is_automatic(service) else [])
         self._selection = ServiceSelection(self._services, self._pods, self._nodes)
         self._writer = SliceWriter(context.client, self._slices, context.clock)
+        self._batching = EndpointBatching(context.clock)
         self.loop.feed(self._services, own_key)
         self.loop.feed(self._pods, self._selection.services_of, among=self._selection.selecting_services)
         self.loop.feed(self._nodes, self._selection.services_on, among=self._selection.selecting_services)
@@ -86,15 +88,21 @@ class EndpointSliceController(KeyedController):
         namespace, name = split_key(key)
         service = self._services.get(namespace, name)
         if service is None or is_being_deleted(service):
+            self._batching.forget(key)
             self._writer.expected.forget(key)
             return None
         if not self._writer.expected.are_met(key):
             return 1.0
         existing = [s for s in self._slices.by_index(SERVICE_INDEX, key) if not is_being_deleted(s)]
         if not selects_pods(service):
+            self._batching.forget(key)
             await self._writer.write(key, namespace, SlicePlan(delete=existing))
             return None
         pods = await self._selection.pods_of(service)
+        routing = await routing_of(service, pods)
+        delay = self._batching.delay_seconds(key, routing, len(pods))
+        if delay and existing:
+            return delay
         zones: dict[str, str] = {}
         async for pod in each(pods, ZONE_COST):
             if node := self._nodes.get("", pod["spec"].get("nodeName") or ""):
@@ -105,6 +113,7 @@ class EndpointSliceController(KeyedController):
         if why_no_hints:
             self._recorder.event(service, "Warning", "TopologyAwareHintsDisabled", why_no_hints)
         await self._writer.write(key, namespace, plan)
+        self._batching.wrote(key, routing)
         return None
 
 

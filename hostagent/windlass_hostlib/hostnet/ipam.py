@@ -27,6 +27,9 @@ class FileIpam:
     def __init__(self, directory: Path, network: Network) -> None:
         self._network = network
         self._directory = directory / str(network).replace("/", "_").replace(":", "-")
+        self._known: dict[str, str] = {}
+        """The owner of each file, as of `_known_at`. Otherwise each pod would read the files of all others."""
+        self._known_at = ""
 
     @contextmanager
     def _locked(self) -> Iterator[None]:
@@ -51,14 +54,34 @@ class FileIpam:
                         found[name.replace("-", ":")] = _read(f"{self._directory}/{name}")
         return found
 
+    def _current(self) -> dict[str, str]:
+        """Return `reservations`, and read only the files that may have changed. Call it with the lock."""
+        stamp = self._stamp()
+        known = self._known if stamp == self._known_at else {}
+        names = [name for name in os.listdir(self._directory) if name[0] != "."]  # noqa: PTH208 - as above
+        self._known = {name: known.get(name) or _read(f"{self._directory}/{name}") for name in names}
+        self._known_at = stamp
+        return {name.replace("-", ":"): owner for name, owner in self._known.items()}
+
+    def _stamp(self) -> str:
+        """Return a value that changes whenever any process reserves an address."""
+        try:
+            found = (self._directory / _LAST).stat()
+        except FileNotFoundError:
+            return ""
+        return f"{found.st_ino} {found.st_mtime_ns}"
+
     def find(self, sandbox_id: str) -> str | None:
         """Return the sandbox's address, if it has one."""
-        return next((a for a, owner in self.reservations().items() if owner == sandbox_id), None)
+        if not self._directory.exists():
+            return None
+        with self._locked():
+            return next((a for a, owner in self._current().items() if owner == sandbox_id), None)
 
     def reserve(self, sandbox_id: str) -> str:
         """Reserve an address, or return the one already reserved. Raises NetworkDriverError when the range is full."""
         with self._locked():
-            taken = self.reservations()
+            taken = self._current()
             for address, owner in taken.items():
                 if owner == sandbox_id:
                     return address
@@ -70,13 +93,15 @@ class FileIpam:
             with atomic_file(self._path(chosen), exclusive=True) as file:
                 file.write(sandbox_id.encode())
             write_atomically(last_file, chosen)
+            self._known_at = self._stamp()
             return chosen
 
     def release(self, sandbox_id: str) -> None:
         """Release the sandbox's address, if it has one."""
         with self._locked():
-            for address, owner in self.reservations().items():
-                if owner == sandbox_id:
+            for address, owner in self._current().items():
+                # The file has the last word: releasing another sandbox's address would put it on two links.
+                if owner == sandbox_id and _read(str(self._path(address))) == sandbox_id:
                     self._path(address).unlink(missing_ok=True)
 
     def release_all_but(self, valid: Collection[str]) -> list[str]:

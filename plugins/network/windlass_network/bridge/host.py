@@ -32,6 +32,7 @@ from windlass_network.bridge.modes import NO_OVERLAY, VXLAN
 from windlass_network.bridge.peers_plan import VXLAN_PORT, overlay_interface, spans_hosts
 from windlass_network.bridge.plan import VETH_PREFIX
 from windlass_network.host_routes import HostRoutes, overlap_degradations, read_host_routes
+from windlass_network.netlink import index_of
 from windlass_network.nftables.generation import read_generation
 from windlass_network.nftables.monitor import TableMonitor
 
@@ -64,6 +65,8 @@ class HostIntegration:
         """The ruleset that is in the kernel, '' if there is none."""
         self._intact_in: int | None = None
         """The nftables generation in which that ruleset was last found."""
+        self._intact_during: int | None = None
+        """The monitor's `unbroken_watch` at that time. Each change of a Service starts a new generation."""
         self._opened: tuple[int, ClusterTraffic] | None = None
         """The nftables generation in which the firewall was last found open, and for which traffic."""
         chains = [iptables.chain_name(hook, bridge) for hook in iptables.HOOKS]
@@ -81,6 +84,8 @@ class HostIntegration:
 
     def _own_links(self) -> set[int]:
         named = {self._bridge, self._tunnel, self.encrypted_link}
+        if self._pod_links is None:  # a listing would describe the link of every pod
+            return {index for index in map(index_of, named) if index is not None}
         return {index for index, name in socket.if_nameindex() if name in named or self._is_pod_link(name)}
 
     def _is_pod_link(self, name: str) -> bool:
@@ -201,6 +206,9 @@ class HostIntegration:
         with self._lock:
             if not self._applied:
                 return ""
+            watch = self.monitor.unbroken_watch()
+            if watch is not None and watch == self._intact_during:
+                return ""
             if self.monitor.is_tampered:
                 return f"the nftables table of bridge {self._bridge} was changed or removed by another program"
             generation = read_generation()
@@ -213,6 +221,7 @@ class HostIntegration:
             if "reject" not in listing:
                 return f"the masquerade rules of bridge {self._bridge} have been removed"
             self._intact_in = generation
+            self._intact_during = watch
             return ""
 
     def remove(self, netlink: Any, state_dir: str) -> None:

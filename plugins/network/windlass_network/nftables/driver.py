@@ -64,6 +64,7 @@ class NftablesProxy:
         self._sees_bridged = True
         self._host = HostRoutes()
         self._rules: dict[str, int] = {}
+        self._intact_during: int | None = None
         self._claim: socket.socket | None = None
         self._state: TableState | None = None
         self._frontends: dict[ServiceKey, list[Frontend]] = {}
@@ -237,8 +238,7 @@ class NftablesProxy:
             config = self._ready()
             if self._state is None:
                 raise NetworkDriverError("the last update of the nftables table failed")
-            expected = {**self._rules, **self._state.expected_rules()}
-            if self._nft.monitor.is_tampered or await self._nft.rules() != expected:
+            if not await self._is_intact(self._state):
                 self._state = None
                 raise NetworkDriverError("the table inet windlass was changed or removed by another program")
             host = await self._run(lambda netlink: _route_services(netlink, config))
@@ -249,6 +249,15 @@ class NftablesProxy:
             listeners = await asyncio.to_thread(self._read_listeners) if self._ports else set()
             if any(listeners_on(ports, listeners) != known for ports, known in self._ports.values()):
                 raise NetworkDriverError("a host process has opened or closed a port that the cluster uses")
+
+    async def _is_intact(self, state: TableState) -> bool:
+        watch = self._nft.monitor.unbroken_watch()
+        if watch is not None and watch == self._intact_during:
+            return True
+        if self._nft.monitor.is_tampered or await self._nft.rules() != {**self._rules, **state.expected_rules()}:
+            return False
+        self._intact_during = watch
+        return True
 
     async def degradations(self) -> Sequence[Degradation]:
         """Report host networks that overlap a Service range."""

@@ -21,6 +21,7 @@ PROTOCOLS = {"tcp": socket.IPPROTO_TCP, "udp": socket.IPPROTO_UDP, "sctp": socke
 UDP_PROTOCOLS = ("udp", ANY_PROTOCOL)
 FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 UNANSWERED = {"status": 0, "status_mask": IPS_SEEN_REPLY}
+TO_SERVICES = {"mark": SERVICE_CONNECTION_MARK, "mark_mask": SERVICE_CONNECTION_MARK}
 MAX_FILTERS = 16
 """Up to this many filtered deletions cost less than one dump, which takes the kernel 20 ms even without flows."""
 SOCKET_REQUESTS = 1000
@@ -143,7 +144,8 @@ class FlowTable:
 
     def _forget_listed(self, routes: Collection[Route]) -> None:
         wanted = {(PROTOCOLS[protocol], *rest) for protocol, *rest in routes}
-        for flow in self._list(socket.AF_UNSPEC, **UNANSWERED):  # Linux before 5.15 ignores the filter
+        # Without the mark, each failed probe of the last two minutes would be decoded too.
+        for flow in self._list(socket.AF_UNSPEC, **UNANSWERED, **TO_SERVICES):  # Linux before 5.15 ignores the status
             taken = {(flow.protocol, ip, flow.target.port, flow.receiver.address) for ip in ("", flow.target.address)}
             if taken & wanted and not flow.status & IPS_SEEN_REPLY:
                 self._delete(flow)

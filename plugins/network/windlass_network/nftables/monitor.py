@@ -44,7 +44,19 @@ class TableMonitor:
         self._wake: Callable[[], object] = lambda: None
         self._is_committing = False
         self._needs_check = False
+        self._gaps = 0
+        """How often notifications may have been missed."""
         self.is_tampered = False
+
+    def unbroken_watch(self) -> int | None:
+        """Return a number that stays the same for as long as no other program can have changed the table, or None.
+
+        A table that was intact under this number need not be listed again. `nft list` reads all endpoints of the cluster.
+        """
+        with self._lock:
+            if not self._is_committing:
+                self._read(own=0)
+            return None if self._socket is None or self.is_tampered else self._gaps
 
     async def watch(self) -> AsyncIterator[None]:
         """Yield whenever the table may be damaged. End at once if the kernel has no notifications."""
@@ -55,6 +67,7 @@ class TableMonitor:
             log.info("nftables_not_watched", error=str(error), effect="damaged rules are found by polling")
             return
         loop, woken = asyncio.get_running_loop(), asyncio.Event()
+        self._gaps += 1
         self._socket, self._wake = notifications, lambda: loop.call_soon_threadsafe(woken.set)
         try:
             while True:
@@ -105,6 +118,7 @@ class TableMonitor:
                 if error.errno != errno.ENOBUFS:
                     raise
                 self._needs_check = True  # notifications were lost
+                self._gaps += 1
                 continue
             if self._attribute in datagram:
                 generations.add(datagram[GENERATION : GENERATION + 2])

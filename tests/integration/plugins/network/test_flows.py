@@ -12,11 +12,13 @@ from windlass.plugin.interfaces.proxy import ServiceState
 from windlass.testing.conformance import proxy as objects
 from windlass_hostlib.hostnet.namespaces import entered
 from windlass_network.nftables.flows import FlowTable, UdpFrontends
+from windlass_network.nftables.ruleset import MARK_CONNECTION
 from windlass_network.services.frontends import Endpoint, Frontend
 
 pytestmark = pytest.mark.root
 HERE, ONE, TWO = ("10.0.0.1", "fd00::1"), ("10.0.0.2", "fd00::2"), ("10.0.0.3", "fd00::3")
 TRACKED = "add table inet t; add chain inet t out { type filter hook output priority 0; ct state new accept; }"
+MARKED = f"insert rule inet t out meta l4proto tcp {MARK_CONNECTION}"
 DROPPED = "add chain inet t in { type filter hook prerouting priority 0; tcp dport 81 drop; }"
 
 
@@ -43,7 +45,7 @@ def tracked():
             commands = ["ip link set lo up", *(f"ip addr add {ip} dev lo nodad" for ip in (*HERE, *ONE, *TWO))]
             for command in ([*one.split()] for one in commands):
                 subprocess.run(command, check=True)
-            subprocess.run(["nft", f"{TRACKED}; {DROPPED}"], check=True)
+            subprocess.run(["nft", f"{TRACKED}; {DROPPED}; {MARKED}"], check=True)
             for family, source, *targets in zip((socket.AF_INET, socket.AF_INET6), HERE, ONE, TWO, strict=True):
                 with socket.socket(family, socket.SOCK_DGRAM) as sender:
                     sender.bind((source, 0))

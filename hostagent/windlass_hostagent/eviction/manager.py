@@ -6,7 +6,14 @@ from dataclasses import dataclass, field
 from windlass import Clock, Obj, RuntimeDriverError
 from windlass.clock import housekeeping
 from windlass.logs import get_logger
-from windlass_hostagent.eviction.ranking import PodUsage, eviction_message, is_critical, limit_breach, rank
+from windlass_hostagent.eviction.ranking import (
+    PodUsage,
+    eviction_message,
+    has_storage_limit,
+    is_critical,
+    limit_breach,
+    rank,
+)
 from windlass_hostagent.eviction.reclaim import DiskReclaimer
 from windlass_hostagent.eviction.thresholds import CONDITIONS, Shortage, Threshold, shortages
 from windlass_hostagent.eviction.usage import pod_usage
@@ -96,8 +103,9 @@ class EvictionManager:
             return
         found = shortages(sample, [*self._policy.hard, *self._policy.soft])
         self.pressure.note(found, self._clock.monotonic())
-        summary = await self._collector.summary()
-        usage = pod_usage(summary, sample)
+        # Adding up the usage of every pod is most of a check's cost.
+        is_usage_needed = found or any(map(has_storage_limit, self._pods()))
+        usage = pod_usage(await self._collector.summary(), sample) if is_usage_needed else {}
         live = {p["metadata"]["uid"]: p for p in self._pods() if not is_terminal(p)}
         self._evicted = {uid: due for uid, due in self._evicted.items() if uid in live}
         running = [pod for uid, pod in live.items() if uid not in self._evicted and not is_critical(pod)]

@@ -57,6 +57,15 @@ def rank(pods: Sequence[Obj], usage: Mapping[str, PodUsage], resource: str) -> l
     return sorted((p for p in pods if not is_critical(p)), key=key)
 
 
+def has_storage_limit(pod: Obj) -> bool:
+    """Return whether a pod has any of the limits that `limit_breach` checks."""
+    for volume in pod["spec"].get("volumes") or ():
+        if "sizeLimit" in (volume.get("emptyDir") or ()):
+            return True
+    limits = ((container.get("resources") or {}).get("limits") or () for container in declared_containers(pod["spec"]))
+    return any(STORAGE in names for names in limits)
+
+
 def limit_breach(pod: Obj, used: PodUsage) -> str:
     """Return the message for a local storage limit that a pod exceeds, or '' if there is none.
 

@@ -17,6 +17,9 @@ from windlass_hostagent.stats.summary import build_summary
 HOUSEKEEPING_SECONDS = 10.0
 FILES_SECONDS = 60.0
 """How long the measured size of the pods' node files, such as /etc/hosts, is reused."""
+VOLUME_SECONDS_PER_POD = 0.5
+MAX_VOLUME_SECONDS = 60.0
+"""A measurement walks a volume's files. A node with many pods takes fewer, down to the kubelet's rate."""
 RUNTIME_TIMEOUT_SECONDS = 8.0
 LIST_TIMEOUT_SECONDS = 5.0
 """Prometheus abandons a scrape after 10 s, and would lose the series of the last sample too."""
@@ -49,6 +52,7 @@ class StatsCollector:
         self._before: NodeSample | None = None
         self._now: NodeSample | None = None
         self._used: Mapping[str, Sequence[Obj]] = {}
+        self._used_at = float("-inf")
         self._files: Mapping[str, int] = {}
         self._files_at = float("-inf")
 
@@ -77,9 +81,16 @@ class StatsCollector:
             status = await self._runtime.status()
         found = await asyncio.to_thread(self.read_node, self._data_dir, status.image_filesystem, containers)
         now = replace(found, files=await self._measure_files())
-        self._used = await self._volumes()
+        await self._measure_volumes()
         self._before, self._now = self._now, now
         return now
+
+    async def _measure_volumes(self) -> None:
+        """Measure the volumes, unless the last measurement will still be recent enough at the next sample."""
+        interval = min(len(self._pods()) * VOLUME_SECONDS_PER_POD, MAX_VOLUME_SECONDS)
+        if self._clock.monotonic() + HOUSEKEEPING_SECONDS >= self._used_at + interval:
+            self._used = await self._volumes()
+            self._used_at = self._clock.monotonic()
 
     async def _measure_files(self) -> Mapping[str, int]:
         """Return the disk usage of each pod's node files, by uid."""

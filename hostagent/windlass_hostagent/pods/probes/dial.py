@@ -3,6 +3,7 @@
 import asyncio
 import errno
 import ipaddress
+import os
 import socket
 import ssl
 from collections.abc import AsyncIterator, Callable
@@ -97,22 +98,42 @@ def _family(host: str) -> socket.AddressFamily | None:
         return None
 
 
-async def _handshake(host: str, port: int) -> None:
+async def _handshake(host: str, port: int, timeout_seconds: float) -> None:
+    """Connect and disconnect. Raises OSError."""
     family = _family(host)
     if family is None:
-        async with connect(host, port):
+        async with probe_timeout(timeout_seconds), connect(host, port):
             return
     with socket.socket(family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK) as connection:
-        await asyncio.get_running_loop().sock_connect(connection, (host, port))
+        with suppress(BlockingIOError):
+            connection.connect((host, port))
+        # For a pod on this node, the kernel has usually finished the handshake by now.
+        with suppress(OSError):
+            connection.getpeername()
+            return
+        async with probe_timeout(timeout_seconds):
+            await _wait_writable(connection)
+        code = connection.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+        if code not in (0, errno.ECONNRESET):  # only an established connection can be reset
+            raise OSError(code, os.strerror(code))
+
+
+async def _wait_writable(connection: socket.socket) -> None:
+    loop = asyncio.get_running_loop()
+    writable = asyncio.Event()
+    loop.add_writer(connection.fileno(), writable.set)
+    try:
+        await writable.wait()
+    finally:
+        loop.remove_writer(connection.fileno())
 
 
 async def probe_tcp(host: str, port: int, timeout_seconds: float) -> Outcome:
     """Connect and disconnect. Errors of the server are returned, not raised."""
     try:
-        async with probe_timeout(timeout_seconds):
-            await _handshake(host, port)
-            return Outcome(Result.SUCCESS)
+        await _handshake(host, port, timeout_seconds)
     except TimeoutError:
         return Outcome(Result.FAILURE, f"dial tcp {host_text(host)}:{port}: i/o timeout")
     except OSError as error:
         return Outcome(Result.FAILURE, dial_failure(error, host, port))
+    return Outcome(Result.SUCCESS)

@@ -34,6 +34,7 @@ env -u VENV -u PYTHON {PIP_CERT,REQUESTS_CA_BUNDLE,SSL_CERT_FILE}=/tmp/ca.crt PA
     /root/windlass/.venv/bin/pip install --quiet --disable-pip-version-check grpcio  # for the CSI test driver
     # kubectl stays off the PATH, because `make up` must work without it.
     [ -d /opt/kubectl ] || { cd /tmp; apt-get download -qq kubectl; dpkg -x kubectl_*.deb /opt/kubectl; }
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends nfs-kernel-server postgresql-17 >/dev/null
     apt-get clean'
 umount --recursive "$root/proc" "$root/dev"
 rm -f "$root/usr/sbin/policy-rc.d" "$root"/tmp/{ca.crt,*.deb}

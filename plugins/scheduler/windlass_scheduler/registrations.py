@@ -80,7 +80,7 @@ REGISTRATIONS = (
     _plain("NodeAffinity", NodeAffinity, weight=2.0),
     _plain("NodePorts", NodePorts),
     _with_options("NodeResourcesFit", NodeResourcesFit, _FIT_OPTIONS),
-    _plain("VolumeRestrictions", VolumeRestrictions),
+    _plain("VolumeRestrictions", VolumeRestrictions, weight=100.0),  # on any other node, the pod could not start
     _plain("NodeVolumeLimits", NodeVolumeLimits),
     _with_options("VolumeBinding", VolumeBinding, {"bind_timeout_seconds": _SECONDS}),
     _plain("PodTopologySpread", PodTopologySpread, weight=2.0),

@@ -416,6 +416,17 @@ async def test_read_write_once_pod_means_one_pod(storage):
         assert storage.where("q")
 
 
+@pytest.mark.parametrize(("mode", "nodes"), [("ReadWriteOnce", 1), ("ReadWriteMany", 3)])
+async def test_pods_of_a_remote_volume_share_a_node_if_only_one_can_mount_it(storage, mode, nodes):
+    put(storage, PERSISTENTVOLUMES, volume("v"))
+    put(storage, PERSISTENTVOLUMECLAIMS, claim("c", bound_to="v", modes=[mode]))
+    async with running(storage) as scheduler:
+        for name in "pqr":
+            storage.pod(name, volumes=uses("c"))
+        await settle(scheduler)
+        assert len({storage.where(name) for name in "pqr"}) == nodes
+
+
 async def test_a_higher_priority_pod_preempts_the_user_of_an_exclusive_claim(storage):
     put(storage, PERSISTENTVOLUMES, volume("v"))
     put(storage, PERSISTENTVOLUMECLAIMS, claim("c", bound_to="v", modes=["ReadWriteOncePod"]))

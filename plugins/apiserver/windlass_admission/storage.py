@@ -5,6 +5,7 @@ from typing import Any
 
 from windlass import AdmissionRequest, ForbiddenError
 from windlass.objects import annotations_of, compare_quantities
+from windlass_kinds.objects.local_storage import HOSTPATH_PROVISIONER, LOCAL_PROVISIONERS, NEEDS_LOCAL
 from windlass_kinds.objects.volumes import BETA_CLASS, is_default_class, requested_storage, storage_class_of
 
 CLASSES = "storageclasses.storage.k8s.io"
@@ -60,7 +61,12 @@ class DefaultStorageClass:
         if spec.get("storageClassName") is not None or BETA_CLASS in annotations_of(request.obj):
             return
         # `max` returns the first of equals, so the name breaks ties between classes of the same age.
-        defaults = sorted((c for c in request.reader.list(CLASSES) if is_default_class(c)), key=_name)
+        classes = sorted(request.reader.list(CLASSES), key=_name)
+        defaults = [found for found in classes if is_default_class(found)]
+        if defaults and annotations_of(request.obj).get(NEEDS_LOCAL) == "true":
+            local_defaults = [found for found in defaults if found["provisioner"] in LOCAL_PROVISIONERS]
+            directories = [found for found in classes if found["provisioner"] == HOSTPATH_PROVISIONER]
+            defaults = local_defaults or directories or defaults
         if defaults:
             newest = max(defaults, key=lambda c: str(c["metadata"].get("creationTimestamp") or ""))
             spec["storageClassName"] = _name(newest)

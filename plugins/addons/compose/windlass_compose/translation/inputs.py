@@ -10,6 +10,7 @@ from typing import Protocol, Self
 from windlass import Obj, WindlassError
 from windlass.objects import annotations_of
 from windlass_compose.translation.docker_facts import Docker
+from windlass_kinds.objects.local_storage import LOCAL_PROVISIONERS
 
 HOST_CLAIM = "host--anchor"
 """Keeps the users of host paths on one node, if the project was not applied on a node."""
@@ -128,7 +129,7 @@ class Deployed:
     def node_of(self, claim: str) -> str:
         """Return the only node that can use a claim, or '' if there is no such node yet."""
         annotations = annotations_of(self.claims[claim]) if claim in self.claims else {}
-        is_local = annotations.get("volume.kubernetes.io/storage-provisioner", "").startswith("windlass.dev/")
+        is_local = annotations.get("volume.kubernetes.io/storage-provisioner", "") in LOCAL_PROVISIONERS
         return annotations.get("volume.kubernetes.io/selected-node", "") if is_local else ""
 
 

@@ -11,6 +11,7 @@ from windlass_compose.translation.inputs import HOST_CLAIM, Kind, Storage
 from windlass_compose.translation.network.ports import has_private_port
 from windlass_compose.translation.storage.identity import is_own
 from windlass_compose.translation.storage.volumes import claim
+from windlass_kinds.objects.local_storage import NEEDS_LOCAL
 
 HOSTNAME, OS, ARCHITECTURE = "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"
 ATTRIBUTES = {"node.hostname": HOSTNAME, "node.platform.os": OS, "node.platform.arch": ARCHITECTURE}
@@ -68,7 +69,7 @@ def _set_runtime(draft: Draft, runtime: str) -> None:
 
 
 def _stay_on_host(draft: Draft) -> None:
-    """Keep all users of host paths and of loopback ports on one node for good. A claim's node never changes."""
+    """Keep all users of host paths and of loopback ports on one node for good. A local claim's node never changes."""
     paths = [volume["hostPath"]["path"] for volume in draft.pod.get("volumes", ()) if "hostPath" in volume]
     pinned = {storage.path for storage in draft.project.storage.values() if storage.node and storage.node == draft.node}
     paths = [path for path in paths if not is_system_path(path) and path not in pinned]
@@ -76,6 +77,7 @@ def _stay_on_host(draft: Draft) -> None:
         _stay_with_loopback(draft)
     if paths or (has_private_port(draft) and not draft.node):
         draft.add_volume(claim(draft.project, HOST_CLAIM, {"size": "1Mi"}))
+        draft.project.claims[HOST_CLAIM]["metadata"].setdefault("annotations", {})[NEEDS_LOCAL] = "true"
     if paths:
         advice = "to choose it, add `node.hostname == NAME` to deploy.placement.constraints"
         draft.warn("volumes", f"the service uses {', '.join(paths)} on the node where it first runs; {advice}")

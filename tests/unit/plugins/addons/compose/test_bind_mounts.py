@@ -49,9 +49,9 @@ class Cluster:
         self.warnings = "\n".join(translation.warnings)
         return translation
 
-    def bind(self, claim, node):
+    def bind(self, claim, node, provisioner="windlass.dev/hostpath"):
         self.claims[claim]["metadata"]["annotations"] = {
-            "volume.kubernetes.io/storage-provisioner": "windlass.dev/hostpath",
+            "volume.kubernetes.io/storage-provisioner": provisioner,
             "volume.kubernetes.io/selected-node": node,
         }
 
@@ -341,3 +341,16 @@ def test_the_claim_of_a_deleted_project_of_the_previous_release_is_used_again(ol
 def test_a_damaged_record_is_not_replaced_by_a_guess(text):
     with pytest.raises(TranslationError, match="ConfigMap shop/shop--storage"):
         parse_record({"metadata": {"name": "shop--storage", "namespace": "shop"}, "data": {"mounts.json": text}})
+
+
+def test_a_remote_volume_follows_a_service_to_the_node_of_its_files(shop):
+    shop.apply({"web": ["data:/data"]}, volumes={"data": {}})
+    shop.bind("data", "first", "windlass.dev/remote")
+    shop.apply({"web": ["data:/data", "/srv/media:/media"]}, "second", volumes={"data": {}})
+    assert shop.node() == "second"
+
+
+def test_the_claim_that_keeps_a_service_with_its_host_paths_is_never_remote(shop):
+    shop.apply({"web": ["/srv/media:/media"]})
+    (anchor,) = shop.claims.values()
+    assert anchor["metadata"]["annotations"]["volume.windlass.dev/needs-local"] == "true"

@@ -85,3 +85,15 @@ def test_claims_grow_where_their_class_allows_it():
             resize.validate(request(CLAIMS, new, old, *classes))
     with pytest.raises(ForbiddenError):
         resize.validate(request(CLAIMS, claim("2Gi"), claim(), storage_class("a", allowVolumeExpansion=True)))
+
+
+@pytest.mark.parametrize(
+    ("provisioner", "chosen"), [("windlass.dev/remote", "standard"), ("windlass.dev/loop", "main")]
+)
+def test_a_claim_that_must_be_local_avoids_a_remote_default(provisioner, chosen):
+    standard = storage_class("standard", provisioner="windlass.dev/hostpath")
+    main = storage_class("main", default=True, provisioner=provisioner)
+    anchor = claim()
+    anchor["metadata"]["annotations"] = {"volume.windlass.dev/needs-local": "true"}
+    DefaultStorageClass().admit(request(CLAIMS, anchor, None, standard, main))
+    assert anchor["spec"]["storageClassName"] == chosen

@@ -392,7 +392,8 @@ def _warn_of_doubt(project: Project, docker: Docker, new: Sequence[_Use]) -> Non
         advice = "If a node's Docker has their data, delete them, and apply again as root on that node"
         if docker.docker_nodes and project.namespace == namespace_of(project.model):
             advice = (
-                "The exception is a named volume that Docker has on the service's node. "
+                "The exception is a named volume that Docker has on the service's node, if the default storage "
+                "class is local. "
                 "For any other data, delete them, and apply again as root on the node that has it"
             )
         project.warn("volumes", f"these claims start empty, because {docker.doubt}: {claims}. {advice}")

@@ -57,6 +57,8 @@ class Method(StrEnum):
     """The node reads a clone, which nothing writes."""
     COPY = "Copy"
     """The node reads the volume itself, and pauses the containers that mount it, if there are any."""
+    LIVE = "Live"
+    """The node reads each file once while pods on any node write. It is not one point in time, so a claim must opt in."""
 
 
 ON_NODE = frozenset({Phase.ASSIGNED, Phase.RUNNING})

@@ -1,16 +1,16 @@
 """Points the claims in a cluster's backup at their last good backups. Pure."""
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Iterator
 from datetime import datetime
 
 from windlass import Obj, ObjView
-from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
+from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
 from windlass.objects import annotations_of, int_value, is_being_deleted
 from windlass_backups.builtin_objects import is_short_lived
 from windlass_backups.docker_volumes import moving_in, request_of
 from windlass_backups.last_good import LastGood, last_good
-from windlass_backups.moves.model import locked_claims
+from windlass_backups.moves.model import OLD_COPY, locked_claims
 from windlass_backups.names import (
     BACKUPS,
     GROUP,
@@ -21,17 +21,21 @@ from windlass_backups.names import (
     exclude_free_volumes,
     phase_of,
 )
+from windlass_backups.storage_classes import is_local_class
 from windlass_cluster.backup_contents import Objects
 from windlass_kinds.objects.volumes import (
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
     MADE_BY_NODE,
+    PROVISIONED_BY,
     SELECTED_NODE,
     claim_ref,
     claims_of,
     fits_node,
+    is_remote,
     node_terms,
     requested,
+    storage_class_of,
 )
 
 LOST = f"{GROUP}/lost-with"
@@ -44,8 +48,13 @@ BINDING_ANNOTATIONS = (BIND_COMPLETED, BOUND_BY_CONTROLLER, SELECTED_NODE)
 Key = tuple[str, str]
 
 
-def replace_volumes(objects: Objects, stored: Iterable[Obj], now: datetime) -> list[str]:
+def replace_volumes(
+    objects: Objects, stored: Iterable[Obj], now: datetime, stand_ins: Collection[str] = ()
+) -> list[str]:
     """Replace the volumes that were on a node, and return warnings. `stored` are the backups in the repository.
+
+    A remote volume is kept, because its data is newer than any backup. The exceptions are the volumes of the classes
+    `stand_ins`, which a drill has made local.
 
     Call it while the backup still has its Nodes and pods.
     """
@@ -64,24 +73,69 @@ def replace_volumes(objects: Objects, stored: Iterable[Obj], now: datetime) -> l
             annotations.pop(SELECTED_NODE, None)
         if _is_disposable(claim):
             objects.remove(PERSISTENTVOLUMECLAIMS, claim)
-        elif volume is not None and not _is_on_node(volume, nodes):
+        elif volume is not None and not is_on_node(volume, nodes) and _is_kept(objects, claim, backup, stand_ins):
             warnings.append(f"claim {'/'.join(key)} keeps its volume, which was not on a node")
             continue
         elif backup is not None and (claim["spec"].get("volumeName") or _is_newer(backup, objects)):
+            warnings += _warn_of_newer_data(objects, claim, backup)
             _restore_from(objects, claim, backup, is_used=key in used)
             doubts = filter(None, [chosen[key].objection, *chosen[key].warnings])
             warnings += [f"claim {'/'.join(key)}: {doubt}" for doubt in doubts]
         elif volume is not None:
             continue  # its volume is marked as lost
         replaced.add(claim["metadata"]["uid"])
-    for volume in objects.of(PERSISTENTVOLUMES):
-        if not claim_ref(volume) or not _is_on_node(volume, nodes):
-            continue
-        if claim_ref(volume).get("uid") in replaced:
+    return warnings + _settle_volumes(objects, replaced, stand_ins)
+
+
+def _settle_volumes(objects: Objects, replaced: Collection[str], stand_ins: Collection[str]) -> list[str]:
+    """Edit the volumes, and return warnings. `replaced` has the UIDs of the claims that no longer use theirs."""
+    nodes = objects.of(NODES)
+    kept = {claim["metadata"]["uid"] for claim in objects.of(PERSISTENTVOLUMECLAIMS)}.difference(replaced)
+    warnings = []
+    for volume in filter(claim_ref, objects.of(PERSISTENTVOLUMES)):
+        uid = claim_ref(volume).get("uid")
+        is_local = is_on_node(volume, nodes)
+        if uid in replaced and (is_local or storage_class_of(volume) in stand_ins):
             objects.remove(PERSISTENTVOLUMES, volume)
-        else:
+        elif is_local:
             mark_lost(volume, nodes)
+        elif uid not in kept and PROVISIONED_BY in annotations_of(volume):
+            warnings.append(_set_aside(objects, volume))
     return warnings
+
+
+def _set_aside(objects: Objects, volume: Obj) -> str:
+    """Keep a remote volume that has no claim. A move or a restore may have given it one after the cluster's backup."""
+    name = volume["metadata"]["name"]
+    volume["metadata"]["annotations"][OLD_COPY] = ""
+    volume["spec"]["persistentVolumeReclaimPolicy"] = "Retain"
+    volume["spec"]["claimRef"]["uid"] = objects.new_identity()["uid"]  # so that no claim binds to it
+    volume["status"] = {"phase": "Released"}
+    claim = "{namespace}/{name}".format_map(claim_ref(volume))
+    return f"volume {name} of claim {claim} is not used, and its data stays. Check that before you discard it"
+
+
+def _is_kept(objects: Objects, claim: ObjView, backup: ObjView | None, stand_ins: Collection[str]) -> bool:
+    """Return whether a claim keeps its remote volume. A later backup may show that it was given another one."""
+    if backup is None:
+        return True
+    volume = objects.get(PERSISTENTVOLUMES, claim["spec"]["volumeName"]) or {}
+    if PROVISIONED_BY not in annotations_of(volume):
+        return True  # nothing would provide another
+    is_outdated = _is_newer(backup, objects) and backup["status"]["claim"]["uid"] != claim["metadata"]["uid"]
+    return not is_outdated and storage_class_of(claim) not in stand_ins
+
+
+def _warn_of_newer_data(objects: Objects, claim: ObjView, backup: ObjView) -> Iterator[str]:
+    """Name a remote volume that the cluster's backup does not know, and that may have outlasted the cluster."""
+    class_name = backup["status"]["claim"].get("storageClassName", "")
+    storage_class = objects.get(STORAGECLASSES, class_name)
+    name = backup["status"].get("volumeName", "")
+    if not storage_class or is_local_class(storage_class) or not _is_newer(backup, objects):
+        return
+    if name and objects.get(PERSISTENTVOLUMES, name) is None:
+        subject = "claim {namespace}/{name}".format_map(claim["metadata"])
+        yield f"{subject} is restored from its backup. The storage of class {class_name} may have newer data in {name}"
 
 
 def _last_good_backups(objects: Objects, stored: Iterable[Obj], now: datetime) -> tuple[dict[Key, LastGood], list[str]]:
@@ -119,10 +173,12 @@ def _is_disposable(claim: ObjView) -> bool:
     return is_short_lived(claim) or is_being_deleted(claim)
 
 
-def _is_on_node(volume: ObjView, nodes: list[Obj]) -> bool:
+def is_on_node(volume: ObjView, nodes: list[Obj]) -> bool:
     """Return whether a volume's data was on one machine, and not on a storage server."""
-    if {"local", "hostPath"} & volume["spec"].keys() or MADE_BY_NODE in annotations_of(volume):
+    if {"local", "hostPath"} & volume["spec"].keys():
         return True
+    if MADE_BY_NODE in annotations_of(volume):
+        return LOST in annotations_of(volume) or not is_remote(volume)
     expressions = (match for term in node_terms(volume) or () for match in term.get("matchExpressions") or ())
     values = {value for expression in expressions for value in expression.get("values") or ()}
     return any(node["metadata"]["name"] in values for node in nodes)

@@ -7,6 +7,7 @@ from windlass_backups.builtin_objects import has_ended
 from windlass_backups.moves.model import GATE
 from windlass_backups.names import BACKUPS, FINISHED, MOVES, RESTORES, TEMPORARY, phase_of
 from windlass_cluster.backup_contents import Objects
+from windlass_kinds.objects.volumes import GRANTED_TO
 
 OF_MACHINES = (
     resources.NODES,
@@ -34,7 +35,13 @@ def forget_machines(objects: Objects) -> None:
     for backup in objects.of(BACKUPS):
         if phase_of(backup) not in FINISHED:
             objects.remove(BACKUPS, backup)
+    _forget_grants(objects)
     _forget_pods(objects)
+
+
+def _forget_grants(objects: Objects) -> None:
+    for volume in objects.of(resources.PERSISTENTVOLUMES):
+        volume["metadata"].get("annotations", {}).pop(GRANTED_TO, None)
 
 
 def _forget_pods(objects: Objects) -> None:

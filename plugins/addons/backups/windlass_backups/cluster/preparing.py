@@ -18,7 +18,7 @@ from windlass.errors import BackupError
 from windlass.plugin.hostfs.files import staging_directory
 from windlass_backups.cluster.choosing import Choice
 from windlass_backups.cluster.claims import replace_volumes
-from windlass_backups.cluster.drill import isolate
+from windlass_backups.cluster.drill import isolate, localize_classes
 from windlass_backups.cluster.machines import forget_machines
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
 from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE
@@ -60,7 +60,9 @@ def prepare(content: bytes, repository: Repository, choice: Choice, store: str, 
     objects = Objects(io.BytesIO(plain))
     name = choice.snapshot.tags[REPOSITORY]
     described = (backup_of(snapshot, name) for snapshot in choice.inherited)
-    warnings = replace_volumes(objects, filter(None, described), now)
+    stand_ins = localize_classes(objects) if choice.writer.standby == DRILL else []
+    warnings = [f"in a drill, StorageClass {stand_in} keeps its volumes on this machine" for stand_in in stand_ins]
+    warnings += replace_volumes(objects, filter(None, described), now, stand_ins)
     forget_machines(objects)
     _point_at(objects, name, repository)
     _put_on_standby(objects, choice.writer)

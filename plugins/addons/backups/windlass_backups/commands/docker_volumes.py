@@ -12,7 +12,7 @@ from windlass.objects import annotations_of
 from windlass_backups.builtin_objects import is_ready
 from windlass_backups.commands import session
 from windlass_kinds.objects.docker_volumes import DOCKER_VOLUME, MOVING, NOT_IN_DOCKER, DockerVolumeRequest
-from windlass_kinds.objects.volumes import MADE_BY_NODE
+from windlass_kinds.objects.volumes import MADE_BY_NODE, is_remote
 
 RESPONSE_SECONDS = 30.0
 
@@ -38,18 +38,20 @@ async def wait_for_docker(client: Client, namespace: str, claim_name: str) -> No
 
 
 async def _wait(client: Client, volume_name: str) -> str | None:
-    """Return why Docker lacks the data, '' if it has it, or None if the volume is no directory on a Docker node."""
+    """Return why Docker lacks the data, '' if it has it, or None if the volume has nothing to do with Docker."""
     deadline = time.monotonic() + RESPONSE_SECONDS
     while True:
         volume = await client.get(PERSISTENTVOLUMES, volume_name)
         annotations = annotations_of(volume)
         if DOCKER_VOLUME in annotations:
             return ""
-        if MADE_BY_NODE not in annotations or "local" not in volume["spec"]:
+        if MADE_BY_NODE not in annotations or not ("local" in volume["spec"] or is_remote(volume)):
             return None
         node = await client.get(NODES, annotations[MADE_BY_NODE])
         if not node["status"]["nodeInfo"]["containerRuntimeVersion"].startswith("docker:"):
             return None
+        if is_remote(volume):
+            return "the claim is in remote storage"
         problem = annotations.get(NOT_IN_DOCKER, "")
         if problem and problem != MOVING:
             return problem

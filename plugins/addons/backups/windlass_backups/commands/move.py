@@ -21,7 +21,7 @@ from windlass_backups.names import BACKUPS, REPOSITORIES
 from windlass_backups.state import backups_of
 from windlass_backups.wording import describe_backup
 from windlass_kinds.objects.docker_volumes import DOCKER_VOLUME
-from windlass_kinds.objects.volumes import PROVISIONED_BY
+from windlass_kinds.objects.volumes import PROVISIONED_BY, is_remote
 
 PROBE_SECONDS = 2.0
 
@@ -30,6 +30,9 @@ PROBE_SECONDS = 2.0
 @click.argument("claim", default="")
 @click.option("--from-node", default="", help="Move all claims of this node, in every namespace.")
 @click.option("--to-node", default="", help="The target.  [default: any other node that suits the pods]")
+@click.option(
+    "--storage-class", "--to-class", default="", help="Move the claim into this StorageClass, local or remote."
+)
 @click.option("--from-backup", is_flag=True, help="The node is lost: use the last good backup, and lose later writes.")
 @click.option(
     "--force",
@@ -47,6 +50,7 @@ async def move(  # noqa: PLR0913 - one per option
     claim: str,
     from_node: str,
     to_node: str,
+    storage_class: str,
     from_backup: bool,
     force: bool,
     timeout_seconds: float | None,
@@ -56,13 +60,17 @@ async def move(  # noqa: PLR0913 - one per option
 
     From a running node nothing is lost, and the pods are down during a last backup and its restore. From a lost node
     the last good backup is used, after a confirmation. The old copy is kept either way.
+
+    With --storage-class, the claim gets a volume of that class, and its pods need no other node.
     """
     if bool(claim) == bool(from_node):
         raise click.UsageError("give either a claim or --from-node")
+    if from_node and storage_class:
+        raise click.UsageError("--storage-class applies to one claim; name it instead of --from-node")
     if not await items(client, REPOSITORIES, metadata_only=True):
         raise WindlassError("volumes move through a backup repository; add one with `windlass volumes repository add`")
     if claim:
-        groups = [await _group_of(client, session.namespace_of(connection, namespace), claim)]
+        groups = [await _group_of(client, session.namespace_of(connection, namespace), claim, storage_class)]
     else:
         groups = [group for group in await find_groups(client) if group.node == from_node]
     if not groups:
@@ -71,23 +79,27 @@ async def move(  # noqa: PLR0913 - one per option
         return
     if from_backup and not force:
         await _check_not_running(client, groups[0])
-    if from_backup or not groups[0].is_node_ready:
+    if from_backup or (groups[0].node and not groups[0].is_node_ready):
         losses = await _describe_losses(client, groups)
         click.echo(losses, err=True)
         if not from_backup:
             _confirm(groups[0].node, losses)
         from_backup = True
-    requests = [group.request(nodeName=to_node, fromBackup=from_backup, force=force) for group in groups]
+    change = {"claimName": claim, "storageClassName": storage_class} if storage_class else {}
+    requests = [group.request(nodeName=to_node, fromBackup=from_backup, force=force, **change) for group in groups]
     await run_moves(client, requests, timeout_seconds)
 
 
-async def _group_of(client: Client, namespace: str, claim: str) -> Group:
-    await client.get(PERSISTENTVOLUMECLAIMS, claim, namespace)
+async def _group_of(client: Client, namespace: str, claim: str, storage_class: str) -> Group:
+    found = await client.get(PERSISTENTVOLUMECLAIMS, claim, namespace)
     for group in await find_groups(client, namespace):
         if claim in by_name(group.claims):
             return group
+    if storage_class:
+        return Group(namespace, [found], "", is_node_ready=False)
     raise WindlassError(
-        f"claim {claim} cannot be moved: it has no volume that is tied to one node, or belongs to a pod"
+        f"claim {claim} cannot be moved: it has no volume that is tied to one node, or belongs to a pod. "
+        "A remote volume follows its pods; to move it to other storage, give --storage-class"
     )
 
 
@@ -113,7 +125,9 @@ async def _describe_losses(client: Client, groups: Sequence[Group]) -> str:
         backups = await items(client, BACKUPS, group.namespace)
         for claim in group.claims:
             name = claim["metadata"]["name"]
-            subject = f"claim {group.namespace}/{name} on node {group.node}"
+            subject = f"claim {group.namespace}/{name}"
+            if group.node:
+                subject += f" on node {group.node}"
             chosen = last_good(backups_of(name, backups), claim, now)
             if chosen is None:
                 lines.append(f"{subject} has no good backup")
@@ -150,6 +164,8 @@ async def discard(*, client: Client, volume_name: str) -> None:
             f"persistentvolume/{volume_name} discarded; Docker keeps its data: in the volume {name}-replaced-* after "
             f"a restore on the same node, and otherwise in {name} on the old node"
         )
+    elif PROVISIONED_BY in annotations_of(volume) and is_remote(volume):
+        click.echo(f"persistentvolume/{volume_name} discarded; its provisioner deletes the data")
     elif PROVISIONED_BY in annotations_of(volume):
         click.echo(f"persistentvolume/{volume_name} discarded; its node deletes the data as soon as it is Ready")
     else:

@@ -3,11 +3,12 @@
 import asyncio
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 import click
 
-from windlass import ApiError, Obj, WindlassError
+from windlass import ApiError, ForbiddenError, Obj, WindlassError
 from windlass.apis.resources import DEPLOYMENTS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STATEFULSETS
 from windlass.client import Client
 from windlass.plugin.node_workers import is_holder_pod
@@ -17,13 +18,18 @@ from windlass_backups.lookups import by_name, items
 from windlass_backups.moves.groups import Inventory
 from windlass_backups.moves.model import MovePhase, claim_names, phase_of, volumes_of
 from windlass_backups.names import MOVES
+from windlass_kinds.objects.volumes import is_remote, storage_class_of
 
 POD_START_SECONDS = 60.0
+NO_CLASS_CHANGE = "its StorageClass was not changed, because a control plane runs an earlier release. Upgrade it first"
 
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """Claims that share pods and a node, so that one VolumeMove of the first moves them all."""
+    """Claims that share pods and a node, so that one VolumeMove of the first moves them all.
+
+    A remote claim is alone, and its node is ''.
+    """
 
     namespace: str
     claims: Sequence[Obj]
@@ -80,19 +86,49 @@ async def _failure_of(client: Client, request: Obj, timeout_seconds: float | Non
     """Run a move, and return why it failed, or ''."""
     subject = f"claim {request['metadata']['namespace']}/{request['spec']['claimName']}"
     try:
-        move = await session.follow_task(client, MOVES, await client.create(MOVES, request), timeout_seconds)
+        move = await session.follow_task(client, MOVES, await _create(client, request), timeout_seconds)
         if phase_of(move) == MovePhase.FAILED:
             return f"{subject} did not get a new volume: {move['status'].get('message')}"
         for entry in volumes_of(move):
-            click.echo(f"persistentvolumeclaim/{entry['claimName']} has a new volume on node {move['status']['node']}")
+            place = await _place_of(client, move, entry)
+            click.echo(f"persistentvolumeclaim/{entry['claimName']} has a new volume {place}")
             click.echo(f"  its old copy is kept until you run `windlass volumes discard {entry['oldVolume']}`")
             await wait_for_docker(client, move["metadata"]["namespace"], entry["claimName"])
+        await _report_class(client, request)
         await _wait_for_pods(client, move)
     except WindlassError as error:
         if not (isinstance(error, ApiError) and error.namespace_is_going):
             return f"{subject}: {error}"
         click.echo(f"{subject} is skipped, because its namespace is being deleted", err=True)
     return ""
+
+
+async def _create(client: Client, request: Obj) -> Obj:
+    move = await client.create(MOVES, request)
+    if move["spec"].get("storageClassName") != request["spec"].get("storageClassName"):
+        await client.delete(MOVES, move["metadata"]["name"], move["metadata"]["namespace"])
+        raise WindlassError(NO_CLASS_CHANGE)
+    return move
+
+
+async def _place_of(client: Client, move: Obj, entry: Obj) -> str:
+    with suppress(ForbiddenError):
+        volume = await client.get(PERSISTENTVOLUMES, entry["newVolume"])
+        if is_remote(volume):
+            return f"in StorageClass {storage_class_of(volume)}"
+    return f"on node {move['status']['node']}"
+
+
+async def _report_class(client: Client, request: Obj) -> None:
+    """Name the immutable fields that have changed. Raises WindlassError if an earlier manager has ignored the class."""
+    wanted = request["spec"].get("storageClassName")
+    if not wanted:
+        return
+    claim = await client.get(PERSISTENTVOLUMECLAIMS, request["spec"]["claimName"], request["metadata"]["namespace"])
+    if storage_class_of(claim) != wanted:
+        raise WindlassError(NO_CLASS_CHANGE)
+    modes = ", ".join(claim["spec"]["accessModes"])
+    click.echo(f"  it has the class {wanted} and the access mode {modes}; if its manifest names others, update that")
 
 
 async def _wait_for_pods(client: Client, move: Obj) -> None:

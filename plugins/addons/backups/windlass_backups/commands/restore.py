@@ -1,11 +1,12 @@
 """`windlass volumes restore`."""
 
+from contextlib import suppress
 from datetime import UTC, datetime
 
 import click
 
-from windlass import Obj, WindlassError
-from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
+from windlass import ForbiddenError, Obj, WindlassError
+from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, STORAGECLASSES
 from windlass.client import Client
 from windlass.commands import Connection
 from windlass_backups.commands import session
@@ -16,6 +17,7 @@ from windlass_backups.last_good import last_good
 from windlass_backups.lookups import find, items
 from windlass_backups.names import BACKUPS, GROUP, RESTORE_NOW, RESTORES, Phase, phase_of
 from windlass_backups.state import backups_of
+from windlass_backups.storage_classes import access_modes_in
 from windlass_backups.wording import describe_backup, describe_task
 from windlass_kinds.objects.volumes import is_bound, is_owned
 
@@ -66,7 +68,12 @@ async def restore(  # noqa: PLR0913 - one per option
         spec = {"claimName": target, "backupName": backup["metadata"]["name"]}
         await run_moves(client, [move_request(namespace, spec)], timeout_seconds)
         return
-    created = await client.create(PERSISTENTVOLUMECLAIMS, _new_claim(backup, target, storage_class, size, lazy=lazy))
+    wanted = _new_claim(backup, target, storage_class, size, lazy=lazy)
+    if storage_class:
+        with suppress(ForbiddenError):
+            described = await find(client, STORAGECLASSES, storage_class)
+            wanted["spec"]["accessModes"] = access_modes_in(described or {}, wanted["spec"]["accessModes"])
+    created = await client.create(PERSISTENTVOLUMECLAIMS, wanted)
     if lazy:
         click.echo(f"persistentvolumeclaim/{target} created")
         return

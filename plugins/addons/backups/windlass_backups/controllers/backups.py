@@ -28,9 +28,13 @@ from windlass_backups.names import (
 )
 from windlass_backups.ordering import distance, next_sequence, order_of, time_of
 from windlass_backups.state import choose_repository
-from windlass_kinds.objects.volumes import READ_WRITE_ONCE_POD, is_bound, storage_class_of, storage_of
+from windlass_kinds.objects.volumes import GRANTED_TO, READ_WRITE_ONCE_POD, is_bound, storage_class_of, storage_of
 
-PREPARATION = {Method.COPY: timedelta(minutes=5), Method.SNAPSHOT: timedelta(hours=1)}
+PREPARATION = {
+    Method.COPY: timedelta(minutes=5),
+    Method.LIVE: timedelta(minutes=5),
+    Method.SNAPSHOT: timedelta(hours=1),
+}
 KEPT_FAILURES = 3
 FAILURE_LIFETIME = timedelta(days=1)
 """How long the failures of a claim that does not exist are kept."""
@@ -134,7 +138,6 @@ class Backups(TaskLoop):
         if name in cluster.locks.closed:
             raise NotYetError("RepositoryBusy", f"BackupRepository {name} is being checked or pruned")
         self._check_limits(backup, repository)
-        has_snapshots = placement.snapshot_class_for(claim, volume, cluster.snapshot_classes.list())
         started = {
             "phase": Phase.PENDING,
             "reason": None,
@@ -144,7 +147,7 @@ class Backups(TaskLoop):
             "repository": name,
             "clusterID": cluster.id(),
             "namespaceUID": namespace["metadata"]["uid"],
-            "method": Method.SNAPSHOT if has_snapshots else Method.COPY,
+            "method": placement.method_for(claim, volume, cluster.snapshot_classes.list()),
             "claim": _describe(claim),
         }
         with cluster.locks.starting(backup, name):
@@ -193,7 +196,8 @@ class Backups(TaskLoop):
     async def _prepare_volume(self, backup: Obj, claim: Obj, _volume: Obj) -> None:
         users = self._users(*claim_key(backup))
         writing_nodes = self._writing_nodes(backup)
-        placement.check_one_writing_node(writing_nodes)
+        if backup["status"]["method"] == Method.COPY:
+            placement.check_one_writing_node(writing_nodes)
         has_holder = self.cluster.pods.get(claim["metadata"]["namespace"], temporary_name(backup))
         if users and not has_holder and READ_WRITE_ONCE_POD in claim["spec"]["accessModes"]:
             pod = self._mounted_user(users[0])
@@ -266,7 +270,12 @@ class Backups(TaskLoop):
         return claim, volume
 
     def _users(self, key: str) -> list[Obj]:
-        return placement.users_among(self.cluster.pods.by_index(BY_CLAIM, key))
+        """Return the pods that can use a claim. Those that wait for another node to release it cannot."""
+        users = placement.users_among(self.cluster.pods.by_index(BY_CLAIM, key))
+        claim = self.cluster.claims.get(*split_key(key))
+        volume = self.cluster.volumes.get("", claim["spec"].get("volumeName", "")) if claim else None
+        granted = annotations_of(volume or {}).get(GRANTED_TO)
+        return [pod for pod in users if not granted or pod["spec"]["nodeName"] == granted]
 
     def _writing_nodes(self, backup: Obj) -> set[str]:
         return placement.writing_nodes(self._users(*claim_key(backup)), backup["spec"]["claimName"])

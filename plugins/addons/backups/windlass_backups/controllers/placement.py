@@ -48,7 +48,8 @@ def check_one_writing_node(nodes: set[str]) -> None:
         raise FailedError(
             "SharedVolume",
             f"the volume is in use on several nodes ({', '.join(sorted(nodes)[:3])}), so a copy would not be consistent. "
-            "Use a driver with snapshots, or run all pods that write to it on one node",
+            "Use a driver with snapshots, or run all pods that write to it on one node. "
+            f"If its files do not depend on each other, annotate the claim with {METHOD}={Method.LIVE}",
         )
 
 
@@ -56,6 +57,13 @@ def check_file_system(claim: ObjView) -> None:
     """Raise FailedError for a block device."""
     if claim["spec"].get("volumeMode") == "Block":
         raise FailedError("BlockVolume", "backups have files, and the claim has volumeMode Block")
+
+
+def method_for(claim: ObjView, volume: ObjView, classes: Iterable[Obj]) -> Method:
+    """Return how a claim is backed up. `classes` are the VolumeSnapshotClasses."""
+    if annotations_of(claim).get(METHOD) == Method.LIVE:
+        return Method.LIVE
+    return Method.SNAPSHOT if snapshot_class_for(claim, volume, classes) else Method.COPY
 
 
 def snapshot_class_for(claim: ObjView, volume: ObjView, classes: Iterable[Obj]) -> str:

@@ -31,11 +31,16 @@ async def remove_mirrors(directory: Path) -> None:
 
 
 @asynccontextmanager
-async def consistent_mirror(source: str, mirror: Path, pause: Pause, spare_bytes: int) -> AsyncIterator[Mirrored]:
-    """Provide at `mirror` what `source` contained inside `pause()`, until the block ends. Raises BackupError."""
+async def consistent_mirror(
+    source: str, mirror: Path, pause: Pause, spare_bytes: int, *, is_live: bool = False
+) -> AsyncIterator[Mirrored]:
+    """Provide at `mirror` what `source` contained inside `pause()`, until the block ends. Raises BackupError.
+
+    With `is_live`, the writers go on inside `pause()`, and each file is read once.
+    """
     try:
         try:
-            mirrored = await _create(source, mirror, pause, spare_bytes)
+            mirrored = await _create(source, mirror, pause, spare_bytes, "live" if is_live else "paused")
         except OSError as error:
             raise BackupError(f"cannot copy the volume: {error}") from error
         yield mirrored
@@ -43,14 +48,14 @@ async def consistent_mirror(source: str, mirror: Path, pause: Pause, spare_bytes
         await remove_mirrors(mirror)
 
 
-async def _create(source: str, mirror: Path, pause: Pause, spare_bytes: int) -> Mirrored:
+async def _create(source: str, mirror: Path, pause: Pause, spare_bytes: int, mode: str) -> Mirrored:
     await remove_mirrors(mirror)
     mirror.parent.mkdir(mode=0o700, parents=True, exist_ok=True)  # a mirror may have set-user-ID programs
     store = tempfile.mkdtemp(prefix=".store-", dir=mirror.parent)
     try:
         pipe = asyncio.subprocess.PIPE
         copier = await asyncio.create_subprocess_exec(
-            *PROGRAM, source, store, mirror, str(spare_bytes), stdin=pipe, stdout=pipe, stderr=pipe
+            *PROGRAM, source, store, mirror, str(spare_bytes), mode, stdin=pipe, stdout=pipe, stderr=pipe
         )
         try:
             return await _direct(copier, pause)

@@ -36,6 +36,21 @@ class Listing:
     entries: list[tuple[str, str, str]]
 
 
+def as_tree(listing: Listing) -> Listing:
+    """Drop the outdated entries of a live pass: those in deleted directories, and the old names of what was moved."""
+    inodes = {listing.root: listing.inodes[listing.root]}
+    places: dict[tuple[str, str], str] = {}
+    for parent, name, key in reversed(listing.entries):
+        inode = listing.inodes.get(key)
+        if inode is None or parent not in inodes or (parent, name) in places:
+            continue
+        has_one_name = stat.S_ISDIR(inode.found.st_mode) or inode.found.st_nlink <= 1
+        if key not in inodes or not has_one_name:
+            inodes[key] = inode
+            places[parent, name] = key
+    return Listing(listing.root, inodes, [(parent, name, key) for (parent, name), key in reversed(places.items())])
+
+
 def key_of(found: os.stat_result) -> str:
     """Return an inode's name in the store. It has the type, because inode numbers are reused."""
     return f"{stat.S_IFMT(found.st_mode)}-{found.st_dev}-{found.st_ino}"
@@ -84,6 +99,15 @@ class Passes:
         self._is_paused = True
         self._threads = threads
         self._run()
+        self._check_mounted()
+
+    def run_once(self) -> None:
+        """Copy everything while the application runs, and leave a listing from which a tree can be built."""
+        self._run()
+        self._check_mounted()
+        self.listing = as_tree(self.listing)
+
+    def _check_mounted(self) -> None:
         if key_of(Path(self._source).stat()) != self.listing.root:
             raise OSError("the volume was unmounted")
 
@@ -96,6 +120,11 @@ class Passes:
                     listing.inodes[key] = inode
             elif self._is_paused and found.st_nlink == 1:
                 raise OSError(f"{name!r} has the inode number of another file, or was moved during the pause")
+            elif found.st_nlink == 1:  # it was renamed, or has the number of a file that was deleted during this pass
+                del listing.inodes[key]
+                inode = self._read(parent, name, key)
+                if inode:
+                    listing.inodes[key] = inode
             if key in listing.inodes:
                 listing.entries.append((key_of(os.fstat(parent)), name, key))
         listing.inodes[listing.root] = Inode(Path(self._source).stat(), _attributes(self._source), "", is_settled=False)

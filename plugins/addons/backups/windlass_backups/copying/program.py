@@ -1,4 +1,4 @@
-"""The process that copies: `python -m windlass_backups.copying.program SOURCE STORE MIRROR SPARE_BYTES`.
+"""The process that copies: `python -m windlass_backups.copying.program SOURCE STORE MIRROR SPARE_BYTES [paused|live]`.
 
 It prints a line when it is ready for the pause, reads one when the application is paused, and prints another when that
 may resume. It exits as soon as its standard input closes, because the agent has died.
@@ -73,27 +73,34 @@ def _exit_on_stall(is_ready: threading.Event) -> None:
         used_seconds = time.process_time()
 
 
-def _copy(source: str, store: Path, mirror: Path, spare_bytes: int) -> None:
+def _copy(source: str, store: Path, mirror: Path, spare_bytes: int, *, is_live: bool) -> None:
     is_ready = threading.Event()
     is_paused = threading.Event()
     threading.Thread(target=_exit_on_stall, args=(is_ready,), daemon=True).start()
     threading.Thread(target=_follow_agent, args=(is_paused,), daemon=True).start()
     passes = Passes(source, store)
     check_space(source, store, spare_bytes)
-    _converge(passes)
+    if not is_live:
+        _converge(passes)
     is_ready.set()
     os.write(sys.stdout.fileno(), b"ready\n")
     is_paused.wait()
-    with ThreadPoolExecutor(min(MAX_THREADS, len(os.sched_getaffinity(0)))) as threads:
-        passes.run_paused(threads)
+    if is_live:
+        threading.Thread(target=_exit_on_stall, args=(threading.Event(),), daemon=True).start()
+        passes.run_once()
+    else:
+        with ThreadPoolExecutor(min(MAX_THREADS, len(os.sched_getaffinity(0)))) as threads:
+            passes.run_paused(threads)
     os.write(sys.stdout.fileno(), b"copied\n")
     build_tree(passes.listing, store, mirror)
 
 
-def _main(source: str, store: str, mirror: str, spare_bytes: str) -> None:
+def _main(source: str, store: str, mirror: str, spare_bytes: str, mode: str = "paused") -> None:
     resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
     try:
-        _copy(source, Path(store), Path(mirror), int(spare_bytes))
+        _copy(source, Path(store), Path(mirror), int(spare_bytes), is_live=mode == "live")
+    except PermissionError as error:
+        sys.exit(f"{error}. An NFS server must export the volume with no_root_squash")
     except OSError as error:
         sys.exit(str(error))
     except MemoryError:

@@ -42,7 +42,10 @@ class BackedUpClaim(ObjectSchema):
 class VolumeBackupStatus(tasks.TaskStatus):
     """The progress and the result of a backup."""
 
-    method = Str("Snapshot reads a clone. Copy pauses the containers for a last pass.", enum=tuple(map(str, Method)))
+    method = Str(
+        "Snapshot reads a clone. Copy pauses the containers for a last pass. Live does not.",
+        enum=tuple(map(str, Method)),
+    )
     claim = Nested("The claim when it was backed up.", BackedUpClaim)
     point_in_time = Time("The backup has everything that was written before this time.")
     sequence = Int("Orders the backups of a claim, even if a clock was wrong.", bits=64, minimum=0)

@@ -27,6 +27,9 @@ class VolumeMoveSpec(ObjectSchema):
         "The PersistentVolumeClaim. The other claims that its pods have on that node move too.", required=True
     )
     node_name = tasks.object_name("The target. By default, the scheduler chooses another node that suits the pods.")
+    storage_class_name = tasks.object_name(
+        "Another StorageClass for this claim. Its pods then need no other node, so their other claims may stay."
+    )
     from_backup = Bool("Whether to treat the node as lost: use the last good backups, and lose what was written since.")
     backup_name = tasks.object_name("A VolumeBackup that replaces the data of this claim alone, on the same node.")
     force = Bool(
@@ -59,8 +62,9 @@ class VolumeMoveStatus(ObjectSchema):
 
 
 class VolumeMove(ApiObject):
-    """Moves the data of a claim to another node, through a backup. The claim keeps its name, and its pods are replaced.
+    """Moves the data of a claim to another node or StorageClass, through a backup.
 
+    The claim keeps its name, and its pods are replaced.
     Deleting it cancels a move that has not reached the phase Switching.
     """
 

@@ -14,4 +14,7 @@ Until the last phase the claim is untouched, so a failure only has to remove the
 completed: the move has a finalizer, and its status has all that is needed. Every step is planned from stored state.
 A move from an existing backup takes none, and restores it in the first phase, so a failure stops no pod. Only if no
 node suits the pods does it stop them first, since they may be in the way.
+
+A move to another StorageClass needs no holder if the pods can stay on their node. A remote volume gets no first backup,
+because its writers may be on several nodes, and a pause would last until all its files are read again.
 """

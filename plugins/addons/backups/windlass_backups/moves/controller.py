@@ -4,7 +4,15 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from windlass import AlreadyExistsError, ApiError, ConflictError, NotFoundError, Obj, ObjView
-from windlass.apis.resources import DEPLOYMENTS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STATEFULSETS
+from windlass.apis.resources import (
+    DEPLOYMENTS,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    PODS,
+    STATEFULSETS,
+    STORAGECLASSES,
+)
 from windlass.client import KeyedLoop
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_backups.lookups import by_name, find, items
@@ -36,12 +44,13 @@ class MoveController:
         self._loop.feed(self._moves, lambda move: [move["metadata"]["namespace"]])
         self._backups, self._restores = informer(BACKUPS), informer(RESTORES)
         self._nodes, self._volumes = informer(NODES), informer(PERSISTENTVOLUMES)
+        self._classes = informer(STORAGECLASSES)
         self._workloads = [informer(STATEFULSETS), informer(DEPLOYMENTS)]
         for watched in (self._backups, self._restores, informer(PERSISTENTVOLUMECLAIMS)):
             self._loop.feed(watched, lambda obj: self._if_active(obj["metadata"]), among=self._moves)
         self._loop.feed(informer(PODS), self._keys_of_pod, among=self._moves)
         self._loop.feed(self._volumes, lambda volume: self._if_active(claim_ref(volume)), among=self._moves)
-        for consulted in (self._nodes, *self._workloads):
+        for consulted in (self._nodes, self._classes, *self._workloads):
             self._loop.feed(consulted, lambda _obj: (), among=(), optional=True)
 
     def _if_active(self, reference: ObjView) -> list[str]:
@@ -86,7 +95,9 @@ class MoveController:
                 volumes[name] = volume
         workloads = [workload for informer in self._workloads for workload in informer.list(namespace)]
         pods = await items(client, PODS, namespace)
-        inventory = Inventory(claims, pods, workloads, volumes, by_name(self._nodes.list()))
+        inventory = Inventory(
+            claims, pods, workloads, volumes, by_name(self._nodes.list()), by_name(self._classes.list())
+        )
         backups, restores = by_name(self._backups.list(namespace)), by_name(self._restores.list(namespace))
         typed = {"apiVersion": MOVES.api_version, "kind": "VolumeMove", **move}
         return View(typed, moves, inventory, backups, restores, self._clock.now())

@@ -1,14 +1,21 @@
 """Finds the claims that must move together, and the pods that use them. Pure."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from windlass import Obj, ObjView
 from windlass.objects import annotations_of, is_being_deleted
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_backups.builtin_objects import has_ended, is_ready, is_short_lived
 from windlass_backups.moves.model import claim_names
-from windlass_kinds.objects.volumes import MADE_BY_NODE, SELECTED_NODE, fits_node, is_bound, node_terms
+from windlass_kinds.objects.volumes import (
+    MADE_BY_NODE,
+    SELECTED_NODE,
+    fits_node,
+    is_bound,
+    node_terms,
+    storage_class_of,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +28,7 @@ class Inventory:
     """StatefulSets and Deployments. Their templates stand for pods that do not exist at the moment."""
     volumes: Mapping[str, Obj]
     nodes: Mapping[str, Obj]
+    classes: Mapping[str, Obj] = field(default_factory=dict)
 
     def node_of(self, claim_name: str) -> str:
         """Return the only node that can use a claim's volume, which may be deleted, or '' if there is no such node."""
@@ -33,6 +41,18 @@ class Inventory:
             return fitting[0] if len(fitting) == 1 else ""
         return annotations_of(volume).get(MADE_BY_NODE) or annotations_of(claim).get(SELECTED_NODE, "")
 
+    def home_of(self, claim_name: str) -> str:
+        """Return the node to which a claim's pods are tied by it or by their other claims, or ''."""
+        pods = (*self.pods_of([claim_name]), *self.templates_of([claim_name]))
+        names = [claim_name, *(name for pod in pods for name in sorted(claim_names(pod)))]
+        return next((self.node_of(name) for name in names if self.node_of(name) and self.is_movable(name)), "")
+
+    def running_node_of(self, claim_name: str) -> str:
+        """Return the node that has all pods of a claim and would accept their replacements, or ''."""
+        names = {pod["spec"].get("nodeName", "") for pod in self.pods_of([claim_name])}
+        name = names.pop() if len(names) == 1 else ""
+        return name if self.is_ready(name) and not self.nodes[name]["spec"].get("unschedulable") else ""
+
     def is_ready(self, node_name: str) -> bool:
         """Return whether a Node exists and is Ready."""
         return is_ready(self.nodes.get(node_name))
@@ -41,6 +61,12 @@ class Inventory:
         """Return whether a claim outlives its pod. A generic ephemeral volume's and a temporary one do not."""
         claim = self.claims[claim_name]
         return not (is_short_lived(claim) or is_being_deleted(claim))
+
+    def has_volume_of_its_class(self, claim_name: str) -> bool:
+        """Return False for a claim that only names the default class, as one that took over a Docker volume does."""
+        claim = self.claims[claim_name]
+        volume = self.volumes.get(claim["spec"]["volumeName"], claim)
+        return storage_class_of(volume) == storage_class_of(claim)
 
     def group_of(self, claim_name: str) -> list[str]:
         """Return a claim, followed by those on its node that share a pod with it, directly or through each other."""

@@ -46,6 +46,11 @@ def is_live(move: ObjView) -> bool:
     return not move["spec"].get("fromBackup") and not move["spec"].get("backupName")
 
 
+def new_class_of(move: ObjView, claim_name: str) -> str:
+    """Return the StorageClass that a move gives one of its claims, or '' if the claim keeps its own."""
+    return str(move["spec"].get("storageClassName", "")) if claim_name == move["spec"]["claimName"] else ""
+
+
 def locked_claims(moves: Iterable[ObjView]) -> dict[str, Obj]:
     """Return the entries of the claims that no pod may use, by name."""
     return {entry["claimName"]: entry for move in moves if phase_of(move) in LOCKING for entry in volumes_of(move)}

@@ -10,22 +10,28 @@ from windlass.objects import annotations_of, from_label_selector, is_being_delet
 from windlass.plugin.node_workers import holder_pod_spec
 from windlass_backups.docker_volumes import moving_in, request_of
 from windlass_backups.moves.groups import Inventory
-from windlass_backups.moves.model import volumes_of
+from windlass_backups.moves.model import new_class_of, volumes_of
 from windlass_backups.names import BACKUPS, GROUP, MOVED_FROM, TEMPORARY, own_selector
+from windlass_backups.storage_classes import access_modes_in
 from windlass_kinds.objects.pods import CPU, pod_requests
 from windlass_kinds.objects.volumes import (
+    BETA_CLASS,
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
     MADE_BY_NODE,
     PROVISIONED_BY,
     PROVISIONER_NODE,
     SELECTED_NODE,
+    STORAGE_PROVISIONER,
     storage_class_of,
 )
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 SCHEDULING_FIELDS = ("nodeSelector", "tolerations", "priorityClassName", "schedulerName", "topologySpreadConstraints")
 MAX_PREFIX_LENGTH = 200
+WHOLE_CLUSTER = "kubernetes.io/os"
+"""The topology with which a Compose service that writes excludes a second pod of its own."""
+OF_OLD_CLASS = (BETA_CLASS, "volume.beta.kubernetes.io/storage-provisioner")
 
 
 def placement_name(move: ObjView) -> str:
@@ -85,6 +91,16 @@ def space_check(move: ObjView, claim_name: str) -> Obj:
     return task
 
 
+def in_class(claim: Obj, storage_class: ObjView) -> Obj:
+    """Return a claim as it would be in another StorageClass."""
+    annotations = {key: value for key, value in annotations_of(claim).items() if key not in OF_OLD_CLASS}
+    annotations[STORAGE_PROVISIONER] = storage_class["provisioner"]
+    spec = {key: value for key, value in claim["spec"].items() if key not in ("selector", "volumeAttributesClassName")}
+    spec["storageClassName"] = storage_class["metadata"]["name"]
+    spec["accessModes"] = access_modes_in(storage_class, spec["accessModes"])
+    return {**claim, "metadata": {**claim["metadata"], "annotations": annotations}, "spec": spec}
+
+
 def temporary_claim(move: ObjView, claim: ObjView) -> Obj:
     """Return the claim that gets an empty volume on the target."""
     metadata = _temporary(move, name_for(move, claim["metadata"]["name"], "new"))
@@ -128,13 +144,23 @@ def placement_pod(move: ObjView, inventory: Inventory) -> Obj:
         key: value for pod in pods for key, value in (pod["spec"].get("nodeSelector") or {}).items()
     }
     for entry in volumes_of(move):
-        annotations = annotations_of(inventory.volumes[entry["oldVolume"]])
-        if MADE_BY_NODE in annotations and PROVISIONED_BY in annotations:
-            spec["nodeSelector"][annotations[PROVISIONED_BY]] = PROVISIONER_NODE
+        provisioner = _node_provisioner(move, entry, inventory)
+        if provisioner:
+            spec["nodeSelector"][provisioner] = PROVISIONER_NODE
     affinity = model["spec"].get("affinity") or {}
     spec["affinity"] = {**affinity, "nodeAffinity": _node_affinity(move, affinity.get("nodeAffinity") or {})}
     _avoid_siblings(model, metadata, spec["affinity"])
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+
+
+def _node_provisioner(move: ObjView, entry: ObjView, inventory: Inventory) -> str:
+    """Return the provisioner that the target must have, or '' if the new volume's is no plugin of the nodes."""
+    class_name = new_class_of(move, entry["claimName"])
+    if class_name:
+        provisioner: str = inventory.classes[class_name]["provisioner"]
+        return provisioner if any(provisioner in labels_of(node) for node in inventory.nodes.values()) else ""
+    annotations = annotations_of(inventory.volumes[entry["oldVolume"]])
+    return annotations.get(PROVISIONED_BY, "") if MADE_BY_NODE in annotations else ""
 
 
 def _needs(pods: Sequence[Obj]) -> Obj:
@@ -168,9 +194,12 @@ def _avoid_siblings(model: ObjView, metadata: Obj, affinity: Obj) -> None:
     terms = list(rules.get(REQUIRED) or ())
     for term in rules.get(REQUIRED) or ():
         if term.get("labelSelector") and from_label_selector(term["labelSelector"]).matches(labels_of(model)):
+            if term["topologyKey"] == WHOLE_CLUSTER:
+                terms.remove(term)  # the pod that is to be moved would keep the placement pod from every node
+                continue
             digest = hashlib.sha256(json.dumps(term["labelSelector"], sort_keys=True).encode()).hexdigest()
             label = {f"{GROUP}/avoids-{digest[:16]}": "true"}
             metadata["labels"] |= label
             terms.append({"topologyKey": term["topologyKey"], "labelSelector": {"matchLabels": label}})
-    if terms:
+    if rules.get(REQUIRED):
         affinity["podAntiAffinity"] = {**rules, REQUIRED: terms}

@@ -10,6 +10,7 @@ from windlass.objects import annotations_of, find_condition, get_controller_of, 
 from windlass_backups import names
 from windlass_backups.last_good import last_good
 from windlass_backups.moves import objects
+from windlass_backups.moves.class_change import check_class, staying_node, wanted_claim
 from windlass_backups.moves.model import (
     FINALIZER,
     FINISHED,
@@ -75,28 +76,30 @@ def _begin(view: View) -> Plan:
     if claim is None or not is_bound(claim) or not inventory.is_movable(name):
         raise MoveFailedError("ClaimNotMovable", f"claim {name} must exist, be bound, and not belong to a pod")
     source = inventory.node_of(name)
-    if not source and not spec.get("backupName"):
+    if not (source or spec.get("backupName") or spec.get("storageClassName")):
         raise MoveFailedError(
             "ClaimNotMovable", f"the volume of claim {name} is not tied to one node, so it needs no move"
         )
-    if is_live(view.move) and spec.get("nodeName") == source:
+    check_class(view)
+    staying = staying_node(view)
+    if is_live(view.move) and spec.get("nodeName") == source and not staying:
         raise MoveFailedError("SameNode", f"claim {name} is on node {source} already")
-    target = objects.required_node(view.move, source)
+    target = staying or objects.required_node(view.move, source)
     if target and not inventory.is_ready(target):
         raise MoveFailedError("TargetNotReady", f"node {target} does not exist or is not Ready")
-    group = [name] if spec.get("backupName") else inventory.group_of(name)
+    group = [name] if staying or spec.get("backupName") else inventory.group_of(name)
     for other in view.moves:
         if phase_of(other) not in FINISHED and any(entry["claimName"] in group for entry in volumes_of(other)):
             raise MoveFailedError("AlreadyMoving", f"VolumeMove {other['metadata']['name']} is moving the claim")
-    _check_pods(view, group)
+    _check_pods(view, group, target)
     entries = [_entry(view, name) for name in group]
     # A known target is filled before the scheduler confirms it, which it may not do until the pods have stopped.
     return view.enter(
-        MovePhase.PREPARING, sourceNode=source, node="" if is_live(view.move) else target, volumes=entries
+        MovePhase.PREPARING, sourceNode=source, node=staying if is_live(view.move) else target, volumes=entries
     )
 
 
-def _check_pods(view: View, group: Sequence[str]) -> None:
+def _check_pods(view: View, group: Sequence[str], target: str) -> None:
     spec = view.move["spec"]
     bare = [pod["metadata"]["name"] for pod in view.inventory.pods_of(group) if get_controller_of(pod) is None]
     if bare and not spec.get("force"):
@@ -104,7 +107,7 @@ def _check_pods(view: View, group: Sequence[str]) -> None:
         raise MoveFailedError("UnmanagedPod", text)
     for template in view.inventory.templates_of(group):
         node = template["spec"].get("nodeName")
-        if node and node != spec.get("nodeName") and not spec.get("backupName"):
+        if node and node != target and not spec.get("backupName"):
             text = f"the pod template of {template['metadata']['name']} has the nodeName {node}; remove that first"
             raise MoveFailedError("PodIsPinned", text)
 
@@ -135,13 +138,15 @@ def _check_unchanged(view: View) -> None:
         is_same = claim and claim["metadata"]["uid"] == entry["claimUID"] and not is_being_deleted(claim)
         if not is_same or entry["oldVolume"] not in inventory.volumes:
             raise MoveFailedError("ClaimDeleted", f"claim {entry['claimName']} or its volume was deleted")
+    check_class(view)
     if status.get("node") and not inventory.is_ready(status["node"]):
         raise MoveFailedError("TargetNotReady", f"the target, node {status['node']}, is not Ready")
     is_copied = all(
         names.phase_of(view.backups.get(entry["backupName"], {})) == Phase.SUCCEEDED for entry in volumes_of(view.move)
     )
-    if is_live(view.move) and not is_copied and not inventory.is_ready(status["sourceNode"]):
-        text = f"node {status['sourceNode']} is not Ready; if it is lost, use --from-backup"
+    source = status.get("sourceNode")
+    if source and is_live(view.move) and not is_copied and not inventory.is_ready(source):
+        text = f"node {source} is not Ready; if it is lost, use --from-backup"
         raise MoveFailedError("NodeNotReady", text)
 
 
@@ -154,6 +159,8 @@ def _prepare_live(view: View) -> Plan | None:
     move = view.move
     if (plan := _provide(view)) is not None:
         return plan
+    if not move["status"].get("sourceNode"):
+        return None
     first = [objects.backup(move, name, objects.name_for(move, name, "first")) for name in view.claim_names]
     checks = [objects.space_check(move, name) for name in view.claim_names]
     for tasks in (first, checks):
@@ -210,7 +217,17 @@ def _copy(view: View) -> Plan:
             return plan
     if (plan := _run_tasks(view, [objects.restore(move, entry) for entry in entries])) is not None:
         return plan
+    holder = _remote_holder(view)
+    if holder:
+        return view.wait("Releasing", f"waiting for pod {holder} to write the last files and release the new volume")
     return view.enter(MovePhase.SWITCHING, volumes=[_with_new_claim(view, entry) for entry in entries])
+
+
+def _remote_holder(view: View) -> str:
+    """Return a pod that has a new remote volume, or ''. Until it is deleted, files may be only in its node's cache."""
+    temporary = [objects.name_for(view.move, name, "new") for name in view.claim_names]
+    remote = {name for name in temporary if not view.inventory.node_of(name)}
+    return next((pod["metadata"]["name"] for pod in view.inventory.pods if claim_names(pod) & remote), "")
 
 
 def _place(view: View) -> Plan:
@@ -240,7 +257,7 @@ def _provide(view: View) -> Plan | None:
     if not node:
         return _place(view)
     for entry in volumes_of(view.move):
-        wanted = objects.temporary_claim(view.move, view.inventory.claims[entry["claimName"]])
+        wanted = objects.temporary_claim(view.move, wanted_claim(view, entry["claimName"]))
         claim = view.inventory.claims.get(wanted["metadata"]["name"])
         # A restore that has run must never be taken for that of a second, empty volume.
         if entry.get("newVolume") and (claim is None or claim["spec"].get("volumeName") != entry["newVolume"]):
@@ -252,7 +269,8 @@ def _provide(view: View) -> Plan | None:
         if not is_bound(claim):
             if annotations_of(claim).get(SELECTED_NODE) != node or view.phase_seconds > PROVISIONING_SECONDS:
                 text = f"node {node} did not provision a volume for claim {entry['claimName']}"
-                raise MoveFailedError("ProvisioningFailed", f"{text}. Use --to-node, or free space: {DISCARD_ADVICE}")
+                advice = f"See the namespace's events. Use --to-node, or free space: {DISCARD_ADVICE}"
+                raise MoveFailedError("ProvisioningFailed", f"{text}. {advice}")
             return view.wait("Provisioning", f"creating a volume for claim {entry['claimName']}")
         if not entry.get("newVolume"):
             provided = entry | {"newVolume": claim["spec"]["volumeName"]}
@@ -279,9 +297,7 @@ def _run_tasks(view: View, wanted: Sequence[Obj]) -> Plan | None:
 
 
 def _with_new_claim(view: View, entry: Obj) -> Obj:
-    claim = objects.new_claim(
-        view.inventory.claims[entry["claimName"]], entry["newVolume"], view.move["status"]["node"]
-    )
+    claim = objects.new_claim(wanted_claim(view, entry["claimName"]), entry["newVolume"], view.move["status"]["node"])
     return entry | {"newClaim": json.dumps(claim)}
 
 

@@ -36,7 +36,7 @@ class Backups:
         """Upload the volume, and return what is added to the status. Raises WindlassError."""
         if task.status["method"] == Method.SNAPSHOT:
             return await _upload(task, repository, task.directory(), {})
-        if not task.is_volume_used():
+        if task.status["method"] == Method.COPY and not task.is_volume_used():
             # An idle volume needs no copy, unless a pod starts meanwhile.
             taken = {"pointInTime": rfc3339(task.node.clock.now())}
             upload = asyncio.ensure_future(_upload(task, repository, task.directory(), taken))
@@ -50,19 +50,29 @@ class Backups:
         self._mirrors.mkdir(mode=0o700, parents=True, exist_ok=True)
         disk = await Disk.of(task.node, self._mirrors)
         spare_bytes, _ = await disk.spare()
-        mirroring = consistent_mirror(str(task.directory()), mirror, partial(self._pause, task, taken), spare_bytes)
+        is_live = task.status["method"] == Method.LIVE
+        pause = partial(self._between_commands if is_live else self._pause, task, taken)
+        mirroring = consistent_mirror(str(task.directory()), mirror, pause, spare_bytes, is_live=is_live)
         async with AsyncExitStack() as stack:
             copy = await disk.guard(stack.enter_async_context(mirroring), "NodeFull", "the copy of the volume")
-            taken["pauseMilliseconds"] = round(copy.pause_seconds * 1000)
+            if not is_live:
+                taken["pauseMilliseconds"] = round(copy.pause_seconds * 1000)
             return await _upload(task, repository, mirror, taken)
 
     @asynccontextmanager
-    async def _pause(self, task: Task, taken: Obj) -> AsyncIterator[None]:
+    async def _between_commands(self, task: Task, taken: Obj) -> AsyncIterator[None]:
         claim = task.claim()
         async with self._turns[task.namespace], self._commands.around(task.namespace, claim):
             taken["pointInTime"] = rfc3339(task.node.clock.now())
-            async with task.node.pause(task.namespace, claim, max_seconds=MAX_PAUSE_SECONDS):
-                yield
+            yield
+
+    @asynccontextmanager
+    async def _pause(self, task: Task, taken: Obj) -> AsyncIterator[None]:
+        async with (
+            self._between_commands(task, taken),
+            task.node.pause(task.namespace, task.claim(), max_seconds=MAX_PAUSE_SECONDS),
+        ):
+            yield
 
 
 async def _upload(task: Task, repository: Repository, directory: Path, taken: Obj) -> Obj:

@@ -1,6 +1,8 @@
 """Fills an empty volume from a backup."""
 
+import os
 import subprocess
+import tempfile
 from pathlib import Path
 
 from windlass import Obj
@@ -32,6 +34,7 @@ async def restore(task: Task, repository: Repository) -> Obj:
         raise TaskError(
             "NotEmpty", f"claim {task.claim()} has files, and nothing is overwritten. Restore to a new claim"
         )
+    await in_own_thread(_check_owners, directory)
     disk = await Disk.of(task.node, directory)
     needed_bytes, needed_inodes = await _needs(repository, snapshot)
     if task.obj["spec"].get("checkOnly"):
@@ -80,6 +83,16 @@ async def _check_space(disk: Disk, needed_bytes: int, needed_inodes: int) -> int
         problem = f"the backup needs {needed}, but the node's disk can spare only {spare} without evicting pods"
         raise TaskError("NodeFull", f"{problem}. {FREE_SPACE_ADVICE}")
     raise TaskError("VolumeFull", f"the backup needs {needed} or more, but the volume has {spare}. {LARGER_CLAIM}")
+
+
+def _check_owners(directory: Path) -> None:
+    """Raise TaskError if a file server would not let restic give the files their owners."""
+    try:
+        with tempfile.NamedTemporaryFile(dir=directory) as probe:
+            os.fchown(probe.fileno(), os.geteuid(), os.getegid())
+    except PermissionError as error:
+        advice = "Export it with no_root_squash, or use another StorageClass"
+        raise TaskError("RootSquashed", f"the volume's server does not let root set owners. {advice}") from error
 
 
 def _is_empty(directory: Path) -> bool:

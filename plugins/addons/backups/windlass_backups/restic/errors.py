@@ -19,7 +19,8 @@ ADVICE = {
     "Unreachable": "the repository is unreachable. Check its URL, its server and the network",
     "NotARepository": "there is no repository at this URL. A directory must be mounted on every machine",
     "Damaged": "the repository is damaged. Run `restic check` on it",
-    "Incomplete": "some files could not be read, so the backup is not used. Check the volume's disk",
+    "Incomplete": "some files could not be read, so the backup is not used. Check the volume's disk. "
+    "An NFS server must export it with no_root_squash",
     "Unreadable": "some snapshots cannot be read, so the latest backups are unknown. "
     "Repair these files, or move them out of the repository",
     "Failed": "restic failed",

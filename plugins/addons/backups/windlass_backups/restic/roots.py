@@ -34,6 +34,11 @@ def apply_root(directory: Path, described: str) -> None:
     uid, gid, mode, modified_ns, xattrs = json.loads(described)
     os.chown(directory, uid, gid)
     for name, value in xattrs.items():
-        os.setxattr(directory, name, bytes.fromhex(value))
+        try:
+            os.setxattr(directory, name, bytes.fromhex(value))
+        except OSError as error:
+            # NFS reports one for every directory, and no other file system accepts it.
+            if error.errno != errno.ENOTSUP or not name.startswith("system.nfs4_"):
+                raise
     directory.chmod(mode)
     os.utime(directory, ns=(modified_ns, modified_ns))

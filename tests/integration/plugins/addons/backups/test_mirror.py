@@ -121,6 +121,36 @@ def test_the_mirror_equals_the_source_after_passes_beside_a_writer(volume, seed,
     assert describe(finish(passes, volume)) == describe(volume)
 
 
+@pytest.mark.parametrize("seed", range(8))
+def test_a_single_pass_beside_a_writer_has_the_files_that_it_left_alone(volume, seed, monkeypatch):
+    application = Application(volume, seed)
+    (volume / "quiet").write_text("kept")
+    for _ in range(200):
+        application.step()
+    walk = trees.walk
+
+    def disturbed_walk(path):
+        for entry in walk(path):
+            if path == str(volume):
+                for _ in range(20):
+                    application.step()
+            yield entry
+
+    monkeypatch.setattr(trees, "walk", disturbed_walk)
+    passes = Passes(str(volume), volume.with_name("store"))
+    passes.run_once()
+    build_tree(passes.listing, volume.with_name("store"), volume.with_name("mirror"))
+    assert (volume.with_name("mirror") / "quiet").read_text() == "kept"
+
+
+async def test_a_live_mirror_of_an_idle_volume_equals_it(volume, tmp_path):
+    application = Application(volume, 0)
+    for _ in range(200):
+        application.step()
+    async with consistent_mirror(str(volume), tmp_path / "mirrors/one", nullcontext, PLENTY, is_live=True):
+        assert describe(tmp_path / "mirrors/one") == describe(volume)
+
+
 async def test_the_mirror_is_of_the_pause_and_is_removed(volume, tmp_path):
     application, at_pause = Application(volume, 0), []
 

@@ -14,6 +14,7 @@ from windlass_backups.controllers.schedules import Schedules
 from windlass_backups.controllers.tasks import SILENCE_SECONDS
 from windlass_backups.pod_commands import commands_of
 from windlass_backups.state import choose_repository, is_scheduled
+from windlass_kinds.objects.volumes import GRANTED_TO
 
 HOLDER = "backup-new"
 RUNNING = {"phase": "Running", **READY}
@@ -194,6 +195,21 @@ async def test_copy_fails_if_a_pod_of_another_node_can_write(caches, loop, spec,
     caches.put("Pod", "other", spec, status)
     await caches.sync(loop)
     assert caches.state("new")[1] == reason
+
+
+async def test_a_pod_that_waits_for_the_volume_on_another_node_is_no_writer(caches, loop):
+    assigned(caches)
+    caches.put("PersistentVolume", "pv", annotations={GRANTED_TO: "node1"})
+    caches.put("Pod", "other", mounting("data", "node2"), {"phase": "Pending"})
+    await caches.sync(loop)
+    assert caches.state("new")[1] is None
+
+
+async def test_a_live_backup_accepts_writers_on_several_nodes(caches, loop):
+    assigned(caches, method="Live")
+    caches.put("Pod", "other", mounting("data", "node2"), RUNNING)
+    await caches.sync(loop)
+    assert caches.state("new")[1] is None
 
 
 @pytest.mark.parametrize(("heartbeat", "reason"), [({}, "NodeUnsupported"), ({"heartbeatTime": "x"}, "NodeSilent")])

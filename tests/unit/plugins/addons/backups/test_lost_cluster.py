@@ -19,17 +19,18 @@ from windlass.apis.resources import (
     PERSISTENTVOLUMES,
     PODS,
     SERVICES,
+    STORAGECLASSES,
 )
 from windlass.clock import parse_rfc3339
 from windlass.store.backup.format import DELETE, OBJECT, BackupWriter, Record
 from windlass_backups.cluster import drill
 from windlass_backups.cluster.claims import replace_volumes
-from windlass_backups.cluster.drill import isolate
+from windlass_backups.cluster.drill import isolate, localize_classes
 from windlass_backups.cluster.machines import forget_machines
 from windlass_backups.cluster.snapshots import REPOSITORY
 from windlass_backups.cluster.timing import is_due
 from windlass_backups.controllers.cluster_backups import expired_ids
-from windlass_backups.moves.model import GATE
+from windlass_backups.moves.model import GATE, is_old_copy
 from windlass_backups.names import (
     BACKUPS,
     MOVES,
@@ -42,7 +43,7 @@ from windlass_backups.names import (
 from windlass_backups.restic.repository import Snapshot
 from windlass_backups.tags import CLUSTER, NAME, STATUS, backup_of, tags_of
 from windlass_cluster.backup_contents import Objects
-from windlass_kinds.objects.volumes import SELECTED_NODE, fits_node
+from windlass_kinds.objects.volumes import GRANTED_TO, MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE, fits_node
 
 EARLIEST, EARLIER, MADE, LATER = (f"2026-01-01T0{hour}:00:00Z" for hour in range(4))
 TOMORROW = "2026-01-02T05:00:00Z"
@@ -253,6 +254,82 @@ def test_a_drill_shares_nothing_with_the_original(objects, routes):
     sections = tomllib.loads(files["config.toml"].decode())["plugins"]["config"]
     assert sections == {"windlass-stores": {}, "windlass-images": {"copies": 1}}
     assert (files["inherited.json"], options) == (b"{}", {"config": ""})
+
+
+def add_remote_claim(objects, name, *, is_bound=True, **metadata):
+    objects.put(STORAGECLASSES, {"metadata": {"name": "nas"}, "provisioner": "nas.test", "parameters": {"url": "/nas"}})
+    add_claim(objects, name, "csi" if is_bound else None, **metadata)
+    objects.get(PERSISTENTVOLUMECLAIMS, name, "shop")["spec"].update(
+        storageClassName="nas", accessModes=["ReadWriteMany"]
+    )
+    if is_bound:
+        volume = objects.get(PERSISTENTVOLUMES, name)
+        volume["metadata"]["annotations"] = {MADE_BY_NODE: "old", GRANTED_TO: "old", PROVISIONED_BY: "nas.test"}
+        volume["spec"].update(storageClassName="nas", persistentVolumeReclaimPolicy="Delete")
+
+
+def remote_backup(claim, taken, uid):
+    found = backup(claim, taken, volumeName=f"pvc-{uid}")
+    found["status"]["claim"].update(uid=uid, storageClassName="nas")
+    return found
+
+
+@pytest.mark.parametrize(("taken", "uid"), [(EARLIER, "uid-data"), (LATER, "uid-data"), (EARLIER, "before-a-move")])
+def test_a_remote_volume_keeps_its_newer_data_and_loses_its_grant(objects, taken, uid):
+    add_remote_claim(objects, "data")
+    claims, edited, _ = edit(objects, remote_backup("data", taken, uid))
+    (volume,) = edited.of(PERSISTENTVOLUMES)
+    assert claims["data"]["spec"]["volumeName"] == "data"
+    assert fits_node(volume, NODE)
+    assert volume["spec"]["claimRef"]["uid"] == "uid-data"
+    assert GRANTED_TO not in volume["metadata"]["annotations"]
+
+
+def test_no_remote_volume_is_deleted_or_used_that_a_move_has_changed_since(objects):
+    add_remote_claim(objects, "data")
+    add_remote_claim(objects, "data-move-new", labels={TEMPORARY: "true"})
+    claims, edited, warnings = edit(objects, remote_backup("data", LATER, "moved"))
+    assert awaits_backup(claims["data"])
+    volumes = edited.of(PERSISTENTVOLUMES)
+    assert [volume["spec"]["persistentVolumeReclaimPolicy"] for volume in volumes] == ["Retain", "Retain"]
+    assert all(map(is_old_copy, volumes))
+    assert "uid-data" not in [volume["spec"]["claimRef"]["uid"] for volume in volumes]
+    assert warnings[0].endswith("may have newer data in pvc-moved")
+    assert sum("its data stays" in warning for warning in warnings) == 2
+
+
+def test_a_drill_restores_remote_claims_locally_and_cannot_reach_their_server(objects, routes):
+    add_remote_claim(objects, "data")
+    add_remote_claim(objects, "unprotected")
+    add_remote_claim(objects, "pending", is_bound=False)
+    stand_ins = localize_classes(objects)
+    assert stand_ins == ["nas"]
+    replace_volumes(objects, [remote_backup("data", EARLIER, "uid-data")], parse_rfc3339(LATER), stand_ins)
+    forget_machines(objects)
+    isolate(objects, {}, {})
+
+    (storage_class,) = objects.of(STORAGECLASSES)
+    assert storage_class["provisioner"] == "windlass.dev/hostpath"
+    assert "parameters" not in storage_class
+    data, _, pending = objects.of(PERSISTENTVOLUMECLAIMS)
+    assert awaits_backup(data)
+    assert data["spec"]["accessModes"] == pending["spec"]["accessModes"] == ["ReadWriteOnce"]
+    (volume,) = objects.of(PERSISTENTVOLUMES)
+    assert not fits_node(volume, NODE)
+    assert volume["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
+    assert {MADE_BY_NODE, PROVISIONED_BY}.isdisjoint(volume["metadata"]["annotations"])
+
+
+def test_a_drill_keeps_the_classes_that_are_known_to_be_local(objects):
+    add_remote_claim(objects, "data")
+    objects.get(PERSISTENTVOLUMES, "data")["spec"]["local"] = {"path": "/disk"}
+    for name, provisioner in (
+        ("fixed", "windlass.dev/loop"),
+        ("static", "kubernetes.io/no-provisioner"),
+        ("unused", "x"),
+    ):
+        objects.put(STORAGECLASSES, {"metadata": {"name": name}, "provisioner": provisioner})
+    assert localize_classes(objects) == ["unused"]
 
 
 @pytest.mark.parametrize(("destination", "nodes"), [("0000F40A", 1), ("000200C0", 0)])

@@ -117,7 +117,8 @@ class Site:
         self.apply("v1", "Secret", "nas", metadata=metadata, stringData={"password": password})
 
     def claim(self, name, size="1Gi", mode="ReadWriteOnce", **spec):
-        spec |= {"storageClassName": "remote", "accessModes": [mode], "resources": {"requests": {"storage": size}}}
+        spec.setdefault("storageClassName", "remote")
+        spec |= {"accessModes": [mode], "resources": {"requests": {"storage": size}}}
         self.apply("v1", "PersistentVolumeClaim", name, spec=spec)
 
     def pod(self, name, node, claim="data", **spec):

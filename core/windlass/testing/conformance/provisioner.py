@@ -4,6 +4,7 @@ Provide the fixtures `driver`, `pod` and `access`, as for `VolumeConformance`. R
 `persistent_volume_of` returns the object that the agent would write.
 """
 
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -49,8 +50,10 @@ class ProvisionerConformance:
     """The tests that every provisioner must pass."""
 
     provisioner_size = SIZE
+    class_parameters: Mapping[str, str] = {}
 
     async def _provision(self, driver: VolumeProvisioner, name: str = "pvc-1", **fields: Any) -> Obj:
+        fields.setdefault("parameters", self.class_parameters)
         made = await driver.create_volume(CreateVolumeRequest(name, self.provisioner_size, **fields))
         assert made.capacity_bytes >= self.provisioner_size
         return persistent_volume_of(name, made)
@@ -80,14 +83,14 @@ class ProvisionerConformance:
     async def test_what_does_not_fit_is_refused_and_leaves_nothing(self, driver: VolumeProvisioner) -> None:
         """The reason ResourceExhausted lets the scheduler choose another node."""
         with pytest.raises(VolumeDriverError) as rejected:
-            await driver.create_volume(CreateVolumeRequest("pvc-1", TOO_MUCH))
+            await driver.create_volume(CreateVolumeRequest("pvc-1", TOO_MUCH, parameters=self.class_parameters))
         assert rejected.value.reason == "ResourceExhausted"
         assert (await self._provision(driver))["metadata"]["name"] == "pvc-1"
 
     async def test_capacity_shrinks_by_what_is_promised(self, driver: VolumeProvisioner) -> None:
         """Other processes may write to the disk meanwhile, so the test only checks that the capacity is plausible."""
         await self._provision(driver)
-        assert 0 <= await driver.get_capacity({}) < TOO_MUCH
+        assert 0 <= await driver.get_capacity(self.class_parameters) < TOO_MUCH
 
     async def test_delete_may_be_repeated_and_removes_the_content(
         self, driver: Any, access: VolumeAccess, pod: Obj, tmp_path: Path
@@ -115,7 +118,9 @@ class ProvisionerConformance:
     async def test_a_name_that_leads_elsewhere_is_refused(self, driver: VolumeProvisioner, name: str) -> None:
         """Names are user input from the API."""
         with pytest.raises(VolumeDriverError):
-            await driver.create_volume(CreateVolumeRequest(name, self.provisioner_size))
+            await driver.create_volume(
+                CreateVolumeRequest(name, self.provisioner_size, parameters=self.class_parameters)
+            )
 
     async def test_growing_keeps_the_content_and_never_shrinks(
         self, driver: Any, access: VolumeAccess, pod: Obj, tmp_path: Path

@@ -1,5 +1,6 @@
 """A remote volume has one writer and depends on no node, with the real agents, authorizer and controllers."""
 
+import asyncio
 import shutil
 
 import pytest
@@ -7,9 +8,11 @@ import pytest
 from tests.support import remote_service
 from tests.support.command_line import run_windlass
 from tests.support.remote_service import CALLS, FAULTS, NAME, Site, verbs
+from tests.support.waiting import wait_until
 from windlass import ForbiddenError
 from windlass.apis.resources import PERSISTENTVOLUMES, PODS, SECRETS
-from windlass_kinds.objects.volumes import GRANTED_TO, MADE_BY_NODE
+from windlass_hostagent.provisioning.provisioner import WORKERS
+from windlass_kinds.objects.volumes import GRANTED_TO, MADE_BY_NODE, SELECTED_NODE
 
 pytestmark = pytest.mark.windlass(nodes=2, virtual_clock=True, plugins=[remote_service])
 SNAPSHOTS = "snapshot.storage.k8s.io"
@@ -180,3 +183,22 @@ def test_others_can_neither_forge_a_grant_nor_read_the_secret(site):
             await waiting.get(SECRETS, "another", "kube-system")
 
     site.cluster.run(attempt)
+
+
+@pytest.mark.windlass(nodes=1, plugins=[remote_service], virtual_clock=False)
+def test_a_server_that_hangs_delays_no_other_class(site, monkeypatch):
+    hung = []
+
+    async def hang(_driver, request):
+        hung.append(request.name)
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(remote_service.Driver, "create_volume", hang)
+    selection = {"metadata": {"annotations": {SELECTED_NODE: "node1"}}}
+    for number in range(WORKERS + 1):
+        site.claim(f"hung-{number}")
+        site.cluster.patch("persistentvolumeclaims", f"hung-{number}", selection)
+    wait_until(lambda: len(hung) >= WORKERS)
+    site.claim("local", storageClassName="standard")
+    site.start("local", "node1", "local")
+    assert len(hung) == WORKERS

@@ -9,6 +9,7 @@ from windlass.errors import ConfigError, NetworkDriverError, PluginError
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces import network, policy, proxy, runtime, volume
 from windlass.plugin.interfaces.network import Attachment, NodeAddressing, NodeNetworkConfig, PeerRouting
+from windlass.plugin.interfaces.volume_secrets import using_secret
 from windlass.plugin.isolation.contracts import KINDS, conforms
 from windlass.plugin.isolation.driver import Isolated, IsolatedDriver, Timeouts
 from windlass.plugin.isolation.guarding import PLUGIN_FAILURES
@@ -17,6 +18,7 @@ from windlass.plugin.loading.manager import PluginManager
 NETWORK = """
     import asyncio, os, sys, time
     from windlass import Attachment, NetworkDriverError
+    from windlass.plugin.interfaces.volume_secrets import class_secret
 
     class Driver:
         def __init__(self, config):
@@ -41,6 +43,8 @@ NETWORK = """
                 await asyncio.sleep(600)
             if sandbox_id == "block":
                 time.sleep(600)
+            if sandbox_id == "secret":
+                return Attachment(sandbox_id, tuple(class_secret().values()))
             if sandbox_id == "wrong":
                 return 7
             return Attachment(sandbox_id, (self.node, str(os.getpid())))
@@ -219,3 +223,11 @@ def test_what_cannot_be_isolated_stops_the_start(make_plugin, body, config, expe
 )
 def test_answers_are_held_to_signatures(value, hint, expected):
     assert conforms(value, hint) is expected
+
+
+@pytest.mark.long
+async def test_a_call_carries_the_secret_of_its_storage_class(start):
+    driver = start()
+    with using_secret({"password": "p"}):
+        assert (await driver.add("secret", "")).ips == ("p",)
+    assert (await driver.add("secret", "")).ips == ()

@@ -17,7 +17,8 @@
    deletes data.
 7. For drivers that attach volumes externally, the controller `attachdetach` creates a VolumeAttachment and lists the
    volume in the Node's status. The agent lists the volumes in use in the same object, so nothing is detached from
-   under a pod. Any other remote ReadWriteOnce volume is granted to one node at a time (`pods/volumes/grants.py`).
+   under a pod. Any other remote ReadWriteOnce volume is granted to one node at a time
+   (`windlass_hostagent/pods/volumes/grants.py`).
 8. StatefulSets and ephemeral volumes create their pods' claims, with owner references that determine their lifetime.
 9. A released volume is deleted by its driver. If no driver can delete it, its phase becomes Failed.
 """

@@ -126,6 +126,11 @@ NEEDS: dict[str, Callable[[], str]] = {
     "crun": _lacks_crun,
     "registry": _lacks_registry,
     "skopeo": lambda: "" if shutil.which("skopeo") else "needs Debian package skopeo",
+    "rclone": lambda: (
+        ""
+        if shutil.which("rclone") and shutil.which("fusermount3") and Path("/dev/fuse").exists()
+        else "needs /dev/fuse, and Debian packages rclone and fuse3"
+    ),
     "restic": lambda: "" if shutil.which("restic") else "needs Debian package restic",
     "promtool": lambda: "" if shutil.which("promtool") else "needs Debian package promtool or prometheus",
     "openssl": lambda: "" if shutil.which("openssl") else "needs Debian package openssl",

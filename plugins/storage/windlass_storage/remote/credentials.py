@@ -1,0 +1,102 @@
+"""Turns the options of `windlass storage add` into the content of a class's Secret: options of rclone's backend."""
+
+import os
+import re
+from collections.abc import Mapping
+from typing import IO, Any
+
+import click
+
+from windlass.commands import is_interactive, prompt_secret
+from windlass_storage.remote.rclone.files import FILE_OPTIONS, SECRET_OPTIONS
+from windlass_storage.remote.share import RCLONE_SCHEMES, Address
+
+SCHEMES_OF_FLAGS = {
+    "password_file": RCLONE_SCHEMES,
+    "access_key_id": ("s3",),
+    "endpoint": ("s3",),
+    "key_file": ("sftp",),
+    "known_hosts": ("sftp",),
+    "option": ("nfs", *RCLONE_SCHEMES),
+}
+AWS_KEYS = ("access_key_id", "secret_access_key", "session_token")
+RESERVED = ("type", "url", "host", "port", "user", "key_pem", *FILE_OPTIONS, *SECRET_OPTIONS)
+
+
+def gather(address: Address, flags: Mapping[str, Any], stored: Mapping[str, str]) -> dict[str, str]:
+    """Return the stored credentials, updated with the given ones. Raises click.UsageError."""
+    for flag, schemes in SCHEMES_OF_FLAGS.items():
+        if flags[flag] and address.scheme not in schemes:
+            raise click.UsageError(f"--{flag.replace('_', '-')} applies only to {', '.join(schemes)}")
+    if not address.uses_rclone:
+        return {}
+    found = {**stored, **dict(map(_backend_option, flags["option"]))}
+    password = "pass"  # noqa: S105 - the option's name
+    if address.scheme == "s3":
+        password = "secret_access_key"  # noqa: S105 - the option's name
+        _add_s3(found, flags)
+    elif address.scheme == "sftp":
+        _add_sftp(found, flags)
+    needs_user = address.scheme == "sftp" or (flags["password_file"] and address.scheme != "s3")
+    if needs_user and not address.user:
+        raise click.UsageError(f"name the user in the address: {address.scheme}://USER@{address.host}")
+    if flags["password_file"]:
+        key = "key_file_pass" if flags["key_file"] else password
+        found[key] = _read(flags["password_file"], "--password-file").rstrip("\r\n")
+    elif (address.user or address.scheme == "s3") and password not in found and "key_file" not in found:
+        if not is_interactive():
+            raise click.UsageError("pass the password or the secret key with --password-file")
+        found[password] = prompt_secret("Secret key" if address.scheme == "s3" else "Password")
+    return found
+
+
+def _backend_option(option: str) -> tuple[str, str]:
+    key, separator, value = option.partition("=")
+    if not separator or not re.fullmatch(r"[a-z][a-z0-9_]*", key):
+        raise click.UsageError("--option: expected KEY=VALUE, such as region=eu-west-1")
+    if key in RESERVED:
+        raise click.UsageError(f"--option cannot set {key}; use the address, or the options that read a file")
+    return key, value
+
+
+def _add_s3(found: dict[str, str], flags: Mapping[str, Any]) -> None:
+    if flags["endpoint"]:
+        if not re.fullmatch(r"https?://[^@\s]+", flags["endpoint"]):
+            raise click.UsageError("--endpoint: expected a URL such as https://s3.example.com")
+        found["endpoint"] = flags["endpoint"]
+        found.setdefault("provider", "Other")
+    if flags["access_key_id"]:
+        if flags["access_key_id"] != found.get("access_key_id"):
+            _forget_keys(found)
+        found["access_key_id"] = flags["access_key_id"]
+    elif os.environ.get("AWS_ACCESS_KEY_ID"):
+        _forget_keys(found)
+        inherited = {key: os.environ.get(f"AWS_{key.upper()}", "") for key in AWS_KEYS}
+        found.update({key: value for key, value in inherited.items() if value})
+    if "access_key_id" not in found:
+        raise click.UsageError("pass --access-key-id, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+
+
+def _forget_keys(found: dict[str, str]) -> None:
+    for key in AWS_KEYS:
+        found.pop(key, None)
+
+
+def _add_sftp(found: dict[str, str], flags: Mapping[str, Any]) -> None:
+    if flags["key_file"]:
+        found["key_file"] = _read(flags["key_file"], "--key-file")
+        found.pop("key_file_pass", None)
+    if flags["known_hosts"]:
+        found["known_hosts_file"] = _read(flags["known_hosts"], "--known-hosts")
+    if "known_hosts_file" not in found:  # rclone would trust any server
+        raise click.UsageError("pass the server's public keys with --known-hosts; `ssh-keyscan HOST` prints them")
+
+
+def _read(file: IO[bytes], flag: str) -> str:
+    try:
+        text = file.read().decode("utf-8-sig")
+    except UnicodeDecodeError:
+        raise click.UsageError(f"{flag}: the file is not UTF-8 text") from None
+    if not text.strip():
+        raise click.UsageError(f"{flag}: the file is empty")
+    return text

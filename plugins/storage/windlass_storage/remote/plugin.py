@@ -1,0 +1,27 @@
+"""Registers the volume driver `windlass-remote` and `windlass storage`. Every process loads this module."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from windlass import CommandRegistration, DriverRegistration, NodeContext, hookimpl
+from windlass_storage.remote.command_table import COMMANDS
+
+windlass_hookspec_versions = (1,)
+
+
+def _build(context: NodeContext) -> Any:
+    from windlass_storage.remote.driver import RemoteDriver  # noqa: PLC0415 - only the agent needs it
+
+    return RemoteDriver(context.state_dir, context.node_name)
+
+
+@hookimpl
+def register_volume_drivers() -> Sequence[DriverRegistration]:
+    """Register the driver."""
+    return [DriverRegistration("windlass-remote", _build, "windlass.dev/remote: directories in a remote service")]
+
+
+@hookimpl
+def register_commands() -> Sequence[CommandRegistration]:
+    """Register `storage`."""
+    return COMMANDS

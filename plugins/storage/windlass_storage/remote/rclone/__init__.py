@@ -1,0 +1,1 @@
+"""Shares that rclone reaches: S3, SFTP and WebDAV."""

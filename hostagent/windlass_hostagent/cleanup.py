@@ -13,7 +13,7 @@ from itertools import starmap
 from pathlib import Path
 from typing import Any
 
-from windlass import NetworkInUseError, WindlassError
+from windlass import NetworkInUseError, Obj, WindlassError
 from windlass.aio import every
 from windlass.aio.liveness import beat
 from windlass.clock import SystemClock
@@ -24,7 +24,7 @@ from windlass.plugin.interfaces.network import NetworkDriver, NodeNetworkConfig
 from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import ProxyDriver
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, HostCleaning, RuntimeDriver
-from windlass.plugin.interfaces.volume import NodeVolumeDriver, VolumeBroker
+from windlass.plugin.interfaces.volume import NodeVolumeDriver, VolumeBroker, VolumeInterrupter
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pods.history import PodHistory, history_path
@@ -35,6 +35,7 @@ from windlass_hostagent.pods.volumes.manager import SUBPATHS, VOLUMES
 from windlass_hostagent.pods.volumes.uses import STAGING, VolumeUses
 from windlass_hostagent.pods.watching.watchers import ContainerWatchers, RuntimeNode
 from windlass_hostlib.leftovers import UNREMOVED
+from windlass_kinds.rules.claimed_volumes import source_of
 
 REMOVALS = 16
 """The number of pods that are removed at a time. With hundreds at once, the daemon's last responses would time out."""
@@ -120,6 +121,23 @@ async def call_watchers(runtime: RuntimeDriver, workers: Sequence[Extension[Any]
         await watchers.before_removal(await runtime.list_containers() if watchers else (), beat)
     except Exception as error:  # noqa: BLE001 - isolation: `clean_up` reports a runtime that fails
         log.warning("workers_not_called", error=describe_error(error))
+
+
+async def interrupt_hung_volumes(data_dir: Path, drivers: Mapping[str, NodeVolumeDriver]) -> list[str]:
+    """Abort the mounts of servers that hang, so that their containers can be stopped. Return warnings."""
+    warnings: list[str] = []
+
+    async def interrupt(name: str, volume: Obj) -> None:
+        for driver in drivers.values():
+            if isinstance(driver, VolumeInterrupter) and source_of(volume) in driver.sources:
+                with _collecting_errors(warnings, f"volume {name} was not checked for a hung server"):
+                    staging = str(data_dir / STAGING / name)
+                    await call_driver(driver.node_interrupt_volume(volume, staging), UNMOUNT_SECONDS)
+
+    volumes = await asyncio.to_thread(VolumeUses(data_dir, drivers).volumes)
+    by_name = {volume["metadata"]["name"]: volume for volume in volumes}
+    await every(*starmap(interrupt, by_name.items()))
+    return warnings
 
 
 async def unpublish_brokered(

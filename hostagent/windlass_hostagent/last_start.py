@@ -23,6 +23,7 @@ from windlass_hostagent.cleanup import (
     call_watchers,
     clean_up,
     describe_error,
+    interrupt_hung_volumes,
     record_exits,
     release_volumes,
     starts,
@@ -117,6 +118,7 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
         warnings: list[str] = []
         if used is not None:
             await record_exits(used, config.data_dir)
+            warnings += await interrupt_hung_volumes(config.data_dir, volumes)
             warnings += await unpublish_brokered(used, config.data_dir, volumes, grace_seconds)
             warnings += await stop_containers(used, grace_seconds) if grace_seconds else ()
             await call_watchers(used, workers)

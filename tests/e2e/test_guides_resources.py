@@ -12,6 +12,7 @@ from tests.support.containers import import_busybox
 from tests.support.csi_driver import CsiTestDriver
 from tests.support.manual import Shell
 from tests.support.pebble import run_pebble
+from tests.support.remote_storage import cleaned_up, mounted_share
 from windlass.testing.netns import private_network
 
 pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.busybox]
@@ -93,6 +94,12 @@ def test_queues(simulated):
 def test_storage(shell):
     shell.follow_example("manifests/storage.md")
     shell.follow("manifests/storage.md", "Snapshots and clones")
+
+
+def test_remote_storage(shell, tmp_path):
+    with cleaned_up(tmp_path):
+        shell.replacements = {"/mnt/shared": str(mounted_share(tmp_path / "shared", 2 << 30))}
+        shell.follow_example("manifests/storage.md#remote-storage")
 
 
 def test_networks(shell):

@@ -178,6 +178,18 @@ class VolumeMonitor(Protocol):
 
 
 @runtime_checkable
+class VolumeInterrupter(Protocol):
+    """Frees the processes that wait for a hung file server. Such a process may not even exit on SIGKILL."""
+
+    async def node_interrupt_volume(self, persistent_volume: Obj, staging: str) -> None:
+        """Fail a volume's waiting requests if its server does not respond, and otherwise do nothing. Keep any cache.
+
+        `windlass down` calls this for all volumes at once, before it stops the containers.
+        """
+        ...
+
+
+@runtime_checkable
 class VolumeFencer(Protocol):
     """Stops the delayed writes of a node that has lost a ReadWriteOnce volume. A driver with a write cache needs this."""
 

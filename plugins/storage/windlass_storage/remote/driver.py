@@ -135,7 +135,9 @@ class RemoteDriver:
         try:
             await self._calls.on_mount(service, "unstage", mount)
         except VolumeDriverError as error:
-            unsent = await asyncio.to_thread(service.describe_unsent, mount) if isinstance(service, RcloneService) else ""
+            unsent = (
+                await asyncio.to_thread(service.describe_unsent, mount) if isinstance(service, RcloneService) else ""
+            )
             raise VolumeDriverError(f"{unsent}: {error}" if unsent else str(error), reason="FailedUnMount") from error
         finally:
             self._may_have_unsent = True

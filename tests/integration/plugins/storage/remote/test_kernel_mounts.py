@@ -168,7 +168,9 @@ async def test_nfs_is_mounted_with_its_options_for_every_operation(node, share, 
     assert not mounts.mounts_at_or_below(str(node.directory))
 
 
-@pytest.mark.parametrize(("url", "packages"), [("nfs://127.0.0.1/x", "nfs-"), ("webdav://127.0.0.1:1", "rclone.*fuse3")])
+@pytest.mark.parametrize(
+    ("url", "packages"), [("nfs://127.0.0.1/x", "nfs-"), ("webdav://127.0.0.1:1", "rclone.*fuse3")]
+)
 async def test_check_names_the_missing_packages(node, monkeypatch, url, packages):
     monkeypatch.setattr(programs, "environment", lambda: {"PATH": str(node.directory)})
     with pytest.raises(VolumeDriverError, match=f"the node lacks .*: .*{packages}"):

@@ -1,7 +1,6 @@
 """Batches the changes to a large Service's endpoints that no client is waiting for.
 
 Each write carries all endpoints, and every node processes it. Unbatched, those writes cost more than starting the pods.
-The delay grows with the number of pods whose Services are waiting, so the cost per pod is the same in a large burst.
 
 A change is never delayed if it withdraws an endpoint that receives traffic, or if it provides the first one.
 """
@@ -13,12 +12,8 @@ from windlass import Clock, Obj
 from windlass.aio import each
 from windlass.apimachinery.meta import is_ready
 from windlass.objects import is_being_deleted
+from windlass_controllers.batch_timers import FEW_PODS, BatchTimers
 
-FEW_PODS = 20
-SECONDS_PER_POD = 0.005
-MAX_DELAY_SECONDS = 5.0
-DUE_WITHIN_SECONDS = 0.001
-"""A timer may fire slightly early."""
 POD_COST = 4
 """The cost of looking at one pod, for `each`."""
 
@@ -29,11 +24,6 @@ class Routing(NamedTuple):
     version: str
     targets: frozenset[tuple[str, str]]
     has_ready_pods: bool
-
-
-class _Batch(NamedTuple):
-    due: float
-    pods: int
 
 
 def _needs_each_pod(service: Obj) -> bool:
@@ -69,27 +59,18 @@ class EndpointBatching:
     """The state of one controller, by the key of a Service."""
 
     def __init__(self, clock: Clock) -> None:
-        self._clock = clock
+        self._timers = BatchTimers(clock)
         self._written: dict[str, Routing] = {}
-        self._batches: dict[str, _Batch] = {}
-        self._waiting_pods = 0
 
     def delay_seconds(self, key: str, wanted: Routing | None, pods: int) -> float:
         """Return how long to postpone a Service. If that is 0, the caller writes its endpoints, and calls `wrote`."""
         written = self._written.get(key)
         if written and wanted and not _is_urgent(written, wanted):
-            left = self._batch(key, pods).due - self._clock.monotonic()
-            if left > DUE_WITHIN_SECONDS:
+            left = self._timers.seconds_left(key, pods)
+            if left:
                 return left
         self.forget(key)  # so that a failed write is retried without a delay
         return 0.0
-
-    def _batch(self, key: str, pods: int) -> _Batch:
-        if key not in self._batches:
-            self._waiting_pods += pods
-            delay = min(MAX_DELAY_SECONDS, self._waiting_pods * SECONDS_PER_POD)
-            self._batches[key] = _Batch(self._clock.monotonic() + delay, pods)
-        return self._batches[key]
 
     def wrote(self, key: str, routing: Routing | None) -> None:
         """Record that a Service's endpoints are up to date."""
@@ -99,6 +80,4 @@ class EndpointBatching:
     def forget(self, key: str) -> None:
         """Drop the state of a Service."""
         self._written.pop(key, None)
-        batch = self._batches.pop(key, None)
-        if batch is not None:
-            self._waiting_pods -= batch.pods
+        self._timers.stop(key)

@@ -4,11 +4,13 @@ from collections.abc import Callable
 
 from windlass import ApiError, Obj, Resource
 from windlass.apis.resources import PODS, REPLICASETS
+from windlass.client import split_key
 from windlass.controllers.batches import compute, free, slow_start
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.batch_timers import FEW_PODS, BatchTimers
 from windlass_controllers.ownership import candidates_for, claim_dependents
-from windlass_controllers.replicaset.plan import ReplicaPlan, new_pod, plan_replicas, plan_status
+from windlass_controllers.replicaset.plan import ReplicaPlan, is_partial_progress, new_pod, plan_replicas, plan_status
 from windlass_controllers.workloads import WorkloadController
 
 
@@ -23,6 +25,21 @@ class ReplicaSetController(WorkloadController):
         view: Callable[[Obj], Obj] = lambda obj: obj,
     ) -> None:
         super().__init__(context, kind, resource, view)
+        self._timers = BatchTimers(context.clock)
+
+    async def reconcile(self, key: str) -> float | None:
+        """Sync one ReplicaSet."""
+        if self._sets.get(*split_key(key)) is None:
+            self._timers.stop(key)
+        return await super().reconcile(key)
+
+    def _status_delay(self, key: str, stored: Obj, status: Obj) -> float:
+        """Return how long a status may wait. Each write makes a Deployment take a step, which costs several more."""
+        can_wait = status["replicas"] > FEW_PODS and is_partial_progress(stored.get("status") or {}, status)
+        delay = self._timers.seconds_left(key, status["replicas"]) if can_wait else 0.0
+        if not delay:
+            self._timers.stop(key)
+        return delay
 
     async def _sync(self, key: str, stored: Obj) -> float | None:
         replica_set = self._view(stored)
@@ -36,7 +53,11 @@ class ReplicaSetController(WorkloadController):
         problem = (failure[0], str(failure[1])) if failure is not None else None
         now, age = self._clock.now(), self._ages.of(key)
         status, again = await compute(plan_status, replica_set, owned + created, now, problem, age)
-        await self._report(key, stored, status)
+        delay = self._status_delay(key, stored, status)
+        if delay:
+            again = min(delay, again or delay)
+        else:
+            await self._report(key, stored, status)
         await free(created)
         if failure is not None:
             raise failure[1]

@@ -168,3 +168,13 @@ def plan_status(
     if conditions:
         status["conditions"] = conditions
     return status, min((wait for wait in waits if wait), default=None)
+
+
+def is_partial_progress(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
+    """Return whether a status only counts further pods as ready or available: neither the first, nor the last."""
+    if not before.get("availableReplicas") or after["readyReplicas"] == after["replicas"]:
+        return False
+    if any(before.get(name) != after.get(name) for name in ("observedGeneration", "replicas", "conditions")):
+        return False
+    gains = [int(after[name] - before.get(name, 0)) for name in ("readyReplicas", "availableReplicas")]
+    return min(gains) >= 0 and max(gains) > 0

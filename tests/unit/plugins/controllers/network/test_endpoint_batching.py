@@ -3,7 +3,8 @@
 import pytest
 
 from windlass.testing.clock import FakeClock
-from windlass_controllers.endpoint_batching import MAX_DELAY_SECONDS, EndpointBatching, routing_of
+from windlass_controllers.batch_timers import MAX_DELAY_SECONDS
+from windlass_controllers.endpoint_batching import EndpointBatching, routing_of
 
 SERVICE = {"metadata": {"resourceVersion": "1"}, "spec": {}}
 
@@ -29,7 +30,7 @@ async def delay_between(before, after, service=SERVICE, changed_service=None):
 
 @pytest.mark.parametrize(("before", "after"), [("r", "rr"), ("", ""), ("rt", "r")])
 async def test_a_change_that_no_client_waits_for_is_batched(before, after):
-    assert await delay_between(pods(before), pods(after)) == pytest.approx(0.25)
+    assert await delay_between(pods(before), pods(after)) == pytest.approx(0.5)
 
 
 @pytest.mark.parametrize(

@@ -6,6 +6,7 @@ import socket
 from collections.abc import Callable, Iterator
 from concurrent.futures import Executor
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any, TypeVar
 
 from pyroute2.iproute import IPRoute
@@ -56,6 +57,15 @@ def index_of(name: str) -> int | None:
         return socket.if_nametoindex(name)
     except OSError:
         return None
+
+
+def link_names() -> list[str]:
+    """Return the names of the links in the calling thread's network namespace.
+
+    `socket.if_nameindex` holds the GIL while it waits for the kernel's lock, which every starting or stopping pod takes.
+    """
+    lines = Path("/proc/thread-self/net/dev").read_text("utf-8", "surrogateescape").splitlines()
+    return [line.partition(":")[0].strip() for line in lines[2:]]
 
 
 def add_address(netlink: Any, index: int, address: str) -> None:

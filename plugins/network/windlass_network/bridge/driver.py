@@ -28,6 +28,7 @@ from windlass_network.bridge.host import HostIntegration
 from windlass_network.bridge.modes import HOST_GATEWAY, NO_OVERLAY, VXLAN
 from windlass_network.bridge.peers_plan import (
     OverlayPlan,
+    PeerRoute,
     choose_mtu,
     overlay_interface,
     plan_overlay,
@@ -83,6 +84,7 @@ class BridgeDriver:
         self._underlay = ""
         self._peers: Sequence[NodePeer] | None = None
         self._overlay: OverlayPlan | None = None
+        self._routes: Sequence[PeerRoute] | None = None
         self._skipped: Sequence[str] = []
         self._plan: NodePlan | None = None
         self._ipams: list[FileIpam] = []
@@ -189,7 +191,10 @@ class BridgeDriver:
                 log.warning("peers_skipped", reasons=list(plan.skipped))
             self._skipped = plan.skipped
             index = overlay.ensure_overlay(netlink, self._overlay) if self._overlay else None
-            overlay.sync_peers(netlink, plan.routes, index)
+            installed = self._routes
+            self._routes = None  # a failure leaves them unknown
+            overlay.sync_peers(netlink, plan.routes, index, is_repair=plan.routes == installed)
+            self._routes = plan.routes
 
         await self._run(work)
 

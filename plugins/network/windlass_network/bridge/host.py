@@ -11,7 +11,6 @@ is not Ready.
 
 import ipaddress
 import re
-import socket
 import threading
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -32,7 +31,7 @@ from windlass_network.bridge.modes import NO_OVERLAY, VXLAN
 from windlass_network.bridge.peers_plan import VXLAN_PORT, overlay_interface, spans_hosts
 from windlass_network.bridge.plan import VETH_PREFIX
 from windlass_network.host_routes import HostRoutes, overlap_degradations, read_host_routes
-from windlass_network.netlink import index_of
+from windlass_network.netlink import index_of, link_names
 from windlass_network.nftables.generation import read_generation
 from windlass_network.nftables.monitor import TableMonitor
 
@@ -84,9 +83,9 @@ class HostIntegration:
 
     def _own_links(self) -> set[int]:
         named = {self._bridge, self._tunnel, self.encrypted_link}
-        if self._pod_links is None:  # a listing would describe the link of every pod
-            return {index for index in map(index_of, named) if index is not None}
-        return {index for index, name in socket.if_nameindex() if name in named or self._is_pod_link(name)}
+        if self._pod_links is not None:
+            named.update(filter(self._is_pod_link, link_names()))
+        return {index for index in map(index_of, named) if index is not None}
 
     def _is_pod_link(self, name: str) -> bool:
         return self._pod_links is not None and self._pod_links.fullmatch(name) is not None
@@ -137,7 +136,7 @@ class HostIntegration:
     def _table_plan(
         self, netlink: Any, config: NodeNetworkConfig, underlay: str, peers: Sequence[NodePeer] | None
     ) -> ruleset.TablePlan:
-        names = self._other_links([name for _, name in socket.if_nameindex()])
+        names = self._other_links(link_names())
         closed = forwarding.enable_forwarding(Path(config.state_dir), _versions(config.pod_cidrs), names)
         # Frames that a bridge only switches may pass the forward hook too, so bridges are never closed.
         bridges = links.bridges(netlink, (name for name in names if not name.startswith("veth")))

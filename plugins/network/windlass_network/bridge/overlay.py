@@ -58,8 +58,12 @@ def _as_planned(netlink: Any, index: int, plan: OverlayPlan) -> bool:
     return bool(found == (plan.mac, plan.vxlan_id, plan.port, plan.local))
 
 
-def sync_peers(netlink: Any, routes: Sequence[PeerRoute], overlay: int | None) -> None:
-    """Install exactly these routes. Entries are added before the routes that need them, and removed after them."""
+def sync_peers(netlink: Any, routes: Sequence[PeerRoute], overlay: int | None, *, is_repair: bool = False) -> None:
+    """Install exactly these routes. Entries are added before the routes that need them, and removed after them.
+
+    `is_repair` means that these routes were installed before. No entry is obsolete then, and a search for such entries
+    would list those of all pods.
+    """
     if overlay is not None:
         _add_entries(netlink, overlay, routes)
     for route in routes:
@@ -72,7 +76,7 @@ def sync_peers(netlink: Any, routes: Sequence[PeerRoute], overlay: int | None) -
             if target not in wanted:
                 with ignoring(*MISSING):
                     netlink.route("del", dst=target, proto=PEER_ROUTES, family=family)
-    if overlay is not None:
+    if overlay is not None and not is_repair:
         _remove_entries(netlink, overlay, routes)
 
 

@@ -22,7 +22,7 @@ UDP_PROTOCOLS = ("udp", ANY_PROTOCOL)
 FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 UNANSWERED = {"status": 0, "status_mask": IPS_SEEN_REPLY}
 TO_SERVICES = {"mark": SERVICE_CONNECTION_MARK, "mark_mask": SERVICE_CONNECTION_MARK}
-MAX_FILTERS = 16
+MAX_FILTERS = 4
 """Up to this many filtered deletions cost less than one dump, which takes the kernel 20 ms even without flows."""
 SOCKET_REQUESTS = 1000
 """The sockets are replaced after so many requests, because pyroute2 keeps a message from each until they close."""

@@ -228,7 +228,10 @@ class ProcessDriver:
         if run is None or not alive(run, "pid", "start"):
             return
         _signal(int(run["pid"]), signal.SIGKILL)
-        await self._wait_for_exit(sandbox_id, KILL_WAIT_SECONDS)
+        if not await self._wait_for_exit(sandbox_id, KILL_WAIT_SECONDS) and alive(run, "pid", "start"):
+            raise RuntimeDriverError(
+                f"sandbox {sandbox_id[:12]} is still running {KILL_WAIT_SECONDS:g} s after SIGKILL"
+            )
 
     async def remove_pod_sandbox(self, sandbox_id: str) -> None:
         """Remove a sandbox with its containers."""

@@ -14,7 +14,7 @@ import base64
 import os
 import signal
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path, PurePosixPath
 from typing import Any
 
@@ -170,7 +170,7 @@ def container_record(
     security = _security(config) if settings.isolated else {"capabilities": [], "device_rules": [], "seccomp": ""}
     host_shm = "/dev/shm"  # noqa: S108 - the host's own, for pods that share its IPC namespace
     return {
-        **asdict(config),
+        **asdict(replace(config, env={})),  # a deep copy of the variables would be slow, and they are set below
         **security,
         "namespaces": settings.isolated,
         "cgroups": settings.isolated,

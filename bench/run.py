@@ -15,6 +15,7 @@ SKIPPED = {
     "large_cluster.py",
     "openb.py",
     "soak.py",
+    "thousands.py",
 }
 """This file, the libraries, and the scripts that need more set-up or time."""
 

@@ -13,6 +13,7 @@ MEANINGS = {
     "HostFirewall": "A firewall may drop the cluster's traffic, and Windlass cannot change it.",
     "NftablesUnavailable": "`nft` is missing or unusable. Services use a slower proxy, and NetworkPolicies are not enforced.",
     "NoEncryption": "WireGuard does not work on this node.",
+    "NeighbourTableFull": "The kernel's ARP table is nearly full. Raise the limit that the message names.",
     "NoNftablesRules": "The bridge's nftables table could not be created. Pods cannot reach addresses outside the cluster.",
     "NotRoot": "The node lacks [privileges](../operate/clusters.md#privileges), so its pods have no network of their own, "
     "no Services and no cluster DNS.",

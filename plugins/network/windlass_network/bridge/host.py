@@ -28,6 +28,7 @@ from windlass_hostlib.hostnet.tools import find_tool, run_tool
 from windlass_hostlib.hostnet.traffic import NODE_LINK, ClusterTraffic, Tunnel
 from windlass_network.bridge import forwarding, links, ruleset
 from windlass_network.bridge.modes import NO_OVERLAY, VXLAN
+from windlass_network.bridge.neighbour_table import neighbour_degradations
 from windlass_network.bridge.peers_plan import VXLAN_PORT, overlay_interface, spans_hosts
 from windlass_network.bridge.plan import VETH_PREFIX
 from windlass_network.host_routes import HostRoutes, overlap_degradations, read_host_routes
@@ -119,6 +120,7 @@ class HostIntegration:
             for cidr in config.cluster_cidrs or config.pod_cidrs:
                 # In mode `none`, the administrator adds the routes to other nodes' pods.
                 found += overlap_degradations("pod", cidr, host.overlapping(cidr, on_link=self._mode == NO_OVERLAY))
+            found += neighbour_degradations()
             for degradation in set(found) - set(self.degradations):
                 log.warning("network_degraded", reason=degradation.reason, detail=degradation.message)
             self.degradations = found

@@ -85,7 +85,10 @@ def test_a_target_port_is_compared_with_the_sockets(sockets, running, expected):
     ],
 )
 def test_a_node_has_a_problem_for_each_bad_condition(conditions, expected):
-    node = {"status": {"conditions": [{"type": kind, "status": status} for kind, status in conditions.items()]}}
+    node = {
+        "metadata": {"name": "node1"},
+        "status": {"conditions": [{"type": kind, "status": status} for kind, status in conditions.items()]},
+    }
     assert [(one.reason, one.severity) for one in nodes.examine(node, AN_HOUR_LATER)] == expected
 
 

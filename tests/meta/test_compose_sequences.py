@@ -14,11 +14,17 @@ APP = OK | {"app runs": "new"}
 STARTED = {"app started": "yes"}
 OLD_NAME = OK | DATA | {"db sees /data": "rows", "volume new": ""}
 NEW_NAME = OK | DATA | {"db sees /data": "db", "volume new": "db", "db started": "yes"}
+RENAME = "rename"
+NEW_KEY = "new key"
+EDITS = {
+    RENAME: {"volumes": {"data": {"name": "${PROJECT}_new"}}},
+    NEW_KEY: {"volumes": {"earlier": None, "data": {"name": "${PROJECT}_data"}}},
+}
 
 
 def compare(earlier, script, compose, windlass):
     """`earlier` maps steps to the states that both sides had after them."""
-    steps = [("run", one) for one in (*earlier, script)]
+    steps = [("edit", EDITS[one]) if one in EDITS else ("run", one) for one in (*earlier, script)]
     scenario = Scenario("seed/7", "", {"services": SERVICES, "volumes": {}}, {}, steps)
     return rules.differences(scenario, [*earlier.values(), compose], [*earlier.values(), windlass])
 
@@ -35,17 +41,28 @@ def test_the_kept_seeds_still_give_the_recorded_steps():
         ({"on_volume": DATA}, "compose down --volumes", OK, FAILED | DATA, OK | DATA),
         ({"on_volume": DATA}, "compose down --volumes", OK, FAILED | DATA, FAILED | {"volume data": ""}),
         ({"compose up": DATA}, "compose down --volumes", OK, OK, FAILED | DATA),
-        ({"echo 3 >out/status": OK, "compose up": RAN}, "compose wait task", FAILED, {"result": "exit 3"}, OK),
+        ({"echo 3 >out/status": OK, "compose up": OK | RAN}, "compose wait task", FAILED, {"result": "exit 3"}, OK),
         ({}, "compose start task", OK | RAN, OK | RAN, FAILED),
-        ({}, "compose start", FAILED, OK, {"result": "exit 2"}),
+        ({}, "compose start", FAILED, FAILED, OK),
         ({}, "compose start", FAILED | RAN, FAILED | RAN, OK | RAN),
-        ({"on_volume": DATA}, "compose up -d", OLD_NAME, NEW_NAME, OLD_NAME | {"volume data": ""}),
-        ({"compose up": DATA}, "compose up -d", OLD_NAME, OLD_NAME, NEW_NAME),
-        ({"compose stop": DATA}, "compose start task", OK | DATA | {"db started": "yes"}, FAILED | DATA, OK | DATA),
-        ({}, "compose up --no-recreate", OK | {"volume data": ""}, OK, OK | DATA),
+        ({"on_volume": DATA, RENAME: DATA}, "compose up -d", OLD_NAME, NEW_NAME, OLD_NAME | {"volume data": ""}),
+        ({"compose up": DATA, RENAME: DATA}, "compose up -d", OLD_NAME, OLD_NAME, NEW_NAME),
+        ({"compose up": DATA, NEW_KEY: DATA, RENAME: DATA}, "compose up -d", OLD_NAME, NEW_NAME, OLD_NAME | FAILED),
+        ({"on_volume": DATA, RENAME: DATA}, "compose up -d", NEW_NAME, NEW_NAME, NEW_NAME | {"volume new": "other"}),
+        ({}, "compose start task", OK | {"db started": "yes"}, FAILED | {"db started": "yes"}, OK),
+        ({}, "compose up --no-recreate", OK | {"volume data": ""}, OK | {"volume data": ""}, OK),
+        ({}, "compose up task", FAILED, FAILED, OK | RAN),
+        ({"compose build": APP}, "compose up", APP | STARTED, APP | STARTED, APP),
         ({}, "compose up --no-recreate", OK | DATA, OK | DATA, OK),
         ({"docker build": APP}, "compose up", APP | STARTED, APP, OK | STARTED),
         ({"docker build": {"app runs": "old"}}, "compose up", APP | STARTED, APP | STARTED, APP),
+        (
+            {"compose up": APP, "echo 3 >out/status": APP, "compose stop": OK},
+            "compose up -d",
+            FAILED | RAN,
+            APP | FAILED | RAN | STARTED,
+            FAILED | RAN | STARTED | {"app runs": "unmigrated"},
+        ),
         ({}, "docker logs", OK | {"db runs": ""}, OK | {"db runs": ""}, FAILED | {"db runs": ""}),
         ({}, "compose pull app", FAILED, FAILED, OK),
         (

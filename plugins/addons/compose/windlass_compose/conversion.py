@@ -167,6 +167,14 @@ class Converter:
         conversion = replace(conversion, objects=translation.manifests, warnings=[*self.project.warnings, *located])
         return conversion, translation
 
+    async def without_images(self) -> Conversion:
+        """Return manifests whose claims can be applied, without a build or a pull. Raises WindlassError."""
+        survey = await survey_project(self.project, self.request, self._namespace)
+        translation = self._translate(survey, self._unbuilt)
+        conversion = self._conversion(translation.manifests)
+        await self._prepare_namespace(conversion)
+        return self._with_warnings(conversion, [one for one in translation.warnings if one.startswith("volumes.")])
+
     async def build(self) -> None:
         """Build the images, and push them to the cluster. Raises WindlassError."""
         self._check_builder()

@@ -81,6 +81,31 @@ def _old_version_keeps_serving(one):
     return one.key.startswith("app ") and waits and has_failed and is_old
 
 
+def _is_left_waiting(one):
+    """Return whether a failed migration has kept `app` from starting under Docker Compose, in or before this step."""
+    if "task" not in one.services.get("app", {}).get("depends_on", ()):
+        return False
+    for script, state in reversed(list(zip(one.scripts, one.compose, strict=True))):
+        is_restarted_now = state is one.compose[-1] and script == "compose restart app"
+        if script.startswith("compose down") or ("app runs" in state and not is_restarted_now):
+            return False
+        if "task ran" in state and state[RESULT] == FAILURE:
+            return True
+    return False
+
+
+def _service_goes_on_waiting(one):
+    if not _is_left_waiting(one):
+        return False
+    version = one.windlass[-1].get("app runs")
+    is_previous = version in {state["app runs"] for state in one.windlass[:-1] if "app runs" in state}
+    if one.key != RESULT:
+        return one.key.startswith("app ") and bool(version) and (is_previous or _last_task_status(one) == "0")
+    if one.script.startswith("compose ps"):
+        return len({result.replace("app created", "app exited") for result in one.results}) == 1
+    return one.script == "compose start" and is_previous and one.results == (FAILURE, SUCCESS)
+
+
 def _creators(one):
     """Return the step after which each key last appeared under Docker Compose."""
     creators = {}
@@ -118,44 +143,86 @@ def _start_finds_no_container(one):
     named = re.fullmatch(r"compose start (\w+)", one.script)
     if not named or {f"{named[1]} runs", f"{named[1]} ran"} & one.compose[-1].keys():
         return False
-    before = [{}, *one.windlass][-2]
-    is_of_dependency = "db started" in one.compose[-1] and one.found == before.get(one.key)
-    return one.results == (SUCCESS, FAILURE) and (one.key == RESULT or is_of_dependency)
+    return one.key == RESULT and one.results == (SUCCESS, FAILURE)
 
 
-def _start_skips_a_dependency(one):
-    if one.key != RESULT or one.script != "compose start" or one.results != (FAILURE, SUCCESS):
-        return False
-    needed = {name for service in one.services.values() for name in service.get("depends_on", ())}
-    return any(not {f"{name} runs", f"{name} ran"} & one.compose[-1].keys() for name in needed)
+def _deploys(script):
+    return bool(re.search("compose (up|create|run)", script))
+
+
+def _only_creates(script):
+    return script.startswith(("compose create", "compose up --no-start"))
+
+
+def _unnoticed_name(one):
+    """Return the key of the new volume that Compose has created without giving it to the existing containers, or None.
+
+    Compose notices a new name only if it has created one of the existing volumes under the present key.
+    """
+    labelled = set()
+    unnoticed = None
+    for (kind, step), before, after in zip(one.scenario.steps, [{}, *one.compose], one.compose, strict=False):
+        if kind == "edit" and None in step.get("volumes", {}).values():
+            labelled.clear()
+        elif str(step).startswith("compose down") or step in ("compose up -d", "compose create"):
+            unnoticed = None
+        labelled &= after.keys()
+        for key in after.keys() - before.keys():
+            if key.startswith("volume ") and _deploys(step):
+                is_renamed = f"${{PROJECT}}_{key.split()[1]}" in _edited_names(one)
+                unnoticed = key if is_renamed and not labelled else None
+                labelled.add(key)
+    return unnoticed
+
+
+def _edited_names(one):
+    edits = (step for kind, step in one.scenario.steps[: len(one.compose)] if kind == "edit")
+    return {volume.get("name") for edit in edits for volume in edit.get("volumes", {}).values() if volume}
 
 
 def _new_name_applies_at_once(one):
-    if "compose up" not in one.script or len(one.compose) < 2:
+    new = _unnoticed_name(one)
+    files = one.compose[-1].get(new)
+    is_unused = files == "" or files != one.compose[-1].get("db sees /data", files)
+    if files is None or not is_unused:
         return False
-    before, after = one.compose[-2:]
-    volumes = {key: script for key, script in _creators(one).items() if key.startswith("volume ")}
-    of_docker = [key for key in volumes.keys() & after.keys() if volumes[key].startswith("on_volume")]
-    new = [key for key in volumes.keys() & after.keys() if key not in before]
-    keeps_old = any(after[key] == after.get("db sees /data") for key in of_docker)
-    has_new = any(one.windlass[-1].get(key) == one.windlass[-1].get("db sees /data", ()) for key in new)
-    return keeps_old and has_new and (one.key in new or one.key.endswith((" sees /data", " started")))
-
-
-def _unused_volume_is_not_created(one):
-    is_new = one.key.startswith("volume ") and one.key not in [{}, *one.compose][-2]
-    return "--no-recreate" in one.script and is_new and (one.expected, one.found) == ("", None)
+    before, after = one.windlass[-2:]
+    service, _, fact = one.key.partition(" ")
+    if _only_creates(one.script):  # it stops what it replaces
+        return f"{service} sees /data" in before and f"{service} runs" not in after
+    if service == "volume":
+        return bool(one.found) if one.key == new else one.found == before.get(one.key)
+    if fact == "sees /data" and one.found is not None and one.found == before.get(one.key):
+        return "task ran" in after  # only Compose's task has written to the old volume
+    has_new = new in after and after.get(f"{service} sees /data") == after[new]
+    return has_new and fact in ("started", "sees /data") and one.found is not None
 
 
 def _same_image_replaces_nothing(one):
-    if one.key != "app started" or one.found or "compose up" not in one.script:
+    if not (one.key.startswith("app ") and _deploys(one.script)) or len(one.compose) < 2:
         return False
-    for script, state in reversed(list(zip(one.scripts[:-1], one.compose[:-1], strict=True))):
-        if script.startswith("docker build"):
-            return state.get("app runs") == one.compose[-1].get("app runs")
-        if one.key in state and "compose up" in script:
-            break
-    return False
+    before, after = one.compose[-2:]
+    is_same = "app runs" in before and before["app runs"] == after.get("app runs")
+    if one.key != "app started" or one.found or not is_same or "-V" in one.script:
+        return False
+    # Whether `docker build` built the tagged image, and that of the container.
+    is_tag_plain = False
+    is_container_plain = False
+    for script, state in zip(one.scripts[:-1], one.compose, strict=False):
+        if "build" in script:
+            is_tag_plain = script.startswith("docker build")
+        if one.key in state and _deploys(script) and "--no-recreate" not in script:
+            is_container_plain = is_tag_plain
+    return is_container_plain != (is_tag_plain and "--build" not in one.script)
+
+
+def _image_of_another_service_is_built(one):
+    is_shared = "build" in one.services.get("app", {}) and one.services.get("task", {}).get("image") == "$IMAGE"
+    is_for_task = _deploys(one.script) and one.script.endswith(" task")
+    has_failed = one.results[0] == FAILURE and "task ran" not in one.compose[-1]
+    was_used = any(state.keys() & {"app runs", "task ran"} for state in one.compose)
+    has_run = "task ran" in one.windlass[-1] and one.found is not None
+    return is_shared and is_for_task and has_failed and not was_used and has_run
 
 
 def _pull_leaves_it_to_the_build(one):
@@ -169,19 +236,6 @@ def _stopped_service_has_no_container(one):
     return is_logs and "db runs" not in one.compose[-1] and one.found == FAILURE
 
 
-def _new_key_replaces_nothing(one):
-    service, _, fact = one.key.partition(" ")
-    mount = f"{service} sees /data"
-    if fact != "started" or one.found or mount not in one.compose[-1]:
-        return False
-    for (kind, step), state in reversed(list(zip(one.scenario.steps, one.compose[:-1], strict=False))):
-        if kind == "edit" and None in step.get("volumes", {}).values():
-            return any(volume and "name" in volume for volume in step["volumes"].values())
-        if one.key in state and "compose up" in step and "--no-recreate" not in step:
-            break
-    return False
-
-
 def _build_is_not_in_the_output(one):
     if one.key != RESULT or not one.script.startswith("compose run"):
         return False
@@ -189,13 +243,12 @@ def _build_is_not_in_the_output(one):
 
 
 RULES = {
-    "A new volume with `--no-recreate`": _unused_volume_is_not_created,
+    "An image that another service builds": _image_of_another_service_is_built,
     "`docker build` of unchanged files": _same_image_replaces_nothing,
-    "A new `name` for a volume that `docker` created": _new_name_applies_at_once,
-    "`start` when a dependency has no container": _start_skips_a_dependency,
+    "A new `name` for a volume that Compose has not labelled": _new_name_applies_at_once,
     "A build during `run`": _build_is_not_in_the_output,
-    "A new key for the same volume": _new_key_replaces_nothing,
     "A failed migration": _old_version_keeps_serving,
+    "After a failed migration": _service_goes_on_waiting,
     "`wait` for a service that has exited": _wait_returns_earlier_code,
     "`start` of a service without a container": _start_finds_no_container,
     "`down -v` after a takeover": _volume_of_docker_is_kept,
@@ -203,9 +256,9 @@ RULES = {
     "`docker logs` of a stopped service": _stopped_service_has_no_container,
 }
 FINAL = {
-    "A new volume with `--no-recreate`",
-    "A new `name` for a volume that `docker` created",
-    "`start` of a service without a container",
+    "After a failed migration",
+    "A new `name` for a volume that Compose has not labelled",
+    "An image that another service builds",
 }
 REMEDIES = {
     "A failed migration": lambda _: "compose stop app",

@@ -10,6 +10,7 @@ from windlass import WindlassError
 from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass.client.manifests import ApplySet, ObjectResult, delete_manifests, raise_for_failures
+from windlass.objects import annotations_of
 from windlass_compose.commands.deployment import claims_of
 from windlass_compose.commands.docker_holds import until_released
 from windlass_compose.commands.docker_names import until_names_are_free
@@ -19,10 +20,11 @@ from windlass_compose.commands.target import RUN_LABEL, Target, report
 from windlass_compose.commands.volume_removal import (
     anonymous_claims,
     delete_volumes,
+    record_mounts,
     retire_anonymous,
     warn_of_invisible,
 )
-from windlass_compose.markers import SERVICE_LABEL, services_of
+from windlass_compose.markers import GATE_FAILED, SERVICE_LABEL, services_of
 from windlass_compose.origin import origin_of
 from windlass_compose.status import Service
 from windlass_compose.translation.names import namespace_of
@@ -67,12 +69,17 @@ def down_command(
 def rm_command(target: Target, names: Sequence[str], *, stops: bool, volumes: bool) -> None:
     """Remove stopped services. Their named volumes are kept."""
     click.get_current_context().with_resource(target.locked(names))
-    services = [one for one in enabled(target, names) if stops or one.is_stopped or one.state == "exited"]
+    services = [one for one in enabled(target, names) if stops or _is_idle(one)]
     claims = _remove(target, services, None, is_whole=False)
     if volumes:
         anonymous = anonymous_claims(services)
         delete_volumes(target, [claim for claim in claims if claim.name in anonymous], is_whole=False)
     retire_anonymous(target, services)
+
+
+def _is_idle(service: Service) -> bool:
+    has_failed_dependency = service.state == "created" and GATE_FAILED in annotations_of(service.workload)
+    return service.is_stopped or service.state == "exited" or has_failed_dependency
 
 
 def _remove(target: Target, services: Sequence[Service], timeout: int | None, *, is_whole: bool) -> list[ObjectResult]:
@@ -106,6 +113,7 @@ def _remove(target: Target, services: Sequence[Service], timeout: int | None, *,
     # What the services share is removed with the last of them.
     removed = replace(members, selector=f"{selector},{SERVICE_LABEL}") if others else members
     target.scope.run(lambda client: delete(client, removed))
+    record_mounts(target, services)
     until_released(target, lambda held: held in keys or (is_whole and held not in others.split(",")))
     until_names_are_free(target, keys)
     for service in services:

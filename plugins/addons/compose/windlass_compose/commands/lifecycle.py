@@ -29,7 +29,14 @@ from windlass_compose.commands.options import (
     wait_option,
     wait_timeout_option,
 )
-from windlass_compose.commands.starting import by_workload, has_previous_version, needed_by, patch, start
+from windlass_compose.commands.starting import (
+    by_workload,
+    has_previous_version,
+    missing_dependencies,
+    needed_by,
+    patch,
+    start,
+)
 from windlass_compose.commands.target import Target, report
 from windlass_compose.markers import RUNS_ONCE, services_of
 from windlass_compose.rollouts.pods import is_finished
@@ -84,20 +91,28 @@ def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_time
     with target.locked(names):
         services = enabled(target, names)
         missing = [name for name in names if all(service.key != object_name(name) for service in services)]
-        if missing or not services:
-            raise WindlassError(
-                f'"{(*missing, target.name)[0]}" has no container to start; run `windlass compose up -d`'
-            )
-        if names and target.has_files:
-            services = target.services(with_dependencies(target.project.model, names))
-        if target.has_files:
-            _warn_of_undeployed(target, names, services)
+        if not (names or services):
+            missing = [target.name]
+        problems = [f'"{name}" has no container to start' for name in missing]
+        if target.has_files and (names or services):
+            model = target.project.model
+            wanted = with_dependencies(model, names or model["services"])
+            services = target.services(wanted)
+            deployed = {service.key for service in services}
+            absent = {name for name in wanted if object_name(name) not in deployed}
+            for name in sorted(absent.difference(missing)):
+                report(f"warning: service {name} has no container to start; run `windlass compose up -d`")
+            blocked = missing_dependencies(model, wanted, absent)
+            problems += [f"service {name} is missing dependency {needed}" for name, needed in blocked.items()]
+            services = [service for service in services if service.key not in map(object_name, blocked)]
         idle = [service for service in services if service.is_stopped or service.has_exited]
         check_not_moved(target, idle)
         check_start(target, idle)
         start(target, services, [service for service in idle if service.has_exited])
     awaited = [one for one in services if one in idle or needed_by(one) & {other.key for other in idle}]
     _until_back(target, awaited, [service for service in idle if _falls_back(target, service)])
+    if problems:
+        raise WindlassError(f"{problems[0]}; run `windlass compose up -d`")
     if wait:
         chosen = [service.name for service in services]
         target.scope.run(lambda client: waiting.until_healthy(client, target, chosen, wait_timeout))
@@ -137,16 +152,6 @@ def enabled(target: Target, names: Sequence[str]) -> list[Service]:
         report(f'warning: project "{target.name}" has no deployed service{" of that name" if names else "s"}')
     keys = set(map(object_name, target.project.model["services"])) if target.has_files else None
     return [service for service in services if keys is None or service.key in keys]
-
-
-def _warn_of_undeployed(target: Target, names: Sequence[str], services: Sequence[Service]) -> None:
-    """Name the services that `start` skips because they were never created, or have been removed."""
-    model = target.project.model
-    wanted = with_dependencies(model, names) if names else model["services"]
-    deployed = {service.key for service in services}
-    for name in sorted(wanted):
-        if object_name(name) not in deployed:
-            report(f"warning: service {name} has no container to start; run `windlass compose up -d`")
 
 
 def _restart(target: Target, services: Sequence[Service]) -> list[Service]:

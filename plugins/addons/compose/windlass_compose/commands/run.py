@@ -22,6 +22,7 @@ from windlass.errors import BadRequestError
 from windlass_cli.public import LogReader, run_in_container
 from windlass_compose import conversion
 from windlass_compose.commands import deployment, waiting
+from windlass_compose.commands.docker_holds import until_released
 from windlass_compose.commands.exec import (
     directory_option,
     environment_option,
@@ -35,6 +36,7 @@ from windlass_compose.commands.one_off import one_off_objects
 from windlass_compose.commands.options import PASSES_ARGUMENTS, flag, ignored, pull_option, rejected, value
 from windlass_compose.commands.target import RUN_LABEL, Target
 from windlass_compose.commands.up import Up
+from windlass_compose.commands.volume_creation import create_unused_volumes
 from windlass_compose.loading import Project
 from windlass_compose.translation.names import object_name
 
@@ -72,7 +74,9 @@ def run_command(target: Target, /, service: str, command: Sequence[str], **given
     if given["pull"] != "policy":
         target.options["pull"] = [given["pull"]]
     project = _overridden(target, service, command, given)
-    if not given["no_deps"]:
+    if given["no_deps"]:
+        create_unused_volumes(target, [service], [service])
+    else:
         _start_dependencies(target, service, build=given["build"] or None)
     pod = target.scope.run(lambda client: _create(client, target, project, service, given))
     if given["detach"]:
@@ -85,6 +89,8 @@ def run_command(target: Target, /, service: str, command: Sequence[str], **given
         is_removed = given["rm"]
     finally:
         delete_pods(target, [pod] if is_removed else [], None)
+    if is_removed and deployment.claims_of(pod):  # a script may go on with `docker volume rm`
+        until_released(target, lambda held: held == pod["metadata"]["name"])
     sys.exit(code)
 
 

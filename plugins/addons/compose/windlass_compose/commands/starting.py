@@ -1,6 +1,6 @@
 """Starts deployed services again as they are, without reading their files."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from functools import partial
 from graphlib import TopologicalSorter
 
@@ -8,6 +8,7 @@ from windlass import Obj, WindlassError
 from windlass.apis.resources import JOBS, REPLICASETS
 from windlass.client import Client
 from windlass.objects import annotations_of, get_controller_of, labels_of
+from windlass_compose.commands.deployment import with_dependencies
 from windlass_compose.commands.target import Target, report
 from windlass_compose.markers import GATE_WAITING, REVISION, RUNS_ONCE, services_of
 from windlass_compose.rollouts.pods import number_of
@@ -46,6 +47,26 @@ def start(target: Target, services: Sequence[Service], repeated: Sequence[Servic
             patch(target, workload, repeating(workload, running, uids))
         elif keys & needed_by(service):  # it keeps running, but the command fails if its dependency does
             patch(target, workload, {"metadata": {"annotations": gate}})
+
+
+def missing_dependencies(model: Obj, names: Iterable[str], absent: Collection[str]) -> dict[str, str]:
+    """Return, for each service that cannot start, an `absent` one that would have to complete or become healthy. Pure.
+
+    As in Compose, a dependency that only has to start may be absent.
+    """
+    services = model["services"]
+    missing = {}
+    for name in names:
+        for waiter in with_dependencies(model, [name]):
+            for needed, use in (services[waiter].get("depends_on") or {}).items():
+                is_awaited = use["condition"] != "service_started" and use.get("required", True)
+                if needed in absent and is_awaited and _has_replicas(services[needed]):
+                    missing[name] = needed
+    return missing
+
+
+def _has_replicas(service: Obj) -> bool:
+    return 0 not in (service.get("scale"), (service.get("deploy") or {}).get("replicas"))
 
 
 def needed_by(service: Service) -> set[str]:

@@ -34,10 +34,10 @@ from windlass_compose.commands.options import (
 from windlass_compose.commands.rehearsal import rehearse
 from windlass_compose.commands.starting import patch, start
 from windlass_compose.commands.target import Target, report
-from windlass_compose.commands.volume_creation import create_volumes
+from windlass_compose.commands.volume_creation import create_unused_volumes, create_volumes
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.locking import ProjectLock
-from windlass_compose.markers import REVISION, SERVICE_LABEL, services_of
+from windlass_compose.markers import REVISION, SERVICE_LABEL, VOLUME_KEYS, services_of
 from windlass_compose.status import WORKLOADS, Container, Service, recorded_exit_codes
 from windlass_compose.switches import (
     EXIT_CODES,
@@ -49,6 +49,7 @@ from windlass_compose.switches import (
     stopped_replicas,
 )
 from windlass_compose.translation.names import object_name
+from windlass_compose.translation.storage.identity import volume_keys
 from windlass_compose.translation.succession import revision_of
 
 
@@ -88,6 +89,7 @@ class Up:
     def _start(self, before: Sequence[Service], after: Sequence[Service]) -> None:
         """Do what an apply does not: it leaves the fields of `stop` alone, and replaces no unchanged container."""
         specs = {service.key: service.workload["spec"] for service in before}
+        recreated = {service.key for service in before if self._is_recreated(service)}
         running = [service.workload for service in after]
         for service in after:
             workload = service.workload
@@ -96,7 +98,7 @@ class Up:
                 patch(self.target, workload, starting(workload, running))
             elif STOPPED in annotations_of(workload):
                 patch(self.target, workload, {"metadata": {"annotations": {STOPPED: None, EXIT_CODES: None}}})
-            if is_unchanged and self._is_recreated(service) and workload["kind"] != "Job" and not service.is_stopped:
+            if is_unchanged and service.key in recreated and workload["kind"] != "Job" and not service.is_stopped:
                 patch(self.target, workload, restarting(datetime.now(UTC)))
             elif is_unchanged and {"exited", "running"} <= {one.state for one in service.containers}:
                 report(f"warning: service {service.name}: finished replicas run again only when all have exited")
@@ -105,7 +107,14 @@ class Up:
         return self.keeps_existing and service.key in map(object_name, self.names)
 
     def _is_recreated(self, service: Service) -> bool:
-        return service.key in map(object_name, self.recreated)
+        return service.key in map(object_name, self.recreated) or self._has_other_volume_keys(service)
+
+    def _has_other_volume_keys(self, service: Service) -> bool:
+        """Compose recreates a service whose volume has a new key, even if that selects the same data."""
+        recorded = annotations_of(service.workload).get(VOLUME_KEYS)
+        members = services_of(service.workload)
+        sources = (one for name, one in self.project.model["services"].items() if object_name(name) in members)
+        return recorded is not None and set(recorded.split()) != volume_keys(sources)
 
     async def _convert(self, client: Client, names: Sequence[str]) -> tuple[list[Service], Conversion]:
         """Return the deployed services, and the conversion that runs those again that have exited."""
@@ -228,6 +237,8 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
     recreated = [name for name in chosen if given["force_recreate" if name in named else "always_recreate_deps"]]
     target.options.setdefault("retranslate", []).extend(recreated)
     up = Up(target, project, chosen, given["build"], recreated, given["no_recreate"], not given["no_start"])
+    kept = {service.key for service in target.services(chosen)} if given["no_recreate"] else set()
+    create_unused_volumes(target, named, [name for name in chosen if object_name(name) not in kept])
     if given["no_start"]:
         up.apply()
         create_volumes(target, chosen)

@@ -17,7 +17,15 @@ from windlass.objects import annotations_of, labels_of
 from windlass_compose.commands.deployment import claims_of
 from windlass_compose.commands.target import Target, report
 from windlass_compose.loading import ComposeError
-from windlass_compose.markers import DOCKER_VOLUME, ENDS_WITH_SERVICE, RETAINED, RETIRED, VOLUME_LABEL, services_of
+from windlass_compose.markers import (
+    DOCKER_VOLUME,
+    ENDS_WITH_SERVICE,
+    LAST_MOUNTS,
+    RETAINED,
+    RETIRED,
+    VOLUME_LABEL,
+    services_of,
+)
 from windlass_compose.option_volumes import is_option_volume
 from windlass_compose.status import WORKLOADS, Service
 from windlass_compose.survey.docker import read_docker, run_docker
@@ -27,7 +35,7 @@ from windlass_compose.translation.docker_facts import Docker, runs_docker
 from windlass_compose.translation.drafts import Project
 from windlass_compose.translation.inputs import Deployed, Survey
 from windlass_compose.translation.names import is_anonymous_claim, namespace_of
-from windlass_compose.translation.storage.identity import claim_name, volume_name
+from windlass_compose.translation.storage.identity import claim_name, last_mounts, volume_name
 from windlass_compose.translation.takeover.volumes import PREFIX, SHARED_PREFIX, docker_volume_of, retention_note
 from windlass_kinds.objects.docker_volumes import NAMESPACE_LABEL, NOT_IN_DOCKER, DockerVolumeRequest
 from windlass_kinds.objects.volumes import MADE_BY_NODE, claim_ref, fits_node
@@ -63,6 +71,27 @@ def retire_anonymous(target: Target, services: Sequence[Service]) -> None:
                 )
 
     target.scope.run(retire)
+
+
+def record_mounts(target: Target, services: Sequence[Service]) -> None:
+    """Record where removed services had their named volumes, so that `up` can warn if they get other ones."""
+    keys = {service.key for service in services}
+    mounted = {f"{one.key}:{use.target}": use.source.partition("/")[0] for one in services for use in one.volumes}
+    claims = target.objects([PERSISTENTVOLUMECLAIMS])
+
+    async def record(client: Client) -> None:
+        for claim in claims:
+            name = claim["metadata"]["name"]
+            if is_anonymous_claim(name):
+                continue
+            mounts = {mount for mount in last_mounts(claim) if mount.partition(":")[0] not in keys}
+            mounts.update(mount for mount, source in mounted.items() if source == name)
+            if mounts != last_mounts(claim):
+                patch = {"metadata": {"annotations": {LAST_MOUNTS: "\n".join(sorted(mounts)) or None}}}
+                with suppress(NotFoundError, ForbiddenError):  # only a warning depends on it
+                    await client.patch(PERSISTENTVOLUMECLAIMS, name, patch, target.scope.namespace)
+
+    target.scope.run(record)
 
 
 def warn_of_invisible(target: Target, claims: Sequence[ObjectResult]) -> None:

@@ -6,12 +6,13 @@ from collections.abc import Mapping
 
 from windlass import Obj
 from windlass.objects import annotations_of, validate_qualified_name
-from windlass_compose.markers import ATTEMPT, DEPENDS_ON, GATE, REVISION, UNHEALTHY_AFTER
+from windlass_compose.markers import ATTEMPT, DEPENDS_ON, GATE, REVISION, UNHEALTHY_AFTER, VOLUME_KEYS
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.health import health_command, unhealthy_after_seconds
 from windlass_compose.translation.names import digest_of
 from windlass_compose.translation.process import whole_seconds
 from windlass_compose.translation.restarts import add_restart_limit, job_retries, restart_annotations
+from windlass_compose.translation.storage.identity import volume_keys
 from windlass_compose.translation.succession import (
     add_attempt,
     completed_job,
@@ -73,6 +74,9 @@ def build_workload(draft: Draft, built: dict[str, Obj]) -> Obj:
     annotations = workload["metadata"]["annotations"]
     annotations |= replaced_by(workload, draft.project.survey.deployed) | follows(draft)
     annotations |= restart_annotations(draft, workload)
+    keys = volume_keys(member.source for member in (draft, *draft.guests))
+    if keys:
+        annotations[VOLUME_KEYS] = " ".join(sorted(keys))
     if checked := [member for member in (draft, *draft.guests) if health_command(member)]:
         annotations[UNHEALTHY_AFTER] = " ".join(f"{one.object_name}={unhealthy_after_seconds(one)}" for one in checked)
     if waits or workload["kind"] == "Job" or draft.stops_first:

@@ -74,6 +74,32 @@ def test_start_names_the_services_that_it_skips(project):
         assert result.stderr == "warning: service my_db has no container to start; run `windlass compose up -d`\n"
 
 
+def test_start_of_a_missing_service_starts_its_dependencies_and_fails(project):
+    compose("create my_db")
+    assert '"web" has no container to start' in error_of("start web")
+    assert listed() == {"my_db": "running"}
+
+
+def test_a_new_key_for_a_volume_recreates_its_services_once(project):
+    compose("up -d")
+    before = listed("ID")
+    write("compose.yaml", SHOP.replace("'data:", "'new:").replace("data: {}", f"new: {{name: {project}_data}}"))
+    compose("up -d")
+    after = listed("ID")
+    assert {name for name in after if after[name] != before[name]} == {"my_db"}
+    compose("up -d")
+    assert listed("ID") == after
+
+
+def test_after_down_a_replaced_volume_is_named_once(project):
+    compose("create my_db")
+    compose("down")
+    write("compose.yaml", SHOP.replace("data: {}", "data: {name: other}"))
+    assert f"its data stays in the volume {project}_data" in invoke("compose", "create", "my_db").stderr
+    compose("down")
+    assert "its data stays" not in invoke("compose", "create", "my_db").stderr
+
+
 def test_the_version_is_also_an_option():
     assert compose("--version") == compose("-v") == compose("version") != ""
 

@@ -61,6 +61,20 @@ def test_other_commands_repeat_them_too(project):
     assert listed("ID") == before
 
 
+def test_start_skips_no_missing_migration(project):
+    write("compose.yaml", f"{TASKS}  proxy: {{image: app, depends_on: [web]}}\n  db: {{image: app, {QUICK}}}\n")
+    compose("up --no-start --no-deps web proxy db")
+    assert "is missing dependency migrate" in error_of("start")
+    assert listed() == {"db": "running", "proxy": "created", "web": "created"}
+
+
+def test_rm_removes_a_service_whose_migration_has_failed(project):
+    write("compose.yaml", TASKS.replace(DONE, EXITS))
+    assert "has failed" in error_of("up -d web")
+    compose("rm -f")
+    assert listed() == {}
+
+
 def test_each_up_returns_the_code_of_a_new_run(project):
     write("compose.yaml", f"services:\n  tests: {{image: app, {EXITS}}}\n")
     containers = set()

@@ -5,11 +5,11 @@ A claim records that name, because its own is shorter and may fit several volume
 
 import posixpath
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from windlass import Obj
 from windlass.objects import annotations_of, labels_of
-from windlass_compose.markers import DOCKER_VOLUME, PROJECT_LABEL, RETIRED, VOLUME_NAME
+from windlass_compose.markers import DOCKER_VOLUME, LAST_MOUNTS, PROJECT_LABEL, RETIRED, VOLUME_NAME
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.names import SUBDOMAIN, digest_of, object_name
 
@@ -17,6 +17,17 @@ from windlass_compose.translation.names import SUBDOMAIN, digest_of, object_name
 def volume_name(project: Project, key: str) -> str:
     """Return the name that Compose gives to a top-level volume."""
     return str(project.definition("volumes", key).get("name") or key)
+
+
+def volume_keys(services: Iterable[Obj]) -> set[str]:
+    """Return the keys of the top-level volumes that services of the model list."""
+    uses = (use for service in services for use in service.get("volumes") or ())
+    return {use["source"] for use in uses if use["type"] == "volume" and use.get("source")}
+
+
+def last_mounts(claim: Obj) -> set[str]:
+    """Return `SERVICE:PATH` for each mount that a removed service had of a claim."""
+    return set(annotations_of(claim).get(LAST_MOUNTS, "").splitlines())
 
 
 def recorded_name(claim: Obj) -> str:

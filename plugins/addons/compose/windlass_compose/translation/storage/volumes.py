@@ -13,6 +13,7 @@ from windlass_compose.translation.storage.identity import (
     anonymous_claim_name,
     claim_name,
     is_own,
+    last_mounts,
     recorded_name,
     volume_name,
 )
@@ -61,7 +62,7 @@ def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
 def _warn_if_replaced(draft: Draft, key: str, target: str) -> None:
     """Report where a service's data stays if it gets another volume, because an edited name looks like lost data."""
     project = draft.project
-    mounted = set(_deployed_claims(draft, target))
+    mounted = set(_deployed_claims(draft, target)) or set(_claims_before_removal(draft, target))
     if claim_name(project, key) in mounted:
         return
     existing = project.survey.deployed.claims
@@ -76,6 +77,13 @@ def _deployed_claims(draft: Draft, target: str) -> Iterator[str]:
     for mount, volume in mounts_of(draft.project.survey.deployed.workloads, draft.object_name):
         if mount["mountPath"] == target and "persistentVolumeClaim" in volume:
             yield volume["persistentVolumeClaim"]["claimName"]
+
+
+def _claims_before_removal(draft: Draft, target: str) -> Iterator[str]:
+    """Yield the claim that a service had at a path before `down` or `rm`."""
+    for name, existing in draft.project.survey.deployed.claims.items():
+        if f"{draft.object_name}:{target}" in last_mounts(existing) and is_own(draft.project, existing):
+            yield name
 
 
 def _anonymous(owner: Draft, target: str) -> Obj:

@@ -111,6 +111,9 @@ def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
         # No container can see or trace the sandbox's process, and it runs nothing but pause. Compiling a seccomp filter
         # and masking paths would be a quarter of its start.
         host |= {"SecurityOpt": ["no-new-privileges", "seccomp=unconfined"], "MaskedPaths": [], "ReadonlyPaths": []}
+        if not config.runtime_handler:
+            # This replaces Docker's mount of the cgroups. On cgroup v1, runc would parse the node's whole mount table for it.
+            host["Tmpfs"] = {"/sys/fs/cgroup": "ro"}
     host["SecurityOpt"] += selinux.label_options(config.selinux_options)
     if config.sysctls:
         host["Sysctls"] = dict(config.sysctls)

@@ -116,6 +116,13 @@ def test_a_sandbox_that_containers_can_see_is_confined(options):
     assert "seccomp=unconfined" in sandbox()["HostConfig"]["SecurityOpt"]
 
 
+def test_only_a_hidden_sandbox_of_the_default_runtime_has_no_cgroup_mounts():
+    assert sandbox()["HostConfig"]["Tmpfs"] == {"/sys/fs/cgroup": "ro"}
+    assert "Tmpfs" not in sandbox(share_process_namespace=True)["HostConfig"]
+    assert "Tmpfs" not in sandbox(runtime_handler="kata")["HostConfig"]
+    assert "Tmpfs" not in host()
+
+
 def test_sandboxes_of_the_host():
     body = sandbox(host_pid=True, host_ipc=True, sysctls={"net.a": "1"}, runtime_handler="kata")
     found = body["HostConfig"]

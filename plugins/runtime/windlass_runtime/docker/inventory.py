@@ -16,7 +16,7 @@ from typing import Any
 
 from windlass import RuntimeDriverError
 from windlass.logs import get_logger
-from windlass_runtime.docker import translate
+from windlass_runtime.docker import signals, translate
 from windlass_runtime.docker.engine import UNAVAILABLE, DockerApiError, DockerEngine, NotFound
 from windlass_runtime.slots import Slots
 
@@ -30,6 +30,8 @@ INSPECT_HOLD_SECONDS = 0.5
 LISTING_SECONDS = 2.0
 """How long a listing waits for one container."""
 REMOVAL_POLLS = 20
+EXIT_POLL_SECONDS = 1.0
+"""How often a wait checks for an exit whose event was lost."""
 log = get_logger(__name__)
 
 
@@ -207,7 +209,7 @@ class Inventory:
     async def wait_exit(self, container_id: str, seconds: float) -> bool:
         """Wait until a container has exited. Return False after the timeout."""
         event = self._exits.setdefault(container_id, asyncio.Event())
-        step = 1.0 if self.live else 0.1
+        step = EXIT_POLL_SECONDS if self.live else 0.1
         try:
             while True:
                 attrs = await self.inspect(container_id)
@@ -219,7 +221,7 @@ class Inventory:
                     async with asyncio.timeout(min(step, seconds)):
                         await event.wait()
                 seconds -= step
-                if not event.is_set():
+                if not event.is_set() and not signals.is_alive(attrs):
                     self.touch(container_id)
                 event.clear()
         finally:

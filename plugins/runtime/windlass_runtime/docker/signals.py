@@ -13,6 +13,17 @@ RUNC = ("runc", "io.containerd.runc.v2")
 """With another runtime, such as gVisor or Kata, the process that Docker reports is not the container's."""
 
 
+def is_alive(attrs: Mapping[str, Any]) -> bool:
+    """Return whether the process of an inspect result is known to exist. After False, only the daemon can tell."""
+    if attrs["HostConfig"].get("Runtime") not in RUNC:
+        return False
+    try:
+        # The pid may have been reused, or be from another PID namespace.
+        return attrs["Id"] in Path(f"/proc/{attrs['State']['Pid']}/cgroup").read_text()
+    except OSError:
+        return False
+
+
 def send_directly(attrs: Mapping[str, Any], name: str) -> bool:
     """Send a signal to the process of an inspect result. Return False if the daemon has to do it."""
     state, number = attrs["State"], signal.Signals.__members__.get(name)
@@ -23,8 +34,7 @@ def send_directly(attrs: Mapping[str, Any], name: str) -> bool:
     except OSError:
         return False
     try:
-        # The pid may have been reused, or be from another PID namespace. The descriptor stays with the process checked here.
-        if attrs["Id"] not in Path(f"/proc/{state['Pid']}/cgroup").read_text():
+        if not is_alive(attrs):  # the descriptor stays with the process checked here
             return False
         signal.pidfd_send_signal(process, number)
     except OSError:

@@ -141,6 +141,18 @@ async def test_a_removal_in_progress_has_not_happened(engine, inventory, monkeyp
     assert await inventory.wait_removed("two")
 
 
+async def test_a_wait_queries_the_daemon_only_after_the_process_has_exited(engine, inventory, monkeypatch):
+    polls = [False, True, True, True]
+    monkeypatch.setattr("windlass_runtime.docker.inventory.EXIT_POLL_SECONDS", 0.001)
+    monkeypatch.setattr("windlass_runtime.docker.signals.is_alive", lambda _: polls.pop())
+    inventory.set_live(live=True)
+    await inventory.inspect("one")
+    engine.states["one"] = "exited"  # without an event
+    assert await inventory.wait_exit("one", 30)
+    assert polls == []
+    assert engine.asked["/containers/one/json"] == 2
+
+
 async def test_a_slot_is_taken_back_once_from_a_request_that_hangs():
     slots = Slots(1, 0)
     async with slots.take(), slots.take():

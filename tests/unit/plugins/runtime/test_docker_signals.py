@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from windlass_runtime.docker.signals import send_directly
+from windlass_runtime.docker.signals import is_alive, send_directly
 
 pytestmark = pytest.mark.pidfd
 
@@ -42,3 +42,11 @@ def test_everything_else_is_left_to_the_daemon(process, options, name):
     assert not send_directly(attrs(process, **options), name)
     process.stdin.close()
     assert process.wait() == 0
+
+
+def test_only_the_containers_own_process_counts_as_alive(process):
+    assert is_alive(attrs(process))
+    assert not is_alive(attrs(process, container_id="another-container"))
+    assert not is_alive(attrs(process, runtime="runsc"))
+    process.communicate()
+    assert not is_alive(attrs(process))

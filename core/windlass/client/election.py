@@ -89,6 +89,7 @@ class LeaderElector:
         self._seen_at = 0.0
         self._lease: Obj | None = None
         self._predecessor = ""
+        self._last_term: tuple[str, int] | None = None
         self._is_alone: Callable[[], bool] = lambda: False
         self._was_shortened = False
         self._written_at = 0.0
@@ -130,6 +131,7 @@ class LeaderElector:
             if held:
                 await self._release()
             self._lease = None
+            self._last_term = (self.identity, fence.lease_transitions)
             log.info("leading_ended", lease=self._name, identity=self.identity, term=fence.lease_transitions)
         if not work.cancelled():
             work.result()
@@ -192,8 +194,13 @@ class LeaderElector:
             return None
 
     def _is_abandoned(self, spec: Mapping[str, Any]) -> bool:
-        """Return whether the Lease was released or offered to this candidate, or its holder has exited."""
+        """Return whether the Lease was released or offered to this candidate, or its holder has exited.
+
+        A candidate that finds its own last term has stopped leading after a late renewal, and need not wait for itself.
+        """
         holder = spec.get("holderIdentity")
+        if (holder, spec.get("leaseTransitions")) == self._last_term:
+            return True
         return not holder or holder in (self._predecessor, offer_to(self.identity))
 
     def _is_free(self, spec: Mapping[str, Any]) -> bool:

@@ -76,6 +76,19 @@ async def test_a_leader_that_cannot_renew_stops_before_its_lease_expires(api, ca
     assert leader.done()
 
 
+async def test_a_leader_that_was_late_starts_a_new_term_at_once(api, candidate, clock, background):
+    work = Work()
+    elector = candidate("a")
+    background(elector.run(work))
+    await clock.settle()
+    api.down = True
+    await clock.advance(11)
+    api.down = False
+    background(elector.run(work))
+    await clock.settle()
+    assert work.fences == [0, 1]
+
+
 async def test_a_silent_leader_is_replaced_in_a_new_term_and_notices(api, candidate, clock, background):
     """A paused leader finds itself replaced; its term is over."""
     first, second = Work(), Work()

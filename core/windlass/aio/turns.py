@@ -47,6 +47,8 @@ class Tenant:
     """The virtual time of its latest waiting step."""
     thread: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held during an `offload`, so that one tenant cannot occupy all threads."""
+    is_privileged: bool = False
+    """Whether it takes turns only until `Turns.congested_until`. Without turns, its steps run in cheaper batches."""
 
 
 CURRENT_TENANT: ContextVar[Tenant | None] = ContextVar("tenant", default=None)
@@ -62,6 +64,7 @@ class Turns:
 
     def __init__(self, clock: Clock) -> None:
         self.now = clock.monotonic
+        self.congested_until = float("-inf")
         self._waiting: list[tuple[float, int, Tenant, asyncio.Future[None]]] = []
         self._numbers = count()
         self._virtual_time = 0.0
@@ -119,7 +122,10 @@ def take_turns(work: Coroutine[Any, Any, T], turns: Turns) -> Generator[Any, Non
             return end.value  # type: ignore[no-any-return]
         finally:
             error = None  # its traceback refers to this frame
-            if (tenant := tenant or CURRENT_TENANT.get()) is not None:
+            tenant = tenant or CURRENT_TENANT.get()
+            if tenant is not None and tenant.is_privileged and started >= turns.congested_until:
+                tenant = None
+            if tenant is not None:
                 turns.charge(tenant, turns.now() - started)
         try:
             yield awaited

@@ -109,12 +109,15 @@ class Link:
     """One connection, from `accept` until its protocol calls `forget`."""
 
     __slots__ = (
-        "__weakref__", "_deadline", "_links", "_received_bytes", "_roster", "handshake", "is_exempt", "owner", "transport",
+        "__weakref__", "_deadline", "_links", "_received_bytes", "_roster", "handshake", "is_exempt", "is_paced", "owner",
+        "transport",
     )  # fmt: skip
 
     def __init__(self, links: Links, address: str) -> None:
         self.owner = address
         self.is_exempt = False
+        self.is_paced = False
+        """Whether its requests take turns on the event loop although it is exempt."""
         self.handshake: asyncio.Task[None] | None = None
         self.transport: asyncio.Transport | None = None
         self._links = links

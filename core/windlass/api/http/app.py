@@ -62,8 +62,9 @@ class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its a
             return
         scope[APP] = self
         work, link = super().__call__(scope, connection, send), link_of(scope)
+        takes_turns = link is None or link.is_paced or not link.is_exempt
         try:
-            await (work if link is not None and link.is_exempt else take_turns(work, self.turns))
+            await (take_turns(work, self.turns) if takes_turns else work)
         finally:
             del connection.send  # that of a handshake refers to the connection, which would be a cycle
             connection.occupy(None)

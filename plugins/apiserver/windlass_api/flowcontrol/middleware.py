@@ -1,5 +1,6 @@
 """The middleware that admits requests, and its metrics."""
 
+import asyncio
 from collections import Counter
 from collections.abc import Iterator
 
@@ -16,7 +17,8 @@ from windlass.api.http.request import READ_VERBS, ApiRequest
 from windlass.api.http.response import LongBody
 from windlass.apiserver.context import Server
 from windlass.auth.chain import ADMIN_GROUP
-from windlass_api.flowcontrol.defaults import CATCH_ALL, EXEMPT
+from windlass.serving.links import link_of
+from windlass_api.flowcontrol.defaults import CATCH_ALL, EXEMPT, MANAGER_USER
 from windlass_api.flowcontrol.levels import Pool
 from windlass_api.flowcontrol.schemas import Classifier
 from windlass_api.flowcontrol.ticket import Ticket
@@ -24,6 +26,9 @@ from windlass_api.flowcontrol.ticket import Ticket
 MONITORING_PATHS = ("/healthz/", "/livez/", "/readyz/", "/metrics/")
 KUBERNETES_KINDS = {"readOnly": "read", "mutating": "write"}
 LONG_RUNNING = CREATED_STREAMS | {"log", "proxy"}
+LATE_SECONDS = 0.5
+CONGESTED_SECONDS = 3.0
+"""How long the manager takes turns after a heartbeat was late. This covers the next renewal of its own Lease."""
 
 
 class FlowControl(Collector):
@@ -43,10 +48,38 @@ class FlowControl(Collector):
         """Wait for a turn and a seat. Raises 429."""
         kind = _request_kind(req)
         req.connection.occupy(self._open[kind])
+        is_short = kind in ("read", "write")
+        is_heartbeat = is_short and _is_heartbeat(req)
+        if is_heartbeat:
+            self._watch_heartbeat(req.connection, kind)
         if ADMIN_GROUP in req.context.user.groups:
             self._classifier.schemas[EXEMPT].dispatched += 1
+            if req.context.user.name == MANAGER_USER:
+                self._pace_manager(req, takes_turns=is_short and not is_heartbeat)
         else:
             await self._admit(req, resp, is_stream=kind == "watch")
+
+    def _watch_heartbeat(self, connection: Connection, kind: str) -> None:
+        """Count the server as congested whenever this request has been open for another `LATE_SECONDS`."""
+        asyncio.get_running_loop().call_later(LATE_SECONDS, self._check_heartbeat, connection, kind)
+
+    def _check_heartbeat(self, connection: Connection, kind: str) -> None:
+        if connection in self._open[kind]:
+            self._turns.congested_until = self._turns.now() + CONGESTED_SECONDS
+            self._watch_heartbeat(connection, kind)
+
+    def _pace_manager(self, req: ApiRequest, *, takes_turns: bool) -> None:
+        """Let the manager's requests take turns while a heartbeat is late. They need no seat, and are never rejected.
+
+        Otherwise each iteration of the loop runs all of them, and the heartbeat waits for that at each of its steps.
+        """
+        link = link_of(req.scope)
+        if link is not None:
+            link.is_paced = True
+        if takes_turns:
+            ticket = Ticket(self._classifier.schemas[EXEMPT], req.context.attributes)
+            ticket.privilege()
+            req.connection.ticket = ticket
 
     async def _admit(self, req: ApiRequest, resp: falcon.asgi.Response, *, is_stream: bool) -> None:
         request = req.context.attributes
@@ -76,7 +109,7 @@ class FlowControl(Collector):
             connection.occupy(None)
         elif not isinstance(resp.stream, LongBody):
             connection.occupy(self._open["watch"])
-            if isinstance(ticket, Ticket):
+            if isinstance(ticket, Ticket) and ADMIN_GROUP not in req.context.user.groups:
                 ticket.enter(self._streams)
 
     def collect(self) -> Iterator[Metric]:
@@ -129,6 +162,11 @@ class FlowControl(Collector):
             for reason, count in schema.rejected.items():
                 rejected.add_metric([*labels, reason], count)
         return [dispatched, rejected, executing, queued]
+
+
+def _is_heartbeat(req: ApiRequest) -> bool:
+    path = req.parsed_path
+    return path.plural == "leases" or (path.plural == "nodes" and path.subresource == "status")
 
 
 def _request_kind(req: ApiRequest) -> str:

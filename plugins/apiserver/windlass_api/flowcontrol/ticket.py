@@ -9,7 +9,7 @@ from windlass_api.flowcontrol.schemas import Schema
 class Ticket:
     """Makes the current task part of a flow until `close`, which must be called in the same task.
 
-    The requests of `system:masters` have no ticket.
+    The requests of `system:masters` have no ticket, except the manager's.
     """
 
     __slots__ = ("_flow", "_level", "_pools", "_token", "_user", "has_seat", "is_queued", "schema")
@@ -27,6 +27,10 @@ class Ticket:
     def open_in_flow(self) -> int:
         """The number of open requests of the flow, including its watches."""
         return self._flow.requests
+
+    def privilege(self) -> None:
+        """Let the flow take turns only while the server is congested."""
+        self._flow.tenant.is_privileged = True
 
     async def take_seat(self) -> None:
         """Wait for a seat. Raises 429."""

@@ -20,7 +20,7 @@ from windlass.plugin.loading.manager import PluginManager
 from windlass.registry.backend import Backend, CacheReader
 from windlass.store.cache.watcher import Watcher
 from windlass.testing.kinds import builtin_scheme
-from windlass_api.flowcontrol import defaults
+from windlass_api.flowcontrol import defaults, middleware
 from windlass_api.flowcontrol.controller import FlowControlObjects
 from windlass_api.flowcontrol.levels import Level
 
@@ -316,6 +316,24 @@ async def test_a_busy_user_does_not_take_the_event_loop(api, demo):
     calls = [api.call("GET", "/demo/busy", **who) for who in [*[EVE] * 30, BOB, {}]]
     await asyncio.gather(*calls)
     assert demo.started[:2] == ["admin", "bob"]
+
+
+@pytest.mark.parametrize("config", [ApiConfig()])
+async def test_the_manager_takes_turns_only_after_a_late_heartbeat(api, demo, monkeypatch):
+    manager = {"user": defaults.MANAGER_USER, "groups": ("system:masters",)}
+    demo.clock = api.clock
+
+    async def first_to_finish():
+        demo.started.clear()
+        await asyncio.gather(*(api.call("GET", "/demo/busy", **who) for who in [*[manager] * 30, NODE]))
+        return demo.started[0]
+
+    assert await first_to_finish() == manager["user"]
+    monkeypatch.setattr(middleware, "LATE_SECONDS", 0)
+    await api.ok("POST", "/apis/coordination.k8s.io/v1/namespaces/default/leases", {"metadata": {"name": "one"}})
+    assert await first_to_finish() == NODE["user"]
+    api.clock.move(middleware.CONGESTED_SECONDS)
+    assert await first_to_finish() == manager["user"]
 
 
 async def test_rejected_requests_take_turns_too(api):

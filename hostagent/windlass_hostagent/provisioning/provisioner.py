@@ -151,7 +151,10 @@ class Provisioner:
         namespace, _, name = key.removeprefix(CLAIM).rpartition("/")
         claim = self._claims.get(namespace, name)
         if claim is None:
-            await self._finish()
+            if key == MAKING:
+                await self._finish()
+            else:
+                self._queue.add(MAKING)  # another claim's driver may hang, and this name may be used again
             return None
         # Until the cache has our last write, a volume that was just provisioned or expanded would be handled again.
         if not self._volumes.has_seen(self._written):

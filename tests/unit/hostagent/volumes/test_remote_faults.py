@@ -13,7 +13,7 @@ from windlass.plugin.interfaces.volume_secrets import SECRET_NAME, SECRET_NAMESP
 from windlass.testing.clock import FakeClock
 from windlass_cluster.volumes import describe_retained, describe_volumes
 from windlass_hostagent.driver_threads import HUNG_SECONDS, MAX_HUNG, AgentExecutor, own_threads
-from windlass_hostagent.pods.volumes.grants import NodeGrants, NotGrantedError
+from windlass_hostagent.pods.volumes.grants import NodeGrants, NotGrantedError, describe_writer
 from windlass_hostagent.provisioning.claim_names import ClaimNames
 from windlass_hostagent.provisioning.ownership import OwnedCalls
 from windlass_hostagent.volume_calls import VolumeCalls
@@ -132,3 +132,13 @@ def test_a_purge_reports_remote_data_as_kept(tmp_path):
     assert describe_volumes(DataDir(tmp_path)) == []
     (note,) = describe_retained(DataDir(tmp_path))
     assert f"({NAME}) is not deleted" in note
+
+
+def test_a_ready_node_is_not_suggested_for_fencing():
+    ready = NODE | {"status": {"conditions": [{"type": "Ready", "status": "True"}]}}
+    assert "fence" not in describe_writer(ready)
+
+
+async def test_no_grant_is_requested_before_the_node_is_registered(tmp_path):
+    with pytest.raises(VolumeDriverError, match="not registered"):
+        await NodeGrants(AsyncMock(), tmp_path, lambda: None).release("pv")

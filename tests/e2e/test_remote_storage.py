@@ -8,6 +8,7 @@ import pytest
 from tests.support.pods import pod_manifest
 from tests.support.remote_storage import PASSWORD, RcloneServer
 from tests.support.volume_moves import workload
+from tests.support.waiting import wait_until
 from windlass.plugin.hostfs import mounts
 
 pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.rclone]
@@ -86,7 +87,7 @@ def follow_data(cluster, server):
 
     windlass(cluster, "host", "cut", second)
     try:
-        cluster.wait(lambda: "unreachable" in str(cluster.get("node", second)["spec"]))
+        wait_until(lambda: "unreachable" in str(cluster.get("node", second)["spec"]), 120, interval=1)
         windlass(cluster, "fence", second, "--yes")
         cluster.wait(lambda: stored(server, "nodes")[2:])
     finally:
@@ -111,7 +112,8 @@ def test_pods_share_files_and_follow_their_data(hosts_cluster, tmp_path):
         assert logs
         assert "second-word" not in logs
         server.process.send_signal(signal.SIGSTOP)
-        cluster.wait(lambda: f"{server.url}: the server does not" in str(cluster.get("events", "-n", "default")))
+        hung = f"{server.url}: the server does not respond"
+        wait_until(lambda: hung in str(cluster.get("events", "-n", "default")), 120, interval=2)
         assert server.url in windlass(cluster, "why", "pod/db-0", check=False).stdout
         cluster.down("--purge", "--grace", "0")
         assert not mounts.mounts_at_or_below(str(cluster.data_dir))

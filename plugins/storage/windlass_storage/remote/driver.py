@@ -4,7 +4,7 @@ import asyncio
 import base64
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from windlass import Obj, VolumeDriverError
@@ -62,6 +62,7 @@ class RemoteDriver:
         self._node_name = node_name
         self._calls = Calls()
         self._staged: dict[str, tuple[Share, str]] = {}
+        self._replaced: set[str] = set()
         self._targets: dict[str, _Target] = {}
         self._healthy_until: dict[Service, float] = {}
         self._measuring: dict[str, asyncio.Lock] = {}
@@ -100,9 +101,7 @@ class RemoteDriver:
         return int(await self._calls.on_share(self._service(share), "expand", name, capacity_bytes))
 
     async def get_capacity(self, parameters: Mapping[str, str]) -> int:
-        """Return the share's free space. Without parameters there is no share."""
-        if not parameters:
-            return 0
+        """Return the share's free space."""
         return int(await self._calls.on_share(self._service(Share.of(parameters)), "capacity"))
 
     # -- node
@@ -119,11 +118,15 @@ class RemoteDriver:
         self._may_have_unsent = True
         if not is_replaced:
             return
-        # A container that restarts then gets the new mount.
+        self._replaced.add(mount.path)
         for path, target in list(self._targets.items()):
             if target.staging == mount.path and path in self._targets:
-                target.is_outdated = True
-                await self._calls.on_mount(service, "publish", mount, path, None, False)
+                await self._rebind(service, mount, path)
+
+    async def _rebind(self, service: Service, mount: Staging, path: str) -> None:
+        """Replace a pod's stale mount, so that a container that restarts gets the new one."""
+        self._targets[path].is_outdated = True
+        await self._calls.on_mount(service, "publish", mount, path, None, False)
 
     async def node_unstage_volume(self, persistent_volume: Obj, staging: str) -> None:
         """Unmount the volume. Raises VolumeDriverError while writes wait in rclone's cache."""
@@ -132,6 +135,7 @@ class RemoteDriver:
         except VolumeDriverError:
             return  # an invalid volume was never mounted
         self._staged.pop(staging, None)
+        self._replaced.discard(staging)
         try:
             await self._calls.on_mount(service, "unstage", mount)
         except VolumeDriverError as error:
@@ -166,10 +170,14 @@ class RemoteDriver:
             return await self._check(request, access)
         service, mount = await self._mount_of(request.persistent_volume, request.staging)
         readonly = request.readonly or bool(request.persistent_volume["spec"]["csi"].get("readOnly"))
-        if not await in_own_thread(mounts.mounted_kind, request.target):
+        was_mounted = await in_own_thread(mounts.mounted_kind, request.target)
+        if not was_mounted:
             group = None if readonly else request.fs_group
             await self._calls.on_mount(service, "publish", mount, request.target, group, only_on_mismatch(request.pod))
-        self._targets.setdefault(request.target, _Target(request.staging, request.pod["metadata"]["name"]))
+        if request.target not in self._targets:
+            self._targets[request.target] = _Target(request.staging, request.pod["metadata"]["name"])
+            if was_mounted and request.staging in self._replaced:  # an earlier agent has published it
+                await self._rebind(service, mount, request.target)
         return Published(request.target, readonly=readonly)
 
     async def node_unpublish_volume(self, target: str) -> None:
@@ -186,6 +194,8 @@ class RemoteDriver:
             share, _ = self._staged[target.staging]
             async with self._measuring.setdefault(share.url, asyncio.Lock()):
                 target.usage = await in_own_thread(_measure, path)
+            if share.address.uses_rclone:  # it makes these up, and would trigger alerts
+                target.usage = replace(target.usage, capacity_inodes=-1, available_inodes=-1)
             target.measure_at = time.monotonic() + USAGE_SECONDS + target.usage.used_inodes * USAGE_SECONDS_PER_FILE
         return target.usage
 

@@ -1,5 +1,6 @@
 """NFS exports, and directories that are already mounted. A staging path has the share's root."""
 
+import os
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -81,12 +82,17 @@ class KernelService:
         detach(staging.path)
 
     def abort(self, staging: Staging) -> None:
-        """Unmount the share. A directory's file system has other users, so its requests are left alone."""
-        detach(staging.path, force=self.share.address.scheme != DIRECTORY)
+        """Unmount the share, and fail the requests to an export until this process exits."""
+        points = mounts.mounts_at_or_below(staging.path)
+        if not points:
+            return
+        if self.share.address.scheme != DIRECTORY:
+            in_worker("keep_aborting", staging=points[-1].path, cleanup_pid=os.getpid())
+        in_worker("detach", target=staging.path)  # the directory stays: its removal would stop `keep_aborting`
 
     def fence(self, staging: Staging) -> None:
-        """Abort the mount."""
-        self.abort(staging)
+        """Unmount the share. A directory's file system has other users, so its requests are left alone."""
+        detach(staging.path, force=self.share.address.scheme != DIRECTORY)
 
     def _is_full(self, staging: Staging) -> bool:
         """Query the server: unlike a file's attributes, the free space is never cached."""

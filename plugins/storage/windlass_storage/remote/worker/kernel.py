@@ -50,6 +50,11 @@ def detach(target: str, *, force: bool = False) -> None:
     _checked(_libc.umount2(os.fsencode(target), flags), f"unmount {target}")
 
 
+def abort_requests(target: str) -> None:
+    """Fail the waiting requests of a mount that is in use. The unmount itself fails."""
+    _libc.umount2(os.fsencode(target), MNT_FORCE | UMOUNT_NOFOLLOW)
+
+
 def clone_mount(path: str) -> int:
     """Return a descriptor of a bind mount that is attached nowhere."""
     return _checked(_libc.syscall(OPEN_TREE, AT_FDCWD, os.fsencode(path), OPEN_TREE_CLONE | os.O_CLOEXEC), "open_tree")

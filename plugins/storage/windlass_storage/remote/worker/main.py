@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import Any
 
 from windlass_storage.remote.worker import kernel, owners
+from windlass_storage.remote.worker.aborting import keep_aborting
 from windlass_storage.remote.worker.layout import Layout, ShareError
 from windlass_storage.remote.worker.posix import PosixFiles, opened
 from windlass_storage.remote.worker.reconnecting import reconnect
@@ -126,6 +127,7 @@ OPERATIONS: tuple[Callable[..., Any], ...] = (
     usage,
     require_mounted,
     reconnect,
+    keep_aborting,
     kernel.detach,
 )
 

@@ -20,7 +20,7 @@ class _Mount(NamedTuple):
 
 def reconnect(source: str, staging: str) -> bool:
     """Replace the dead mounts named `source` by the live one at `staging`. Return whether all were replaced."""
-    live = [one.device for one in _mounts("self") if one.source == source and one.path == os.path.realpath(staging)]
+    live = [one.device for one in mounts_of("self") if one.source == source and one.path == os.path.realpath(staging)]
     seen: set[int] = set()
     is_complete = True
     for process in ("self", *filter(str.isdigit, os.listdir("/proc"))):
@@ -28,7 +28,7 @@ def reconnect(source: str, staging: str) -> bool:
             identity = os.fstat(namespace.fileno()).st_ino
             if identity in seen:
                 continue
-            table = _mounts(process)
+            table = mounts_of(process)
             seen.add(identity)
             parents = {one.parent for one in table}
             for dead in (one for one in table if one.source == source and one.device not in live):
@@ -56,7 +56,8 @@ def _replace(dead: _Mount, staging: str, process: str, namespace: int) -> bool:
     return True
 
 
-def _mounts(process: str) -> list[_Mount]:
+def mounts_of(process: str) -> list[_Mount]:
+    """Return a process's mount table."""
     found = []
     with open(f"/proc/{process}/mountinfo", encoding="utf-8", errors="surrogateescape", newline="\n") as table:
         for line in table:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.remote_storage import check, mounted_share, parameters_of
+from tests.support.remote_storage import Node, check, mounted_share, parameters_of
 from windlass import VolumeDriverError
 from windlass.plugin.hostfs import mounts
 from windlass_storage.remote import programs
@@ -132,7 +132,8 @@ async def test_full_share_is_reported_and_can_be_emptied(node, share):
     assert not list((share / "ours").iterdir())
 
 
-async def test_stale_mount_is_replaced_once_the_share_is_back(node, share, tmp_path):
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_stale_mount_is_replaced_once_the_share_is_back(node, share, tmp_path, restarts):
     volume = await node.add(share)
     (await node.mount(volume) / "file").write_text("kept")
     assert await node.condition(volume) == ""
@@ -141,6 +142,9 @@ async def test_stale_mount_is_replaced_once_the_share_is_back(node, share, tmp_p
     assert "is missing" in await node.condition(volume)
     mounts.unmount(str(share))
     mounts.bind(str(tmp_path / "backup"), str(share))
+    if restarts:
+        node = Node(node.directory)
+        await node.mount(volume)
     assert "recreate the pod web" in await node.condition(volume)
     assert (node.target / "file").read_text() == "kept"
 

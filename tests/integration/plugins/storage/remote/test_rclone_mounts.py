@@ -11,7 +11,7 @@ from tests.support.waiting import wait_until
 from windlass import VolumeDriverError
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.volume_secrets import using_secret
-from windlass_storage.remote import calls
+from windlass_storage.remote import calls, programs
 from windlass_storage.remote.rclone import daemon
 from windlass_storage.remote.rclone import mounts as rclone_mounts
 
@@ -142,6 +142,16 @@ async def test_cleanup_frees_the_processes_that_wait_for_a_hung_server(node, ser
     assert pod.returncode
     await node.unmount(volume)
     assert not mounts.mounts_at_or_below(str(node.directory))
+
+
+async def test_forced_unmounts_fail_waiting_requests_and_keep_other_mounts(node, server):
+    """It is meant for NFS, but FUSE reacts to them too."""
+    await node.mount(await node.add(server.url))
+    server.process.send_signal(signal.SIGSTOP)
+    with subprocess.Popen(["ls", node.target]) as pod:
+        programs.in_worker("keep_aborting", staging=node.staging, cleanup_pid=pod.pid)
+    assert pod.returncode
+    assert mounts.mounted_kind(str(node.target))
 
 
 async def test_sftp_checks_the_key_of_the_server(node, tmp_path):

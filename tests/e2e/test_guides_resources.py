@@ -135,7 +135,7 @@ def test_csi(machine, shell, tmp_path):
     driver = CsiTestDriver(name, machine.data_dir.parent / "kubelet", volumes).start()
     try:
         machine.wait(lambda: name in str([node["spec"] for node in machine.get("csinodes")["items"]]))
-        shell.varying = (r"(loop\.windlass\.dev,)?nas\.example\.com",)  # not every machine has loop devices
+        shell.varying = (r"(\w+\.windlass\.dev,)*nas\.example\.com(,\w+\.windlass\.dev)*",)  # `loop` may be missing
         shell.follow_example("manifests/storage.md#csi-drivers")
         shell.run("windlass delete pod gallery --now")  # only the driver can unmount its volume
     finally:

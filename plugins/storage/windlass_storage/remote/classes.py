@@ -12,6 +12,7 @@ from windlass_kinds.objects.volumes import is_default_class
 from windlass_storage.remote.share import PROVISIONER, SYSTEM, Share
 
 SECRET_TYPE = "windlass.dev/storage"  # noqa: S105 - not a password
+"""Marks the Secrets that `windlass storage` may replace and delete."""
 IS_DEFAULT = "storageclass.kubernetes.io/is-default-class"
 IS_DEFAULT_BETA = "storageclass.beta.kubernetes.io/is-default-class"
 REPLACED_DEFAULTS = "windlass.dev/replaced-defaults"

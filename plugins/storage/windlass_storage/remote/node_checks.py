@@ -18,6 +18,7 @@ from windlass.plugin.node_workers import holder_pod_spec
 from windlass_storage.remote.share import DRIVER, PROVISIONER, SYSTEM, Share
 
 LABEL = "windlass.dev/storage-check"
+"""Selects the pods of one step."""
 POLL_SECONDS = 0.25
 
 

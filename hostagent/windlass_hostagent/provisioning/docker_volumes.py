@@ -19,9 +19,9 @@ from windlass.apis.resources import PERSISTENTVOLUMES
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.named_volumes import NamedVolume, VolumeNaming
 from windlass.plugin.node_workers import is_holder_pod
+from windlass_hostagent.claim_names import ClaimNames
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.provisioning import links
-from windlass_hostagent.provisioning.claim_names import ClaimNames
 from windlass_kinds.objects.docker_volumes import (
     CREATED_IN,
     CREATES_VOLUMES,

@@ -18,12 +18,12 @@ from windlass.client import Informer, WorkQueue, split_key
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest, VolumeProvisioner
 from windlass.plugin.interfaces.volume_secrets import using_secret
+from windlass_hostagent.claim_names import ClaimNames
+from windlass_hostagent.dispatch import reconcile_concurrently
 from windlass_hostagent.driver_calls import UnknownOutcomeError
 from windlass_hostagent.driver_threads import own_threads
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.volumes.grants import describe_writer, find_writer
-from windlass_hostagent.provisioning.claim_names import ClaimNames
-from windlass_hostagent.provisioning.dispatch import reconcile_concurrently
 from windlass_hostagent.provisioning.docker_volumes import DockerVolumes
 from windlass_hostagent.provisioning.expansion import VolumeExpansion
 from windlass_hostagent.provisioning.intents import Intents

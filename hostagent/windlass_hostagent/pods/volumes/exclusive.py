@@ -11,11 +11,11 @@ from windlass.apis.resources import PERSISTENTVOLUMES
 from windlass.client import Informer, WorkQueue
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.volume import VolumeFencer
+from windlass_hostagent.dispatch import reconcile_concurrently
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
 from windlass_hostagent.pods.termination_reason import TerminationReason, disruption_target
 from windlass_hostagent.pods.volumes.grants import NodeGrants, NotGrantedError
 from windlass_hostagent.pods.volumes.uses import Use, VolumeUses
-from windlass_hostagent.provisioning.dispatch import reconcile_concurrently
 from windlass_kinds.rules.remote_volumes import needs_grant
 
 RETRY_SECONDS = 10.0

@@ -20,7 +20,8 @@ from windlass.apimachinery.meta import annotations_of, is_ready
 from windlass.apis.resources import NODES, PERSISTENTVOLUMES
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
-from windlass_kinds.rules.remote_volumes import GRANTED_TO, holder_of, may_write
+from windlass_kinds.core.v1.volumes.annotations import GRANTED_TO
+from windlass_kinds.rules.remote_volumes import holder_of, may_write
 
 GRANTS = "grants"
 EARLIER_SERVER = "and the node does not provision it"

@@ -17,6 +17,7 @@ from windlass.plugin.hostfs import beneath, trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Device, Mount, RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess, VolumeBroker
+from windlass_hostagent.claim_names import ClaimNames
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver, without_secret
 from windlass_hostagent.fetch import Key, ObjectFetcher
 from windlass_hostagent.pod_fields import spare_volumes, used_volumes
@@ -40,7 +41,6 @@ from windlass_hostagent.pods.volumes.translate import (
 )
 from windlass_hostagent.pods.volumes.unpacking import Unpacker
 from windlass_hostagent.pods.volumes.uses import CLAIMS, Use, VolumeUses
-from windlass_hostagent.provisioning.claim_names import ClaimNames
 from windlass_hostagent.volume_calls import Fetch
 from windlass_kinds.core.v1.volumes.annotations import PROVISIONED_BY
 from windlass_kinds.rules.claimed_volumes import claim_of, source_of

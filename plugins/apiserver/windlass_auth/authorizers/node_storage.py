@@ -7,9 +7,9 @@ from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.apimachinery.selectors import parse_field_selector
 from windlass.errors import BadRequestError
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader
-from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE, SELECTED_NODE
+from windlass_kinds.core.v1.volumes.annotations import GRANTED_TO, MADE_BY_NODE, SELECTED_NODE
 from windlass_kinds.rules.claimed_volumes import PROVISIONER_NODE, claims_of, is_claimed_by
-from windlass_kinds.rules.remote_volumes import GRANTED_TO, holder_of, needs_grant, remote_class_of, secret_of_class
+from windlass_kinds.rules.remote_volumes import holder_of, needs_grant, remote_class_of, secret_of_class
 
 CONTENTS, ATTACHMENTS = "volumesnapshotcontents", "volumeattachments"
 STORAGE = frozenset({

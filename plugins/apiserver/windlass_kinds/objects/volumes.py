@@ -5,6 +5,7 @@ from windlass_kinds.core.v1.volumes.access_modes import BETA_CLASS, storage_clas
 from windlass_kinds.core.v1.volumes.annotations import (
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
+    GRANTED_TO,
     MADE_BY_NODE,
     PROVISIONED_BY,
     SELECTED_NODE,
@@ -27,7 +28,6 @@ from windlass_kinds.rules.claimed_volumes import (
     storage_of,
 )
 from windlass_kinds.rules.remote_volumes import (
-    GRANTED_TO,
     OUT_OF_SERVICE,
     REMOTE_CLASS,
     has_remote_data,

@@ -3,11 +3,9 @@
 from windlass.apimachinery.meta import annotations_of, is_ready
 from windlass.apimachinery.types import ObjView
 from windlass.plugin.interfaces.volume_secrets import SECRET_NAME, SECRET_NAMESPACE
-from windlass_kinds.core.v1.volumes.annotations import MADE_BY_NODE
+from windlass_kinds.core.v1.volumes.annotations import GRANTED_TO, MADE_BY_NODE
 from windlass_kinds.rules.claimed_volumes import node_terms
 
-GRANTED_TO = "volume.windlass.dev/granted-to"
-"""A PersistentVolume annotation: the only node that may mount it. It is empty after a release."""
 REMOTE_CLASS = "volume.windlass.dev/remote-class"
 """A VolumeSnapshotContent annotation: the StorageClass of its volume, if that is remote."""
 SECRET_CLASS = "volume.windlass.dev/secret-class"  # noqa: S105 - a key

@@ -12,9 +12,9 @@ from windlass.cli.local.datadir import DataDir
 from windlass.plugin.interfaces.volume_secrets import SECRET_NAME, SECRET_NAMESPACE
 from windlass.testing.clock import FakeClock
 from windlass_cluster.volumes import describe_retained, describe_volumes
+from windlass_hostagent.claim_names import ClaimNames
 from windlass_hostagent.driver_threads import HUNG_SECONDS, MAX_HUNG, AgentExecutor, own_threads
 from windlass_hostagent.pods.volumes.grants import NodeGrants, NotGrantedError, describe_writer
-from windlass_hostagent.provisioning.claim_names import ClaimNames
 from windlass_hostagent.provisioning.ownership import OwnedCalls
 from windlass_hostagent.volume_calls import VolumeCalls
 from windlass_kinds.objects.volumes import GRANTED_TO, MADE_BY_NODE

@@ -22,7 +22,7 @@ from windlass_cluster.commands import down, up
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.store import preflight
-from windlass_hostagent.provisioning.claim_names import ClaimNames
+from windlass_hostagent.claim_names import ClaimNames
 
 STORE_PLUGIN = """
 from windlass import DriverRegistration, hookimpl

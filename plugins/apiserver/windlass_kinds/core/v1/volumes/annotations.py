@@ -10,3 +10,5 @@ MADE_BY_NODE = "volume.windlass.dev/node"
 
 It is the node that provisioned the volume. A remote volume gets another when that one is not Ready.
 """
+GRANTED_TO = "volume.windlass.dev/granted-to"
+"""A PersistentVolume annotation: the only node that may mount it. It is empty after a release."""

@@ -17,7 +17,7 @@ from windlass.errors import FieldError
 from windlass_kinds.core.v1.placement.affinity import NodeSelector
 from windlass_kinds.core.v1.volumes import cloud, network
 from windlass_kinds.core.v1.volumes.access_modes import UNSET, short_modes, shown_phase, shown_storage, storage_class_of
-from windlass_kinds.core.v1.volumes.annotations import BOUND_BY_CONTROLLER, MADE_BY_NODE
+from windlass_kinds.core.v1.volumes.annotations import BOUND_BY_CONTROLLER, GRANTED_TO, MADE_BY_NODE
 from windlass_kinds.core.v1.volumes.persistent_volume_sources import (
     AzureFilePersistentVolumeSource,
     CephFSPersistentVolumeSource,
@@ -34,7 +34,6 @@ from windlass_kinds.core.v1.volumes.persistent_volume_sources import (
 from windlass_kinds.core.v1.volumes.persistent_volume_validation import validate_volume_spec, validate_volume_update
 from windlass_kinds.core.v1.volumes.source_validation import validate_iscsi_name
 from windlass_kinds.core.v1.volumes.volume import HostPathVolumeSource
-from windlass_kinds.rules.remote_volumes import GRANTED_TO, holder_of
 
 RECYCLE_WARNING = (
     "spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. Instead, the recommended approach "
@@ -177,7 +176,10 @@ class PersistentVolumeStrategy(Strategy):
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:
         """Select by the provisioning node, which may watch only its own volumes."""
-        return {MADE_BY_NODE: annotations_of(obj).get(MADE_BY_NODE, ""), GRANTED_TO: holder_of(obj)}
+        return {
+            MADE_BY_NODE: annotations_of(obj).get(MADE_BY_NODE, ""),
+            GRANTED_TO: annotations_of(obj).get(GRANTED_TO, ""),
+        }
 
     def keep_cluster_records(self, new: Obj, old: Obj, may_read: Callable[[], bool]) -> None:  # noqa: ARG002
         """Keep a volume bound. Otherwise a pending claim could take it, with another claim's data."""

@@ -54,7 +54,7 @@ CONTROLLERS = (
     ControllerRegistration("nodeipam", NodeIpamController),
     ControllerRegistration("nodelifecycle", NodeLifecycleController),
     ControllerRegistration("orphaned-storage", OrphanedStorageController),
-    ControllerRegistration("remote-storage", RemoteStorageController),
+    ControllerRegistration("windlass-volume-takeover", RemoteStorageController),
     ControllerRegistration("persistentvolume-binder", PersistentVolumeBinder),
     ControllerRegistration("persistentvolume-protection", VolumeProtection),
     ControllerRegistration("persistentvolumeclaim-protection", ClaimProtection),

@@ -77,7 +77,7 @@ class RemoteStorageController(KeyedController):
     """A key is the resource and name of a volume or a snapshot content."""
 
     def __init__(self, context: ControllerContext) -> None:
-        super().__init__("remote-storage", context)
+        super().__init__("windlass-volume-takeover", context)
         informer = context.informers.informer
         self._nodes = informer(NODES)
         self._claims = informer(PERSISTENTVOLUMECLAIMS)

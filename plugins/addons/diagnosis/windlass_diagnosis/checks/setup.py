@@ -22,7 +22,7 @@ async def stuck(pod: Obj, containers: Sequence[Container], cluster: ClusterReade
         return []
     for event in await cluster.warnings(pod, "FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox"):
         message = event.get("message", "")
-        if message.startswith(volumes.MULTI_ATTACH):
+        if volumes.NOT_GRANTED.match(message):
             return [await volumes.held_elsewhere(pod, message, cluster)]
         if not is_about_reference(message):
             return [_failed_step(pod, event["reason"], message)]

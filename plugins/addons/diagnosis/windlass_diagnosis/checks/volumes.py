@@ -1,5 +1,6 @@
 """Pods whose volume is on another node, has a server that fails, or cannot be released."""
 
+import re
 from collections.abc import Sequence
 
 from windlass import Obj
@@ -9,7 +10,8 @@ from windlass_diagnosis.problem import CLUSTER_SECONDS, Problem
 from windlass_diagnosis.reader import ClusterReader, time_of
 from windlass_kinds.objects.volumes import claims_of, holder_of
 
-MULTI_ATTACH = "Multi-Attach error"
+NOT_GRANTED = re.compile(r'Multi-Attach error for volume "[^"]*": ')
+"""An attacher's message has no colon. Scripts know that problem as MountFailed."""
 CURRENT_SECONDS = 660.0
 """A node repeats the Event of a lasting fault every ten minutes."""
 FENCE = "If the machine is powered off, `windlass fence {node}` moves its pods and remote volumes to other nodes."
@@ -77,4 +79,4 @@ async def not_released(pod: Obj, cluster: ClusterReader) -> Problem | None:
         return None
     cause = f"Node {pod['spec'].get('nodeName')} cannot release a volume of a deleted pod."
     fix = "Check the volume's server. The node keeps trying, and a forced deletion does not free the volume."
-    return Problem("VolumeNotReleased", cause, fix, [f"pod {pod['metadata']['name']}: {events[0].get('message', '')}"])
+    return Problem("StuckTerminating", cause, fix, [f"pod {pod['metadata']['name']}: {events[0].get('message', '')}"])

@@ -127,9 +127,8 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
             used, network, node, config.data_dir, [driver for driver in (proxy, policies) if driver is not None]
         )
         has_containers = bool(left and describe_leftovers(config.data_dir))
-        if not has_containers and (
-            used is not None or not last.in_use
-        ):  # otherwise containers may still write to the volumes
+        may_still_write = has_containers or (used is None and last.in_use)
+        if not may_still_write:
             left = [*left, *await release_volumes(config.data_dir, volumes)]
         return warnings, [*last.problems, *left]
 

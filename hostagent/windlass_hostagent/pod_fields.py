@@ -6,6 +6,8 @@ from windlass.objects import annotations_of
 UNPACK_VOLUMES = "windlass.dev/unpack-volumes"
 TERMINAL_PHASES = ("Succeeded", "Failed")
 
+SYSTEM_CRITICAL_PRIORITY = 2_000_000_000
+
 
 def is_terminal(pod: ObjView) -> bool:
     """Return whether a pod's phase is Succeeded or Failed."""

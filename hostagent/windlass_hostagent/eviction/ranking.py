@@ -10,11 +10,10 @@ from dataclasses import dataclass, field
 from windlass import Obj
 from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.quantity import int_value
-from windlass_hostagent.pod_fields import declared_containers
+from windlass_hostagent.pod_fields import SYSTEM_CRITICAL_PRIORITY, declared_containers
 from windlass_hostagent.static.manifest import MIRROR, SOURCE
 from windlass_kinds.rules.pod_resources import pod_limits, pod_requests
 
-SYSTEM_CRITICAL_PRIORITY = 2_000_000_000
 STORAGE = "ephemeral-storage"
 
 

@@ -13,7 +13,7 @@ from uuid import uuid4
 
 from windlass import Obj
 from windlass.client import EventRecorder
-from windlass_hostagent.eviction.ranking import SYSTEM_CRITICAL_PRIORITY
+from windlass_hostagent.pod_fields import SYSTEM_CRITICAL_PRIORITY
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.probes.table import ProbeTable
 from windlass_hostagent.pods.status.announcer import Announcer

@@ -8,8 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from windlass import Obj
-from windlass_hostagent.eviction.ranking import SYSTEM_CRITICAL_PRIORITY
-from windlass_hostagent.pod_fields import is_terminal
+from windlass_hostagent.pod_fields import SYSTEM_CRITICAL_PRIORITY, is_terminal
 from windlass_hostagent.pods.steps.termination import pod_grace
 
 

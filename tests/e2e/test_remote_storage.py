@@ -46,8 +46,8 @@ def add_storage(cluster, server, password, check=True):
     return windlass(cluster, "storage", "add", "media", server.url, "--password-file", file, "--default", check=check)
 
 
-def share_files(cluster, server):
-    """Two pods see each other's files, and keep their mounts through a restart of an agent and a new password."""
+def share_files(cluster):
+    """Two pods see each other's files."""
     cluster.create("default", SHARED)
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "shared"}}]
     for node, other in (("node2", "node3"), ("node3", "node2")):
@@ -59,6 +59,10 @@ def share_files(cluster, server):
     cluster.wait_said(lambda: cluster.logs("default", "node2"), "from-node3")
     cluster.wait_said(lambda: cluster.logs("default", "node3"), "from-node2")
 
+
+def disturb_mounts(cluster, server):
+    """Those pods keep their mounts through a restart of an agent and a new password."""
+    assert add_storage(cluster, server, "wrong-word", check=False).stderr.count("rejects the credentials") == len(NODES)
     processes = {path: path.read_text() for path in cluster.data_dir.glob("agent/*/volumes/*/rclone/*/pid")}
     cluster.kill("hostagent-node2")
     cluster.up()
@@ -72,6 +76,11 @@ def share_files(cluster, server):
     assert "credentials were updated" in add_storage(cluster, server, "second-word").stdout
     for pod in ("node2", "node3"):
         cluster.wait_said(lambda pod=pod: cluster.logs("default", pod), "with the new password")
+
+
+def delete_shared(cluster, server):
+    (directory,) = server.root.glob("media-*/pvc-*/data")
+    for pod in ("node2", "node3"):
         cluster.request("DELETE", f"{cluster.api.path('pods', 'default')}/{pod}")
     cluster.request("DELETE", f"{cluster.api.path('persistentvolumeclaims', 'default')}/shared")
     cluster.wait(lambda: not directory.parent.exists())
@@ -96,25 +105,35 @@ def follow_data(cluster, server):
     assert stored(server, "nodes") == [first, second, third]
 
 
+def hang(cluster, server):
+    server.process.send_signal(signal.SIGSTOP)
+    hung = f"{server.url}: the server does not respond"
+    wait_until(lambda: hung in str(cluster.get("events", "-n", "default")), 120, interval=2)
+    assert server.url in windlass(cluster, "why", "pod/db-0", check=False).stdout
+
+
+@pytest.mark.parametrize("with_faults", [False, True], ids=["plain", "faults"])
 @pytest.mark.parametrize("hosts_cluster", ["process"], indirect=True)
-def test_pods_share_files_and_follow_their_data(hosts_cluster, tmp_path):
+def test_pods_share_files_and_follow_their_data(hosts_cluster, tmp_path, with_faults):
     cluster = hosts_cluster
+    if not (cluster.data_dir / "run").exists():  # the other case has purged it
+        cluster.up()
+        cluster.wait_untainted()
     address = cluster.get("node", "node2")["status"]["addresses"][0]["address"]
     gateway = ipaddress.ip_network(f"{address}/24", strict=False)[1]
     with RcloneServer(tmp_path / "served", host=str(gateway)) as server:
-        rejected = add_storage(cluster, server, "wrong-word", check=False)
-        assert rejected.stderr.count("the server rejects the credentials") == len(NODES)
         assert "for files, not databases" in add_storage(cluster, server, PASSWORD).stdout
-        share_files(cluster, server)
+        share_files(cluster)
+        if with_faults:
+            disturb_mounts(cluster, server)
+        delete_shared(cluster, server)
         follow_data(cluster, server)
+        if with_faults:
+            hang(cluster, server)
 
         logs = "".join(path.read_text() for path in cluster.data_dir.glob("logs/*.log"))
         assert logs
-        assert "second-word" not in logs
-        server.process.send_signal(signal.SIGSTOP)
-        hung = f"{server.url}: the server does not respond"
-        wait_until(lambda: hung in str(cluster.get("events", "-n", "default")), 120, interval=2)
-        assert server.url in windlass(cluster, "why", "pod/db-0", check=False).stdout
+        assert PASSWORD not in logs
         cluster.down("--purge", "--grace", "0")
         assert not mounts.mounts_at_or_below(str(cluster.data_dir))
         assert len(stored(server, "nodes")) == len(NODES)

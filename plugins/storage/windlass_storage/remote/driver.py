@@ -240,10 +240,20 @@ class RemoteDriver:
         if fault and mount.path in self._staged:
             await self._stage(service, mount)
             fault = await self._calls.at_once(service, "fault", mount)
+        if not fault and isinstance(service, KernelService):
+            await self._rebind_stale(service, mount)
         outdated = sorted(one.pod for one in self._targets.values() if one.staging == mount.path and one.is_outdated)
         if outdated and not fault:
             fault = f"a stale mount was replaced, which running containers keep; recreate the pod {', '.join(outdated)}"
         return f"{service.share.url}: {fault}" if fault else ""
+
+    async def _rebind_stale(self, service: KernelService, mount: Staging) -> None:
+        paths = [path for path, target in self._targets.items() if target.staging == mount.path]
+        if not paths:
+            return
+        for path in await self._calls.at_once(service, "stale_targets", mount, tuple(paths)):
+            if path in self._targets:
+                await self._rebind(service, mount, path)
 
     async def _check(self, request: PublishRequest, access: VolumeAccess) -> Published:
         """Perform a step of `windlass storage add`. Its pod gets an empty directory."""

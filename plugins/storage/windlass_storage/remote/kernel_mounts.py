@@ -77,6 +77,19 @@ class KernelService:
         except ShareError as error:
             return str(error)
 
+    def stale_targets(self, staging: Staging, targets: Sequence[str]) -> list[str]:
+        """Return the pods' mounts of a directory that the server has replaced. A path from the root finds the new one."""
+        data = f"{staging.path}/{self._data(staging)}"
+        done = run(require("stat"), "--printf", r"%d:%i %n\0", "--", data, *targets)
+        records = (record.partition(" ") for record in done.stdout.split("\0"))
+        inodes = {path: inode for inode, _, path in records}
+        if data not in inodes:
+            return []
+        # The new directory may have the number of the old one.
+        done = run(require("stat"), "-f", "--printf", r"%n\0", "--", *targets)
+        responding = done.stdout.split("\0")
+        return [target for target in targets if inodes.get(target) != inodes[data] or target not in responding]
+
     def unstage(self, staging: Staging) -> None:
         """Unmount the share. The kernel has sent each file's writes when it was closed."""
         detach(staging.path)

@@ -35,6 +35,7 @@ class Namespace:
     def __init__(self, phase, **spec):
         self.claims, self.volumes, self.nodes, self.backups, self.restores = {}, {}, {}, {}, {}
         self.pods, self.workloads, self.other_moves = [], [], []
+        self.classes = {}
         self.move = {
             "apiVersion": MOVES.api_version,
             "kind": "VolumeMove",
@@ -105,7 +106,7 @@ class Namespace:
 
     @property
     def inventory(self):
-        return Inventory(self.claims, self.pods, self.workloads, self.volumes, self.nodes)
+        return Inventory(self.claims, self.pods, self.workloads, self.volumes, self.nodes, self.classes)
 
     @property
     def view(self):

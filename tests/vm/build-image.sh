@@ -31,10 +31,12 @@ mount -t proc proc "$root/proc"
 mount --rbind /dev "$root/dev"
 env -u VENV -u PYTHON {PIP_CERT,REQUESTS_CA_BUNDLE,SSL_CERT_FILE}=/tmp/ca.crt PATH=/usr/sbin:/usr/bin chroot "$root" bash -ec '
     STORE=zookeeper /root/windlass/.ci/setup install
-    /root/windlass/.venv/bin/pip install --quiet --disable-pip-version-check grpcio  # for the CSI test driver
+    /root/windlass/.venv/bin/pip install --quiet --disable-pip-version-check --constraint /root/windlass/constraints.txt \
+        grpcio pytest pytest-asyncio pytest-timeout  # for the CSI test driver and the NFS tests
     # kubectl stays off the PATH, because `make up` must work without it.
     [ -d /opt/kubectl ] || { cd /tmp; apt-get download -qq kubectl; dpkg -x kubectl_*.deb /opt/kubectl; }
     DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends nfs-kernel-server postgresql-17 >/dev/null
+    /root/windlass/.venv/bin/python -m compileall -q /root/windlass/tests/{support,vm}
     apt-get clean'
 umount --recursive "$root/proc" "$root/dev"
 rm -f "$root/usr/sbin/policy-rc.d" "$root"/tmp/{ca.crt,*.deb}
@@ -61,6 +63,8 @@ WantedBy=graphical.target
 UNIT
 systemctl_in_root=(chroot "$root" systemctl --quiet)
 "${systemctl_in_root[@]}" enable job.service
+# Only the job `nfs` needs these, and it starts what it uses.
+"${systemctl_in_root[@]}" disable nfs-server nfs-blkmap nfs-client.target fsidd rpcbind rpcbind.socket postgresql
 # Compiling the profiles of desktop programs takes minutes under emulation. Docker still loads its own AppArmor profile.
 "${systemctl_in_root[@]}" mask apparmor.service serial-getty@ttyS0.service apt-daily.timer apt-daily-upgrade.timer
 

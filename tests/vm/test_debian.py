@@ -10,12 +10,12 @@ import pytest
 
 HERE = Path(__file__).parent
 MACHINE = Path(os.environ.get("WINDLASS_VM_DIR", HERE.parents[1] / "build/vm"))
-JOBS = ("main", "zookeeper", "conversion", "containerd", "csi", "wireguard")
+JOBS = ("main", "zookeeper", "conversion", "containerd", "csi", "wireguard", "nfs")
 CHECKS = [
     (job, name)
     for job in JOBS
     for path in sorted(HERE.glob(f"{job}[-_]job.*"))  # `check NAME` in the shell, `check(NAME, ...)` in Python
-    for name in re.findall(r"^ *check[ (](?:\w+\.)?(\w+)", path.read_text(), re.MULTILINE)
+    for name in re.findall(r"^ *(?:yield )?check[ (](?:\w+\.)?(\w+)", path.read_text(), re.MULTILINE)
 ]
 HAS_KVM = os.access("/dev/kvm", os.W_OK) and not os.environ.get("WINDLASS_VM_EMULATE")
 EMULATION = [
@@ -36,6 +36,7 @@ KERNEL = "root=/dev/vda rw console=ttyS0 panic=-1 mitigations=off tsc=reliable i
 if not HAS_KVM:
     KERNEL += " systemd.setenv=JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1"  # the optimizing compiler would take minutes
     KERNEL += " clearcpuid=cx16"  # the emulated cmpxchg16b can corrupt the flags, which ends in a double fault
+WITHOUT_DOCKER = " systemd.mask=docker.service systemd.mask=docker.socket systemd.mask=containerd.service"
 
 pytestmark = [pytest.mark.root, pytest.mark.debootstrap, pytest.mark.timeout(7200)]
 
@@ -44,10 +45,11 @@ def run_job(job):
     """Boot a new copy of the disk, twice if the job tells the boots apart, and return what the job printed."""
     disk, output = MACHINE / f"{job}.img", ""
     subprocess.run(["cp", "--sparse=always", MACHINE / "disk.img", disk], check=True)
+    kernel = KERNEL + WITHOUT_DOCKER if job == "nfs" else KERNEL
     for boot in (1, 2) if "$BOOT" in (HERE / f"{job}-job.sh").read_text() else (1,):
         log = MACHINE / f"{job}-job-{boot}.log"
         options = [
-            *("-append", f"{KERNEL} systemd.setenv=JOB={job} systemd.setenv=BOOT={boot}"),
+            *("-append", f"{kernel} systemd.setenv=JOB={job} systemd.setenv=BOOT={boot}"),
             *("-drive", f"file={disk},format=raw,if=virtio,cache=unsafe"),
             *("-serial", f"file:{MACHINE}/{job}-boot-{boot}.log", "-serial", f"file:{log}"),
         ]

@@ -3,13 +3,12 @@
 import hashlib
 import json
 import os
-import time
-import traceback
 from itertools import permutations
 from pathlib import Path
 
 from tests.support.sites import MARKER, OPEN_PORTS, Servers, simulated_internet
 from tests.vm import wireguard_device as device
+from tests.vm.reporting import check
 from windlass_cluster.encryption.host import check_wireguard
 from windlass_hostlib.encryption import report_of
 from windlass_hostlib.hostnet.tools import find_tool
@@ -17,17 +16,6 @@ from windlass_hostlib.hostnet.tools import find_tool
 ROOT = Path("/var/lib/sites")
 LINES = 200_000
 DIGEST = hashlib.sha256(f"{MARKER}\n".encode() * LINES).hexdigest()
-
-
-def check(function, *arguments):
-    """Print the same lines as `check` in job.sh."""
-    print(f"=== {function.__name__} (at {time.monotonic():.0f} s)")
-    try:
-        function(*arguments)
-    except Exception:  # the console is the only report
-        print(f"{traceback.format_exc()}RESULT failed {function.__name__}")
-    else:
-        print(f"RESULT ok {function.__name__}")
 
 
 class Sites:

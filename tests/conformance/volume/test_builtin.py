@@ -1,11 +1,11 @@
 """Every built-in volume driver through the suite that third parties' drivers run too."""
 
 import base64
-import subprocess
 from typing import ClassVar
 
 import pytest
 
+from tests.support.nfs import nfs_server
 from tests.support.pods import build_pod
 from tests.support.suites import OF_PERSISTENT_VOLUMES, without
 from windlass.plugin.interfaces.volume import CreateVolumeRequest, VolumeAccess
@@ -158,13 +158,8 @@ class TestNfs(Persistent):
 
     @pytest.fixture
     def persistent_volume(self, tmp_path):
-        export = tmp_path / "export"
-        export.mkdir()
-        subprocess.run(["rpc.nfsd", "1"], check=True)
-        subprocess.run(["exportfs", "-i", "-o", "rw,no_root_squash,insecure,fsid=7", f"127.0.0.1:{export}"], check=True)
-        yield {"metadata": {"name": "pv"}, "spec": {"nfs": {"server": "127.0.0.1", "path": str(export)}}}
-        subprocess.run(["exportfs", "-u", f"127.0.0.1:{export}"], check=True)
-        subprocess.run(["rpc.nfsd", "0"], check=True)
+        with nfs_server(tmp_path / "server"):
+            yield {"metadata": {"name": "pv"}, "spec": {"nfs": {"server": "127.0.0.1", "path": "/export"}}}
 
 
 def test_every_driver_is_here():

@@ -99,6 +99,9 @@ def _show(diagnosis: Obj, subject: str, namespace: str) -> None:
         _show_problem(problem, namespace)
     if not diagnosis["problems"]:
         _show_no_problem(diagnosis, subject, namespace)
+    else:
+        for pending in diagnosis["pending"]:
+            echo_styled(("not ready yet:", "cyan"), f" {_heading(pending, namespace)}: {pending['message']}", err=True)
     for note in diagnosis.get("notes", ()):
         click.echo()
         _show_problem(note, namespace)

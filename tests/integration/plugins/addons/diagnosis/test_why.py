@@ -79,3 +79,14 @@ def test_mistakes_are_explained(case, arguments, code, message):
     result = why(case, *arguments)
     assert result.exit_code == code
     assert message in result.stderr
+
+
+def test_a_problem_does_not_hide_what_is_starting(case):
+    service = {"selector": {"app": "missing"}, "ports": [{"port": 80}]}
+    case.apply({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "lone"}, "spec": service})
+    case.cluster.advance(120)
+    case.apply(workload("Pod", hollow={"start-seconds": "30"}))
+    case.cluster.advance(5)
+    result = why(case, "-n", case.namespace)
+    assert "service/lone" in result.stdout
+    assert "not ready yet: pod/" in result.stderr

@@ -4,17 +4,18 @@ from collections.abc import Mapping, Sequence
 
 from windlass import Obj, RuntimeDriverError
 from windlass.aio import Deadline, every, yield_to_loop
-from windlass.plugin.interfaces.runtime import ContainerState
+from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
 from windlass_hostagent.pod_fields import log_name, restart_policy
 from windlass_hostagent.pods.config.start_order import WAITING_FOR_CONTAINER
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.failures import Failures
 from windlass_hostagent.pods.history import PodHistory
 from windlass_hostagent.pods.observation import PodObservation, Waiting
-from windlass_hostagent.pods.plan import ContainerStart, PodPlan, plan_pod, spec_containers, start_batches
+from windlass_hostagent.pods.plan import ContainerStart, PodPlan, plan_pod, spec_containers, spec_of, start_batches
 from windlass_hostagent.pods.restart import BackOff, next_back_off, recovered_back_off
 from windlass_hostagent.pods.steps.containers import create_container, start_container
 from windlass_hostagent.pods.steps.hooks import post_start
+from windlass_hostagent.pods.steps.pending_hooks import PendingHook
 from windlass_hostagent.pods.steps.start_checks import check_start
 from windlass_hostagent.pods.steps.termination import Terminator, pod_grace
 from windlass_kinds.objects.pods import restart_limits
@@ -97,6 +98,7 @@ class Starter:
 
     async def _start_one(self, pod: Obj, start: ContainerStart, sandbox_id: str, ips: Sequence[str]) -> None:
         context, name, ip = self._context, start.spec["name"], str(ips[0]) if ips else ""
+        hook = PendingHook(context, pod, start.spec, start.attempt)
         try:
             if start.existing_id:
                 await check_start(context, pod, start.spec)
@@ -105,6 +107,7 @@ class Starter:
             if context.presence is not None:
                 await context.presence.before_start(pod)
             async with context.held.until_attached(pod, name, container_id, context.clock):
+                hook.record()
                 await self._record_start(pod, start, container_id, sandbox_id)
                 await start_container(context, pod, name, container_id)
         except RuntimeDriverError as error:
@@ -116,8 +119,25 @@ class Starter:
             self._back_offs[name] = next_back_off(self._back_offs.get(name), self._now())
         elif not start.existing_id:
             self._back_offs.pop(name, None)
-        if not await post_start(context, pod, start.spec, container_id, ip):
+        await self._run_hook(pod, start.spec, container_id, start.attempt, ip)
+
+    def unfinished_hooks(self, pod: Obj, observed: PodObservation) -> list[ContainerStatus]:
+        """Return the running containers whose postStart hook was interrupted."""
+        return [
+            container
+            for container in observed.running()
+            if PendingHook(self._context, pod, spec_of(pod, container.name), container.attempt).is_recorded()
+        ]
+
+    async def repeat_hooks(self, pod: Obj, containers: Sequence[ContainerStatus], ip: str) -> None:
+        """Run those hooks again. As in Kubernetes, a hook is delivered at least once."""
+        for container in containers:
+            await self._run_hook(pod, spec_of(pod, container.name), container.id, container.attempt, ip)
+
+    async def _run_hook(self, pod: Obj, container: Obj, container_id: str, attempt: int, ip: str) -> None:
+        if not await post_start(self._context, pod, container, container_id, ip):
             await self._discard(pod, container_id, ip)
+        PendingHook(self._context, pod, container, attempt).clear()
 
     async def _record_start(self, pod: Obj, start: ContainerStart, container_id: str, sandbox_id: str) -> None:
         """Make a start durable before it happens, if it must not be repeated. Raises RuntimeDriverError."""

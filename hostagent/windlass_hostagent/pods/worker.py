@@ -273,6 +273,8 @@ class PodWorker:
             plan = await self._replace_sandbox(plan)
         if not (await self._ensure_network() and await self._kill(plan.kill) and await self._ensure_volumes()):
             return 0.0
+        if await self._repeat_hooks():
+            return 0.0
         has_started = self._mounted.ready and await self._start(plan.start)
         await self._remove(plan.remove)
         if has_started:
@@ -442,6 +444,14 @@ class PodWorker:
         grace = pod_grace(self.pod) if kill.grace_seconds is None else float(kill.grace_seconds)
         deadline = Deadline(self._context.clock, grace)
         await self._terminator.stop(self.pod, kill.container, deadline, ip=self._ip, message=kill.message)
+
+    async def _repeat_hooks(self) -> bool:
+        """Run the postStart hooks that an earlier agent has not finished, and return whether there were any."""
+        containers = self._starter.unfinished_hooks(self.pod, self._observed)
+        if containers:
+            self._reporter.cancel_announcement()  # it would show these containers as ready
+            await self._unless_interrupted(self._starter.repeat_hooks(self.pod, containers, self._ip))
+        return bool(containers)
 
     async def _start(self, wanted: Sequence[ContainerStart]) -> bool:
         """Start the planned containers that are due, and return whether there were any."""

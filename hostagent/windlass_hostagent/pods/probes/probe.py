@@ -14,6 +14,7 @@ from windlass_hostagent.pods.probes.results import Outcome, Result
 from windlass_hostagent.pods.probes.spec import ProbeError, ProbeSpec, resolve_port
 from windlass_hostagent.pods.probes.timeout import Countdown
 
+NO_ADDRESS = Outcome(Result.UNKNOWN, "the pod has no IP address")
 MAX_OUTPUT_BYTES = 10 * 1024
 RUNTIME_SLACK_SECONDS = 10.0
 """How long to wait for the runtime after the command's timeout has expired."""
@@ -61,7 +62,7 @@ async def probe_once(
             failure = await runtime.simulate_connection(container_id, f"{spec.kind}-probe")
             return Outcome(Result.FAILURE if failure else Result.SUCCESS, failure)
         if not ip:
-            return Outcome(Result.UNKNOWN, "the pod has no IP address")
+            return NO_ADDRESS
         if handler.get("httpGet"):
             return await probe_http(http_target(handler["httpGet"], container, ip), spec.timeout_seconds)
         if handler.get("tcpSocket"):

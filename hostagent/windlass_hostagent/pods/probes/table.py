@@ -19,7 +19,7 @@ from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import Health
 from windlass_hostagent.pods.plan import spec_of, status_entries
 from windlass_hostagent.pods.probes.counts import ProbeCounts
-from windlass_hostagent.pods.probes.probe import probe_once
+from windlass_hostagent.pods.probes.probe import NO_ADDRESS, probe_once
 from windlass_hostagent.pods.probes.results import (
     Outcome,
     Result,
@@ -255,6 +255,8 @@ class ProbeTable:
 
     def _record_event(self, probe: _Probe, outcome: Outcome) -> None:
         """Record an Event for a failure or a warning."""
+        if outcome is NO_ADDRESS:
+            return  # a new agent has yet to check the pod's network, and that step reports its own failure
         kind, watched = probe.spec.kind.capitalize(), probe.watched
         event_text = {
             Result.FAILURE: ("Unhealthy", f"{kind} probe failed: {outcome.message}"),

@@ -195,6 +195,19 @@ async def test_post_start_runs_before_the_next_container_starts(boxes, pod):
     assert all(s["ready"] for s in status_of(node)["containerStatuses"])
 
 
+async def test_a_new_agent_repeats_a_post_start_hook_only_if_it_was_interrupted(boxes, pod):
+    node, journal = await begin(boxes)
+    journal.exec_seconds["warm"] = 5
+    node.api.put(PODS, pod(containers=[container("main", lifecycle={"postStart": hook("warm")})]))
+    for seconds, is_ready in ((2, False), (2, False), (6, True), (6, True)):
+        await node.advance(seconds)
+        assert status_of(node)["containerStatuses"][0]["ready"] is is_ready
+        await node.crash()
+        node = boxes(runtime=node.runtime, api=node.api)
+        await node.start()
+    assert journal.order("start", "exec") == ["main", "warm", "warm", "warm"]
+
+
 async def test_a_failing_post_start_hook_kills_the_container(boxes, pod):
     node, journal = await begin(boxes)
     journal.exec_codes["warm"] = 1

@@ -124,8 +124,8 @@ def _inspect_nftables(
     families = {"inet", *("ip" if version == 4 else "ip6" for version in versions)}
     problems: list[str] = []
     try:
-        for line in run_tool("nft", "list", "tables").splitlines():
-            _, family, name = line.split(" ", 2)
+        # `list tables` would fetch the elements of all sets, which include every endpoint of the cluster.
+        for family, name in re.findall(r"^table (\S+) (\S+) \{", run_tool("nft", "list", "chains"), re.MULTILINE):
             table = f"{family} {name}"
             if family in families and table not in handled and not name.startswith(("windlass", "firewalld")):
                 problems += advice(table, run_tool("nft", "--terse", "list", "table", family, name))

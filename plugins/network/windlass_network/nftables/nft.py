@@ -32,6 +32,10 @@ class Nft:
         self._session: Session | None = Session(namespace)
         self._listed: tuple[int, Mapping[str, int] | None] | None = None
         """A generation of the ruleset, and what `rules` returned in it."""
+        self._listed_during: int | None = None
+        """The monitor's `unbroken_watch` at that time. A change of any other table also starts a new generation."""
+        self._commits = 0
+        self._listed_after_commits = 0
 
     async def _run(self, *arguments: str, text: str = "") -> tuple[int, str, str]:
         try:
@@ -58,7 +62,10 @@ class Nft:
     async def commit(self, lines: Sequence[str]) -> None:
         """Apply all commands or none. Raises NetworkDriverError with nft's message."""
         with self.monitor.own_transaction(replaces_table=f"delete table {self._table}" in lines):
-            await self._commit("\n".join(lines) + "\n")
+            try:
+                await self._commit("\n".join(lines) + "\n")
+            finally:
+                self._commits += 1
 
     async def _commit(self, text: str) -> None:
         if self._session is not None and len(text) <= MAX_LIBRARY_CHARS:
@@ -92,10 +99,15 @@ class Nft:
         """Return how many rules each chain of our table has; None when there is no table."""
         with entered(self.namespace):
             generation = read_generation()
-        if self._listed is not None and self._listed[0] == generation:
+        watch = self.monitor.unbroken_watch()
+        commits = self._commits
+        is_untouched = watch is not None and (watch, commits) == (self._listed_during, self._listed_after_commits)
+        if self._listed is not None and (is_untouched or self._listed[0] == generation):
             return self._listed[1]
         rules = await self._count_rules()
         self._listed = None if generation is None else (generation, rules)
+        self._listed_during = watch
+        self._listed_after_commits = commits
         return rules
 
     async def _count_rules(self) -> Mapping[str, int] | None:

@@ -121,5 +121,13 @@ async def users_of(client: Client, name: str) -> list[str]:
     bound = {claim["spec"].get("volumeName") for claim in claims}
     found = [f"claim {claim['metadata']['namespace']}/{claim['metadata']['name']}" for claim in claims]
     volumes = (await client.list(PERSISTENTVOLUMES))["items"]
-    own = {volume["metadata"]["name"] for volume in volumes if volume["spec"].get("storageClassName") == name}
-    return found + [f"PersistentVolume {volume}" for volume in sorted(own - bound)]
+    own = {one["metadata"]["name"]: one for one in volumes if one["spec"].get("storageClassName") == name}
+    return found + [describe_unclaimed(own[volume]) for volume in sorted(own.keys() - bound)]
+
+
+def describe_unclaimed(volume: Obj) -> str:
+    """Name a volume without a claim, and the command that deletes it if a move has left it. Pure."""
+    name = volume["metadata"]["name"]
+    if "backup.windlass.dev/old-copy-on" in (volume["metadata"].get("annotations") or {}):
+        return f"PersistentVolume {name} (the old copy of a moved claim: `windlass volumes discard {name}`)"
+    return f"PersistentVolume {name}"

@@ -48,7 +48,7 @@ def register_routes():
 COMMANDS = """
 import click, windlass
 
-NAMES = ("apply", "compose", "create", "dashboard", "doctor", "status", "version")
+NAMES = ("apply", "compose", "create", "dashboard", "doctor", "fence", "status", "storage", "version")
 register_commands = windlass.hookimpl(lambda: [click.Command(name, help="Mine.") for name in NAMES])
 """
 
@@ -119,7 +119,7 @@ def test_a_command_wins_unless_the_first_release_had_it(tmp_path, monkeypatch):
     monkeypatch.setenv(PLUGINS_VARIABLE, str(tmp_path))
     monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path))
     monkeypatch.setattr("windlass.plugin.loading.discovery.probe_import", lambda *_, **__: None)
-    for name in ("apply", "compose", "create", "dashboard", "doctor"):
+    for name in ("apply", "compose", "create", "dashboard", "doctor", "fence", "storage"):
         result = run_windlass([name, "--help"])
         assert "Mine." in result.stdout
         assert f"warning: plugin old overrides the built-in command {name}" in result.stderr

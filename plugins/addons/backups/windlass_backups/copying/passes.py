@@ -12,6 +12,7 @@ from pathlib import Path
 
 from windlass.plugin.hostfs import trees
 from windlass_backups.copying import content, timestamps
+from windlass_backups.copying.rclone import is_rclone_mount
 
 PORTABLE_ATTRIBUTES = ("user.", "trusted.", "security.", "system.posix_acl_")
 """The others belong to one type of file system."""
@@ -83,6 +84,7 @@ class Passes:
         self._store = store
         self._root = Path(source).stat()
         self._has_reliable_times = timestamps.has_reliable_times(source)
+        self._has_attributes = not is_rclone_mount(source)
         self._is_paused = False
         self._threads: Executor | None = None
         self.listing = Listing(key_of(self._root), {}, [])
@@ -127,7 +129,8 @@ class Passes:
                     listing.inodes[key] = inode
             if key in listing.inodes:
                 listing.entries.append((key_of(os.fstat(parent)), name, key))
-        listing.inodes[listing.root] = Inode(Path(self._source).stat(), _attributes(self._source), "", is_settled=False)
+        attributes = _attributes(self._source) if self._has_attributes else {}
+        listing.inodes[listing.root] = Inode(Path(self._source).stat(), attributes, "", is_settled=False)
         self.listing = listing
 
     def _unchanged(self, key: str, found: os.stat_result) -> Inode | None:
@@ -158,7 +161,8 @@ class Passes:
         elif stat.S_ISDIR(found.st_mode):
             os.close(os.open(".", os.O_RDONLY, dir_fd=pinned))  # `walk` skips one that a file server denies to root
         link_target = os.readlink("", dir_fd=pinned) if stat.S_ISLNK(found.st_mode) else ""
-        return Inode(found, _attributes(path), link_target, is_settled)
+        attributes = _attributes(path) if self._has_attributes else {}
+        return Inode(found, attributes, link_target, is_settled)
 
     def _copy(self, path: str, found: os.stat_result, *, is_settled: bool) -> bool:
         """Update a file's copy, and return whether it is still settled."""

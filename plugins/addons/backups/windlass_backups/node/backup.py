@@ -13,6 +13,7 @@ from windlass.clock import rfc3339
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_backups import tags
 from windlass_backups.copying.mirror import consistent_mirror
+from windlass_backups.copying.rclone import is_rclone_mount
 from windlass_backups.names import Method
 from windlass_backups.node import footprint
 from windlass_backups.node.commands import Commands
@@ -37,20 +38,25 @@ class Backups:
         if task.status["method"] == Method.SNAPSHOT:
             return await _upload(task, repository, task.directory(), {})
         if task.status["method"] == Method.COPY and not task.is_volume_used():
-            # An idle volume needs no copy, unless a pod starts meanwhile.
-            taken = {"pointInTime": rfc3339(task.node.clock.now())}
-            upload = asyncio.ensure_future(_upload(task, repository, task.directory(), taken))
+            # An idle volume needs no pause, unless a pod starts meanwhile.
+            upload = asyncio.ensure_future(self._upload_idle(task, repository))
             if 0 in await first(upload, task.wait_until_used()):
                 return upload.result()
-        return await self._upload_mirror(task, repository)
+        return await self._upload_mirror(task, repository, is_live=task.status["method"] == Method.LIVE)
 
-    async def _upload_mirror(self, task: Task, repository: Repository) -> Obj:
+    async def _upload_idle(self, task: Task, repository: Repository) -> Obj:
+        if await in_own_thread(is_rclone_mount, task.directory()):
+            # restic would fail on the attributes, and skip a changed file that has kept its size and time.
+            return await self._upload_mirror(task, repository, is_live=True)
+        taken = {"pointInTime": rfc3339(task.node.clock.now())}
+        return await _upload(task, repository, task.directory(), taken)
+
+    async def _upload_mirror(self, task: Task, repository: Repository, *, is_live: bool) -> Obj:
         taken: Obj = {}
         mirror = self._mirrors / task.uid
         self._mirrors.mkdir(mode=0o700, parents=True, exist_ok=True)
         disk = await Disk.of(task.node, self._mirrors)
         spare_bytes, _ = await disk.spare()
-        is_live = task.status["method"] == Method.LIVE
         pause = partial(self._between_commands if is_live else self._pause, task, taken)
         mirroring = consistent_mirror(str(task.directory()), mirror, pause, spare_bytes, is_live=is_live)
         async with AsyncExitStack() as stack:

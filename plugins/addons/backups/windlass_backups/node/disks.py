@@ -14,6 +14,7 @@ from typing import TypeVar
 from windlass.aio import first
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.node_workers import WorkerNode
+from windlass_backups.copying.rclone import is_rclone_mount
 from windlass_backups.node.task import TaskError
 from windlass_backups.wording import FREE_SPACE_ADVICE
 
@@ -33,11 +34,13 @@ class Disk:
     path: Path
     reserved_bytes: int
     reserved_inodes: int
+    is_rclone: bool = False
 
     @classmethod
     async def of(cls, node: WorkerNode, path: Path) -> "Disk":
         """Look up the file system of an existing path. Raises OSError."""
-        return cls(node, path, *await node.eviction_thresholds(str(path)))
+        reserved_bytes, reserved_inodes = await node.eviction_thresholds(str(path))
+        return cls(node, path, reserved_bytes, reserved_inodes, await in_own_thread(is_rclone_mount, path))
 
     @property
     def is_shared(self) -> bool:
@@ -49,7 +52,7 @@ class Disk:
         found = await in_own_thread(os.statvfs, self.path)
         margin_bytes = min(int(found.f_blocks * found.f_frsize * MARGIN_SHARE), MAX_MARGIN_BYTES)
         kept_bytes = self.reserved_bytes + margin_bytes if self.reserved_bytes else 0
-        inodes = max(0, found.f_favail - self.reserved_inodes) if found.f_files else None
+        inodes = max(0, found.f_favail - self.reserved_inodes) if found.f_files and not self.is_rclone else None
         blocks = found.f_bavail if self.is_shared else found.f_bfree  # a pod that runs as root fills the reserved ones
         return max(0, blocks * found.f_frsize - kept_bytes), inodes
 

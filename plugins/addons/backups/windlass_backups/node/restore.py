@@ -105,15 +105,17 @@ def _is_new_lost_and_found(path: Path) -> bool:
 
 
 async def _fill(task: Task, repository: Repository, snapshot: Snapshot, disk: Disk) -> None:
+    # rclone first writes to its cache, which is in the node's data directory, as the mount point is.
+    written = await Disk.of(task.node, disk.path.parent) if disk.is_rclone else disk
     restoring = repository.restore(snapshot, disk.path, progress=task.note_progress)
     try:
-        await disk.guard(restoring, "VolumeFull", "the restore")
+        await written.guard(restoring, "VolumeFull", "the restore")
     except (TaskError, ResticError) as error:
         # The volume was empty. Deleting it would free the space too, but only after the agent has evicted pods.
         await in_own_thread(_empty, disk.path)
         if error.reason != "Full":
             raise
-        advice = FREE_SPACE_ADVICE if disk.is_shared else LARGER_CLAIM
+        advice = FREE_SPACE_ADVICE if written.is_shared else LARGER_CLAIM
         raise TaskError("VolumeFull", f"the volume has no space for the backup. {advice}") from error
     await in_own_thread(_sync_file_system, disk.path)
 

@@ -36,7 +36,7 @@ MANAGER = "Check with `windlass status` that a manager runs, and read its log."
 
 async def examine_claim(claim: Obj, cluster: Any) -> AsyncIterator[Problem]:
     """Yield the age of a claim's last good backup, and what keeps it from getting a newer one."""
-    if not is_bound(claim):
+    if not is_bound(claim) and not await _has_server_fault(claim, cluster):
         async for problem in _old_copies_in_the_way("ProvisioningFailed", cluster):
             yield problem
     if not is_bound(claim) or is_short_lived(claim):
@@ -68,6 +68,15 @@ async def examine_pod(pod: Obj, cluster: Any) -> AsyncIterator[Problem]:
     if lacks_storage(pod):
         async for problem in _old_copies_in_the_way("Unschedulable", cluster):
             yield problem
+
+
+async def _has_server_fault(claim: Obj, cluster: Any) -> bool:
+    """Return whether a remote share has refused a claim for another reason than space."""
+    if annotations_of(claim).get("volume.kubernetes.io/storage-provisioner") != "windlass.dev/remote":
+        return False
+    events = await cluster.warnings(claim, "ProvisioningFailed")
+    message = events[0].get("message", "").lower() if events else ""
+    return not any(words in message for words in ("no space", "quota", "is full", "insufficient storage"))
 
 
 async def _old_copies_in_the_way(reason: str, cluster: Any) -> AsyncIterator[Problem]:

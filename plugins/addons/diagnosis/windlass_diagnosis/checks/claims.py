@@ -6,6 +6,7 @@ from contextlib import suppress
 from windlass import Obj
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, STORAGECLASSES
 from windlass.objects import annotations_of, is_condition_true
+from windlass_diagnosis.checks.storage_fixes import storage_fix
 from windlass_diagnosis.problem import CLUSTER_SECONDS, Problem
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
 from windlass_diagnosis.wording import command, did_you_mean, duration, event_line, listed
@@ -101,7 +102,8 @@ def explain_pending(claim: Obj, classes: Sequence[Obj] | None, events: Sequence[
         fix = f"{did_you_mean(name, by_name)}Delete the claim, and apply it with another `storageClassName`, or with none for the default."
         return Problem("MissingStorageClass", f'StorageClass "{name}" does not exist.', fix, evidence)
     if events and not is_reported_missing:
-        fix = "Change the claim as the event requires, or create a matching PersistentVolume."
+        general = "Change the claim as the event requires, or create a matching PersistentVolume."
+        fix = storage_fix(events[0].get("message", ""), general)
         return Problem(
             "ProvisioningFailed",
             "No volume can be provisioned for the claim.",

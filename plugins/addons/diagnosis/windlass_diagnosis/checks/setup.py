@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from windlass import Obj
 from windlass_diagnosis.checks import volumes
 from windlass_diagnosis.checks.references import is_about_reference
+from windlass_diagnosis.checks.storage_fixes import storage_fix
 from windlass_diagnosis.containers import Container
 from windlass_diagnosis.problem import CERTAIN_SECONDS, CLUSTER_SECONDS, RETRY_SECONDS, Problem
 from windlass_diagnosis.reader import ClusterReader
@@ -40,7 +41,8 @@ def _failed_step(pod: Obj, reason: str, message: str) -> Problem:
     if "hostPath" in volume:
         fix = f"Create {volume['hostPath']['path']} on the node, or correct the volume's `path` and `type`."
         return Problem("MountFailed", cause, fix, evidence, grace_seconds=RETRY_SECONDS)
-    fix = f"Correct the volume, or make its storage available on that node. {command('describe', pod)} shows all attempts."
+    remedy = storage_fix(message, "Correct the volume, or make its storage available on that node.")
+    fix = f"{remedy} {command('describe', pod)} shows all attempts."
     return Problem("MountFailed", cause, fix, evidence, grace_seconds=CLUSTER_SECONDS)
 
 

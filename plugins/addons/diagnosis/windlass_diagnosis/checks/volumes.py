@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from windlass import Obj
 from windlass.apis.resources import EVENTS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.objects import is_condition_true
+from windlass_diagnosis.checks.storage_fixes import storage_fix
 from windlass_diagnosis.problem import CLUSTER_SECONDS, Problem
 from windlass_diagnosis.reader import ClusterReader, time_of
 from windlass_kinds.objects.volumes import claims_of, holder_of
@@ -56,7 +57,7 @@ async def unhealthy(pod: Obj, cluster: ClusterReader) -> list[Problem]:
         for event in latest.values():
             if event in faults and cluster.seconds_since(time_of(event)) < CURRENT_SECONDS:
                 cause = event.get("message", "").removesuffix(".") + "."
-                fix = "Check the volume's server, and the node's connection to it."
+                fix = storage_fix(cause)
                 evidence = [f"pod {pod['metadata']['name']} on node {pod['spec'].get('nodeName')}"]
                 problems.append(Problem("VolumeUnhealthy", cause, fix, evidence, grace_seconds=CLUSTER_SECONDS))
     return problems
@@ -78,5 +79,6 @@ async def not_released(pod: Obj, cluster: ClusterReader) -> Problem | None:
     if not events or cluster.seconds_since(time_of(events[0])) >= CURRENT_SECONDS:
         return None
     cause = f"Node {pod['spec'].get('nodeName')} cannot release a volume of a deleted pod."
-    fix = "Check the volume's server. The node keeps trying, and a forced deletion does not free the volume."
+    remedy = storage_fix(events[0].get("message", ""), "Check the volume's server.")
+    fix = f"{remedy} The node keeps trying, and a forced deletion does not free the volume."
     return Problem("StuckTerminating", cause, fix, [f"pod {pod['metadata']['name']}: {events[0].get('message', '')}"])

@@ -33,6 +33,7 @@ FLAGS = (
 )
 START_SECONDS = 60.0
 STOP_SECONDS = 2.0
+OVERDUE_SECONDS = 120.0
 MAX_LOG_BYTES = 1 << 20
 CGROUP = "windlass-mounts"
 SYSTEMD_HIERARCHIES = (CGROUPS, CGROUPS / "systemd", CGROUPS / "unified")
@@ -122,17 +123,38 @@ class Daemon:
 
     def unsent(self) -> int:
         """Return the number of files whose changes the service does not have yet."""
+        return len(self._unsent_files())
+
+    def overdue(self) -> list[str]:
+        """Return the files that every call for `OVERDUE_SECONDS` has found unsent, with no upload in between."""
+        path = self.directory / "waiting"
+        try:
+            known = json.loads(read_or_empty(path))
+        except ValueError:
+            known = {}
+        now = time.time()
+        waiting = {}
+        for name, version in self._unsent_files().items():
+            is_same = name in known and version in (None, known[name]["version"])
+            waiting[name] = known[name] if is_same else {"version": version, "since": now}
+        if waiting != known:
+            write_atomically(path, json.dumps(waiting))
+        return sorted(name for name, seen in waiting.items() if now - seen["since"] >= OVERDUE_SECONDS)
+
+    def _unsent_files(self) -> dict[str, str | None]:
+        """Map the record of each changed file to the fingerprint of its last upload, or to None if that is unknown."""
         is_running = self.is_running()
-        count = 0
+        found: dict[str, str | None] = {}
         for parent, _, names in os.walk(self.cache / "vfsMeta"):
             for name in names:
+                path = Path(parent, name)
                 try:
-                    is_dirty = json.loads(Path(parent, name).read_bytes())["Dirty"]
+                    record = json.loads(path.read_bytes())
                 except (FileNotFoundError, ValueError):
-                    is_dirty = is_running  # rclone is rewriting the record
-                if is_dirty:
-                    count += 1
-        return count
+                    record = {"Dirty": is_running}  # rclone is rewriting the record
+                if record["Dirty"]:
+                    found[str(path)] = record.get("Fingerprint")
+        return found
 
     def upload_error(self) -> str:
         """Return why files wait in the cache, or '' if no upload has failed. Also keeps the log short."""

@@ -71,11 +71,20 @@ class RcloneService:
         in_worker("publish", staging=staging.path, path="", target=target, group=None, only_on_mismatch=False)
 
     def fault(self, staging: Staging) -> str:
-        """Report a process that must be replaced, and failed uploads."""
+        """Report a process that must be replaced, and uploads that fail or are overdue."""
         if not self._is_current(staging):
             return "rclone has exited, or has outdated credentials"
-        error = self._daemon(staging).upload_error()
-        return f"writes wait in the node's cache: {error}" if error else ""
+        daemon = self._daemon(staging)
+        error = daemon.upload_error()
+        if error:
+            return f"writes wait in the node's cache: {error}"
+        overdue = daemon.overdue()
+        if not overdue:
+            return ""
+        return (
+            f"{len(overdue)} file(s), such as {Path(overdue[0]).name!r}, have been in the node's cache for minutes "
+            "without an upload: they are open, keep changing, or are large"
+        )
 
     def unstage(self, staging: Staging) -> None:
         """Wait for the uploads, and remove the process with its cache and credentials."""

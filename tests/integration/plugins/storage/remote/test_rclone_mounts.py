@@ -2,7 +2,9 @@
 
 import signal
 import subprocess
+from contextlib import nullcontext
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -11,6 +13,8 @@ from tests.support.waiting import wait_until
 from windlass import VolumeDriverError
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.volume_secrets import using_secret
+from windlass_backups.copying.mirror import consistent_mirror
+from windlass_backups.node.disks import Disk
 from windlass_storage.remote import calls, programs
 from windlass_storage.remote.rclone import daemon
 from windlass_storage.remote.rclone import mounts as rclone_mounts
@@ -152,6 +156,24 @@ async def test_forced_unmounts_fail_waiting_requests_and_keep_other_mounts(node,
         programs.in_worker("keep_aborting", staging=node.staging, cleanup_pid=pod.pid)
     assert pod.returncode
     assert mounts.mounted_kind(str(node.target))
+
+
+async def test_open_file_is_reported_and_backed_up(node, server, tmp_path, monkeypatch):
+    volume = await node.add(server.url)
+    (server.root / FILE).write_text("uploaded")
+    (await node.mount(volume) / "part").mkdir()
+    monkeypatch.setattr(daemon, "OVERDUE_SECONDS", 0)
+    monkeypatch.setattr("windlass_storage.remote.driver.CONDITION_SECONDS", 60)
+    mirror = tmp_path / "mirror"
+    with (node.target / "part/log").open("wb", buffering=0) as log:
+        log.write(b"cached")
+        async with consistent_mirror(str(node.target), mirror, nullcontext, 1 << 20):
+            assert (mirror / "file").read_text() == "uploaded"
+            assert (mirror / "part/log").read_text() == "cached"
+        assert "such as 'log'" in await node.condition(volume)
+    disk = await Disk.of(AsyncMock(eviction_thresholds=AsyncMock(return_value=(0, 0))), node.target)
+    _, spare_inodes = await disk.spare()
+    assert spare_inodes is None
 
 
 async def test_sftp_checks_the_key_of_the_server(node, tmp_path):

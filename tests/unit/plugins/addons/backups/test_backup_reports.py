@@ -198,3 +198,15 @@ def test_status_and_doctor_name_data_outside_claims_however_many_claims_there_ar
     heading, line = list(describe_backups(diagnosis))[-2:]
     assert (heading, "/web" in line) == ("data outside claims:", True)
     assert "/web" in next(check_backups(diagnosis, [])).detail
+
+
+@pytest.mark.parametrize(("message", "fixes"), [("the share is not mounted", 0), ("No space left on device", 1)])
+async def test_remote_claim_is_pointed_to_old_copies_only_for_space(message, fixes):
+    async def warnings(*_):
+        return [{"message": message}]
+
+    cluster = reader(1, [{"metadata": {"annotations": {OLD_COPY: ""}}, "status": {"phase": "Released"}}])
+    cluster.warnings = warnings
+    annotations = {"volume.kubernetes.io/storage-provisioner": "windlass.dev/remote"}
+    claim = {"metadata": {"annotations": annotations}, "spec": {}, "status": {}}
+    assert len([problem async for problem in examine_claim(claim, cluster)]) == fixes

@@ -1,0 +1,17 @@
+"""The fixes for the faults that remote storage reports in Events. Pure."""
+
+CHECK_SERVER = "Check the volume's server, and the node's connection to it."
+FIXES = {
+    "the share is not mounted": "Mount the share on the node again, or restore its marker file.",
+    "rejects the credentials": "Run `windlass storage add` again, with the current credentials.",
+    "without an upload": "Make the program close the file, and leave it unchanged until it is uploaded. "
+    "Keep logs and databases in a local or NFS StorageClass.",
+    "recreate the pod": "Recreate the pods that have the stale mount.",
+    "the node lacks": "Add what the node lacks.",
+    "the server does not respond": CHECK_SERVER,
+}
+
+
+def storage_fix(message: str, default: str = CHECK_SERVER) -> str:
+    """Return the fix for the fault in an Event's message."""
+    return next((fix for fault, fix in FIXES.items() if fault in message), default)

@@ -128,6 +128,7 @@ class Records:
         )
         if run and state is ContainerState.RUNNING:
             self._running[container_id] = (run, status)
+        if run:
             self._summaries[container_id] = {key: config[key] for key in SUMMARY_KEYS if key in config}
         return status
 

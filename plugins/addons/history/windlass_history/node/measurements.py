@@ -20,7 +20,9 @@ CPU_STEP_SECONDS = 10.0
 """A running pod is reported when its CPU time has grown by this much."""
 MAX_COUNTERS = 8
 MAX_UNSENT = 10_000
-BATCH, KEPT_BATCH = 1000, 10_000
+BATCH = 50
+"""On an overloaded server, a full node's report would time out, and be sent again for ever."""
+KEPT_BATCH = 10_000
 BATCH_SECONDS, KEPT_SECONDS = 0.2, 3600.0
 MAX_RETRY_SECONDS, UNSUPPORTED_RETRY_SECONDS = 15.0, 600.0
 log = get_logger(__name__)

@@ -50,7 +50,7 @@ NEIGHBOURS_PER_POD = 4
 def pod_processes(data_dir):
     """Return the start time of each running shim, container and sandbox, by process id."""
     found = {}
-    for path in data_dir.root.rglob("run.json"):
+    for path in data_dir.root.glob("agent/*/process/*/*/run.json"):
         run = read_json(path) or {}
         for pid, started in (("shim", "shim_start"), ("pid", "start")):
             if pid in run:

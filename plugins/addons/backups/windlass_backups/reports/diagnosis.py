@@ -76,7 +76,7 @@ async def _has_server_fault(claim: Obj, cluster: Any) -> bool:
         return False
     events = await cluster.warnings(claim, "ProvisioningFailed")
     message = events[0].get("message", "").lower() if events else ""
-    return not any(words in message for words in ("no space", "quota", "is full", "insufficient storage"))
+    return not any(words in message for words in ("no space", "free space", "quota", "is full", "insufficient storage"))
 
 
 async def _old_copies_in_the_way(reason: str, cluster: Any) -> AsyncIterator[Problem]:

@@ -8,7 +8,7 @@ With `--overload`, a cgroup limits the API server to a quarter of a core. The po
 once: their agents and containers are killed, as by a power failure. `windlass down` finally stops the full cluster.
 
 The script fails if a node becomes NotReady, if a container or a server restarts unexpectedly, or if `down` leaves a
-process or a mount. It needs root, 8 GB of memory and about a quarter of an hour.
+process or a mount. It needs root, 8 GB of memory and about half an hour on two cores.
 """
 
 import argparse
@@ -37,6 +37,7 @@ from windlass.plugin.hostfs.mounts import mounts_at_or_below
 from windlass.plugin.hostfs.privileges import Ability, can, lacking
 from windlass.testing.netns import private_network
 from windlass_runtime.process.files import read_json, start_time
+from windlass_runtime.process.records import alive
 
 SETTLE_SECONDS = 5
 IDLE_SECONDS = 30
@@ -53,9 +54,9 @@ def pod_processes(data_dir):
     for path in data_dir.root.glob("agent/*/process/*/*/run.json"):
         run = read_json(path) or {}
         for pid, started in (("shim", "shim_start"), ("pid", "start")):
-            if pid in run:
+            if alive(run, pid, started):
                 found[run[pid]] = run[started]
-    return still_running(found)
+    return found
 
 
 def still_running(processes):

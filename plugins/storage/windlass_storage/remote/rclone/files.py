@@ -18,6 +18,8 @@ FILE_OPTIONS = ("key_file", "known_hosts_file")
 """The Secret has the content of these files."""
 OBSCURED_OPTIONS = ("pass", "key_file_pass")
 SECRET_OPTIONS = (*OBSCURED_OPTIONS, "secret_access_key", "session_token", "bearer_token")
+SAME_NAMES = "Slash,Del,Ctl,Dot"
+"""rclone's internal encoding. With any other, a name that has a control character comes back changed."""
 NOT_FOUND = (3, 4)
 """rclone's exit codes for a missing directory and a missing file."""
 REQUEST_SECONDS = 60.0
@@ -46,7 +48,7 @@ def write_config(directory: Path, address: Address, secret: Mapping[str, str]) -
 def _backend(address: Address) -> dict[str, str]:
     if address.scheme == "s3":
         # Never use the node's own cloud identity, and never create a bucket for a misspelled name.
-        return {"type": "s3", "provider": "AWS", "env_auth": "false", "no_check_bucket": "true"}
+        return {"type": "s3", "provider": "AWS", "env_auth": "false", "no_check_bucket": "true", "encoding": SAME_NAMES}
     if address.scheme == "sftp":
         server = {"host": address.host, "port": str(address.port or 22), "user": address.user}
         return {"type": "sftp", **server, "shell_type": "none", "disable_hashcheck": "true"}

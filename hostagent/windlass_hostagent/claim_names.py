@@ -30,7 +30,7 @@ class ClaimNames:
         path = self._folder / volume["metadata"]["name"]
         claim = f"{reference.get('namespace')}/{reference.get('name')}"
         try:
-            if is_remote(volume):
+            if source_of(volume) and is_remote(volume):
                 self._remote.mkdir(parents=True, exist_ok=True)
                 (self._remote / source_of(volume)).touch()
                 path.unlink(missing_ok=True)  # an earlier release has recorded it as this node's data

@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.hostfs.cgroup_files import CGROUPS
@@ -133,7 +134,7 @@ class Daemon:
         except ValueError:
             known = {}
         now = time.time()
-        waiting = {}
+        waiting: dict[str, dict[str, Any]] = {}
         for name, version in self._unsent_files().items():
             is_same = name in known and version in (None, known[name]["version"])
             waiting[name] = known[name] if is_same else {"version": version, "since": now}

@@ -15,3 +15,9 @@ def access_modes_in(storage_class: ObjView, modes: Collection[str]) -> list[str]
     """Return the access modes that a class can provide. The pods of one node can still share a local volume."""
     is_for_several_nodes = "ReadWriteMany" in modes or "ReadOnlyMany" in modes
     return ["ReadWriteOnce"] if is_for_several_nodes and is_local_class(storage_class) else list(modes)
+
+
+def loses_file_modes(storage_class: ObjView) -> bool:
+    """Return whether rclone mounts a class's volumes, which then have no owners or modes."""
+    url = str((storage_class.get("parameters") or {}).get("url", ""))
+    return storage_class.get("provisioner") == "windlass.dev/remote" and not url.startswith(("/", "nfs:"))

@@ -9,7 +9,15 @@ from dataclasses import dataclass
 import click
 
 from windlass import ApiError, ForbiddenError, Obj, WindlassError
-from windlass.apis.resources import DEPLOYMENTS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STATEFULSETS
+from windlass.apis.resources import (
+    DEPLOYMENTS,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    PODS,
+    STATEFULSETS,
+    STORAGECLASSES,
+)
 from windlass.client import Client
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_backups.commands import session
@@ -18,6 +26,7 @@ from windlass_backups.lookups import by_name, items
 from windlass_backups.moves.groups import Inventory
 from windlass_backups.moves.model import MovePhase, claim_names, phase_of, volumes_of
 from windlass_backups.names import MOVES
+from windlass_backups.storage_classes import loses_file_modes
 from windlass_kinds.objects.volumes import is_remote, storage_class_of
 
 POD_START_SECONDS = 60.0
@@ -129,6 +138,9 @@ async def _report_class(client: Client, request: Obj) -> None:
         raise WindlassError(NO_CLASS_CHANGE)
     modes = ", ".join(claim["spec"]["accessModes"])
     click.echo(f"  it has the class {wanted} and the access mode {modes}; if its manifest names others, update that")
+    with suppress(ForbiddenError):
+        if loses_file_modes(await client.get(STORAGECLASSES, wanted)):
+            click.echo(f"warning: {wanted} stores no owners or modes of files; only the old copy has them", err=True)
 
 
 async def _wait_for_pods(client: Client, move: Obj) -> None:

@@ -89,7 +89,9 @@ class Up:
     def _start(self, before: Sequence[Service], after: Sequence[Service]) -> None:
         """Do what an apply does not: it leaves the fields of `stop` alone, and replaces no unchanged container."""
         specs = {service.key: service.workload["spec"] for service in before}
-        recreated = {service.key for service in before if self._is_recreated(service)}
+        # For a service without pods, a new template would make its waiting version the previous one, which has no gate.
+        with_pods = [service for service in before if any(container.pod for container in service.containers)]
+        recreated = {service.key for service in with_pods if self._is_recreated(service)}
         running = [service.workload for service in after]
         for service in after:
             workload = service.workload

@@ -62,7 +62,7 @@ class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its a
             return
         scope[APP] = self
         work, link = super().__call__(scope, connection, send), link_of(scope)
-        takes_turns = link is None or link.is_paced or not link.is_exempt
+        takes_turns = link is None or not link.is_exempt or link.is_paced
         try:
             await (take_turns(work, self.turns) if takes_turns else work)
         finally:

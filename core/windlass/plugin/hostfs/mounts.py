@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from windlass.libc import checked, libc
-from windlass.plugin.hostfs._mount_scan import is_free_of_mounts
+from windlass.mount_scan import is_free_of_mounts
 from windlass.plugin.hostfs.privileges import Ability, can
 
 MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND = 1, 2, 4, 8, 32, 4096

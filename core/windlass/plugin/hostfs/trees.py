@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from windlass.mount_scan import is_free_of_mounts
 from windlass.plugin.hostfs import mounts
-from windlass.plugin.hostfs._mount_scan import is_free_of_mounts
 from windlass.procfs import has_procfs
 
 READ_WRITE, READ_ONLY, ENTER = 0o660, 0o440, 0o110

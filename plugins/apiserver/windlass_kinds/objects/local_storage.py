@@ -1,7 +1,3 @@
 """Public names for storage that is on a node's own disk."""
 
-HOSTPATH_PROVISIONER = "windlass.dev/hostpath"
-LOCAL_PROVISIONERS = (HOSTPATH_PROVISIONER, "windlass.dev/loop")
-"""The built-in provisioners whose volumes only one node can mount."""
-NEEDS_LOCAL = "volume.windlass.dev/needs-local"
-"""A claim's annotation. With `true` and no class, the claim gets a local class even if the default one is remote."""
+from windlass_kinds.rules.local_storage import HOSTPATH_PROVISIONER, LOCAL_PROVISIONERS, NEEDS_LOCAL

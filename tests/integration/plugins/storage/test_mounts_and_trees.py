@@ -250,7 +250,7 @@ def test_a_bind_mount_of_the_same_file_system_is_found_and_keeps_its_files(tmp_p
 
 
 def test_an_old_kernel_finds_mounts_in_the_table(tmp_path, monkeypatch):
-    monkeypatch.setattr("windlass.plugin.hostfs._mount_scan.OPENAT2", -1)
+    monkeypatch.setattr("windlass.mount_scan.OPENAT2", -1)
     mounts.mount_tmpfs(str(tmp_path))
     found = mounts.mounts_at_or_below(str(tmp_path))
     mounts.unmount(str(tmp_path))

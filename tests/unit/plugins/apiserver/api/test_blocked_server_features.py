@@ -77,7 +77,7 @@ async def test_without_revocation_no_node_is_deleted_and_none_authenticates(tmp_
 
 async def test_a_connection_is_assigned_to_its_user_without_flow_control(tmp_path):
     owners = []
-    link = SimpleNamespace(is_exempt=False, identify=owners.append)
+    link = SimpleNamespace(is_exempt=False, is_paced=False, identify=owners.append)
 
     async with serving_with(tmp_path, 'blocked = ["windlass-api-flow-control"]') as server:
 

@@ -1,0 +1,8 @@
+"""The names of storage that is on a node's own disk."""
+
+HOSTPATH_PROVISIONER = "windlass.dev/hostpath"
+"""The built-in provisioner of plain directories."""
+LOCAL_PROVISIONERS = (HOSTPATH_PROVISIONER, "windlass.dev/loop")
+"""The built-in provisioners whose volumes only one node can mount."""
+NEEDS_LOCAL = "volume.windlass.dev/needs-local"
+"""A claim's annotation. With `true` and no class, the claim gets a local class even if the default one is remote."""

@@ -19,6 +19,7 @@ import pluggy
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.plugin.apiserver import CommitWrapper, KindSource, ServerRegistration, Subresource, VirtualResource
 from windlass.plugin.interfaces.controller import Controller, ControllerRegistration
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass.plugin.registration import CommandRegistration, DriverRegistration
 
@@ -385,6 +386,17 @@ def register_prerequisites() -> Sequence[DriverRegistration]:
     `volume_drivers/NAME` and `device_drivers/NAME`. `build` receives a `PrerequisitesContext`.
 
     Built-in: `windlass_runtime.docker.plugin`, `windlass.store.plugin`.
+    """
+
+
+@hookspec
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Return `RestoreRules`. Runs wherever a backup is written or restored. See docs/extend/restores.md.
+
+    They declare what a backup must save, what must not go back in time, what belongs to a machine, and what a drill
+    must silence. A drill's plan names each third-party plugin that has none.
+
+    Built-in: `windlass_auth.rbac.plugin`, `windlass_backups.plugin`. Example: `examples/plugins/one-file/invoices.py`.
     """
 
 

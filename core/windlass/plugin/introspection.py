@@ -17,6 +17,7 @@ NEWER_HOOKS = (
     "register_commit_wrappers",
     "register_kind_sources",
     "register_manifest_formats",
+    "register_restore_rules",
     "register_server_controllers",
     "register_trace_formats",
 )

@@ -1,0 +1,68 @@
+"""The contents of a store or of a backup, as restore rules read and edit them."""
+
+import uuid
+from collections.abc import Mapping
+
+import orjson
+
+from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.types import Obj, ObjView
+
+
+class StoredObjects:
+    """Objects by their keys in the store, parsed on first use. `made` is their point in time, in RFC 3339.
+
+    Change the objects that `of` and `get` return in place.
+    """
+
+    def __init__(self, values: Mapping[str, bytes], made: str) -> None:
+        self._values = dict(values)
+        self._parsed: dict[str, Obj] = {}
+        self.made = made
+
+    def of(self, resource: Resource) -> list[Obj]:
+        """Return all objects of a resource."""
+        prefix = _prefix(resource)
+        return [self._parse(key) for key in self._values if key.startswith(prefix)]
+
+    def get(self, resource: Resource, name: str, namespace: str = "") -> Obj | None:
+        """Return an object, or None."""
+        key = _key(resource, {"name": name, "namespace": namespace})
+        return self._parse(key) if key in self._values else None
+
+    def counterpart(self, resource: Resource, obj: ObjView) -> Obj | None:
+        """Return the object with the name and the namespace of `obj`, or None."""
+        return self.get(resource, obj["metadata"]["name"], obj["metadata"].get("namespace", ""))
+
+    def put(self, resource: Resource, obj: Obj) -> None:
+        """Add or replace an object. Nothing validates it."""
+        key = _key(resource, obj["metadata"])
+        self._values[key] = b""
+        self._parsed[key] = obj
+
+    def new_identity(self) -> Obj:
+        """Return the metadata that the API server would give a new object."""
+        return {"uid": str(uuid.uuid4()), "creationTimestamp": self.made}
+
+    def remove(self, resource: Resource, obj: ObjView) -> None:
+        """Remove an object if it exists, whatever its finalizers."""
+        key = _key(resource, obj["metadata"])
+        self._values.pop(key, None)
+        self._parsed.pop(key, None)
+
+    def encoded(self) -> dict[str, bytes]:
+        """Return the JSON of every object by its key, such as `core/pods/default/web`."""
+        return self._values | {key: orjson.dumps(obj) for key, obj in self._parsed.items()}
+
+    def _parse(self, key: str) -> Obj:
+        if key not in self._parsed:
+            self._parsed[key] = orjson.loads(self._values[key])
+        return self._parsed[key]
+
+
+def _prefix(resource: Resource) -> str:
+    return f"{resource.group or 'core'}/{resource.plural}/"
+
+
+def _key(resource: Resource, metadata: ObjView) -> str:
+    return f"{_prefix(resource)}{metadata.get('namespace') or '_'}/{metadata['name']}"

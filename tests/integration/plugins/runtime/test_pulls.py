@@ -12,6 +12,7 @@ import zstandard
 from tests.support.registries import BASIC, PASSWORD, USER, ImpatientClock, error, fake_registry, packed, sha256
 from tests.support.saved_images import Saved, docker_archive, entry, layer
 from windlass import PrerequisitesContext, RuntimeDriverError
+from windlass.clock import SystemClock
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass.plugin.interfaces.pulls import PullProgress
 from windlass.plugin.interfaces.runtime import RegistryAuth
@@ -116,7 +117,8 @@ async def test_a_mislabelled_image_has_a_warning(driver, registry):
 
 
 @pytest.mark.busybox
-async def test_a_container_runs_from_the_most_layers_and_reports_the_digest(driver, registry):
+async def test_a_container_runs_from_the_most_layers_and_reports_the_digest(start, registry):
+    driver = await start(clock=SystemClock())  # a killed process takes real time to exit
     pods = RuntimeSubject()
     pods.image = f"{registry.app}:1"
     digest, _ = registry.push(Saved([busybox_layer(), *(layer(entry(f"f/{n}")) for n in range(126))]))

@@ -52,7 +52,9 @@ def test_namespaces_and_definitions_come_first(windlass):
     assert actions(windlass.run("apply -f app.yaml")) == ["created"] * 4
     assert actions(windlass.run("apply -f app.yaml")) == ["unchanged"] * 4
     write(widget(), CRD)
-    assert actions(windlass.run("delete -f app.yaml")) == ["deleted"] * 2
+    deleted = windlass.run("delete -f app.yaml")
+    assert deleted.code == 0
+    assert actions(deleted)[:2] == ["deleted"] * 2  # a line follows if the CRD's finalizer is still there
     assert windlass.run("delete -f app.yaml").code == 0
 
 

@@ -66,6 +66,16 @@ def test_an_address_that_is_freed_during_a_scan_is_free(tmp_path):
     assert ipam.reservations() == {address: "a"}
 
 
+def test_an_address_that_another_process_has_reused_is_not_released_by_its_former_owner(tmp_path):
+    first = FileIpam(tmp_path, RANGE)
+    second = FileIpam(tmp_path, RANGE)
+    addresses = [first.reserve(str(number)) for number in range(5)]
+    second.release("0")
+    assert second.reserve("new") == addresses[0]
+    first.release("0")
+    assert first.reservations()[addresses[0]] == "new"
+
+
 def test_a_full_range_names_itself(tmp_path):
     ipam = FileIpam(tmp_path, RANGE)
     for number in range(5):

@@ -87,8 +87,8 @@ class Measurement:
 
     async def roll(self, count):
         def replaced():
-            surplus = max(0, self._fleet.pods - count)
-            return self._fleet.ready["2", 0] - surplus
+            deleted = count - self._fleet.versions["1"]
+            return (self._fleet.ready["2", 0] + deleted) // 2
 
         return await self._step("Roll", count, self._fleet.apply(count, "2"), replaced)
 

@@ -59,6 +59,7 @@ class Fleet:
         pods.on_event(self._on_pod)
         nodes.on_event(self._on_node)
         self.pods = 0
+        self.versions = Counter()
         self.ready = Counter()
         self.restarts = 0
         self.not_ready = set()
@@ -74,8 +75,10 @@ class Fleet:
 
     def _count(self, pod, change):
         self.pods += change
+        version = pod["metadata"]["labels"]["version"]
+        self.versions[version] += change
         if is_ready(pod):
-            self.ready[pod["metadata"]["labels"]["version"], restarts_of(pod)] += change
+            self.ready[version, restarts_of(pod)] += change
 
     def _on_node(self, _event_type, _old, node):
         if node and not is_ready(node):

@@ -33,7 +33,6 @@ BOUNDED_ELSEWHERE = {
     "windlass_storage/remote/worker/posix.py _copy": "a copy may take hours; `Calls` abandons it if the server hangs",
     "windlass_hostagent/dns_server/upstream.py _over_tcp": "its caller has a deadline",
     "windlass_hostagent/pods/probes/dial.py _open": "each probe and hook has a deadline",
-    "windlass_runtime/docker/hijack.py _connect": "`open_stream` has a deadline",
     "windlass_images/building/backends/frontend.py build": "a build step shows its output, and ends with the command",
     "windlass_storage/commands.py run": "the agent's `call_driver` has a deadline",
     "windlass_cluster/commands/service.py _start": "`windlass up` has deadlines, and prints its progress",

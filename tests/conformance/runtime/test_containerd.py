@@ -5,6 +5,7 @@ import pytest
 from tests.support.cdi import CdiOnRuntime
 from tests.support.compose_runtimes import ComposeFeatures
 from tests.support.containerd import running_containerd, started_driver
+from tests.support.slow_readers import SlowReaders
 from windlass.testing.conformance.runtime import RuntimeConformance
 
 pytestmark = [pytest.mark.long, pytest.mark.containerd, pytest.mark.busybox]
@@ -16,7 +17,7 @@ def containerd():
         yield daemon
 
 
-class TestContainerd(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
+class TestContainerd(ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance):
     follows_runc = True
     missing_image = "localhost:1/no/such:image"
 

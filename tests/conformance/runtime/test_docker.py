@@ -13,6 +13,7 @@ import pytest
 from tests.support.cdi import CdiOnRuntime
 from tests.support.compose_runtimes import ComposeFeatures
 from tests.support.saved_images import Saved, docker_archive, entry, layer
+from tests.support.slow_readers import SlowReaders
 from tests.support.suites import without
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.runtime import ContainerState, Mount
@@ -35,7 +36,7 @@ def dockerd():
 
 
 @without("test_root_of_a_user_namespace", "test_another_user_of_a_user_namespace")
-class TestDocker(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
+class TestDocker(ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance):
     follows_runc = True
 
     @pytest.fixture

@@ -7,6 +7,7 @@ import pytest
 
 from tests.support.cdi import CdiOnRuntime
 from tests.support.compose_runtimes import ComposeFeatures
+from tests.support.slow_readers import SlowReaders
 from tests.support.suites import OF_CONFINEMENT, without
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.hostfs.cdi import CdiEdits, CdiHook
@@ -18,7 +19,7 @@ from windlass_runtime.process.driver import build
 
 @pytest.mark.root
 @pytest.mark.busybox
-class TestIsolated(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
+class TestIsolated(ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance):
     follows_runc = True
 
     @pytest.fixture

@@ -56,6 +56,10 @@ class Command:
         """End the window, because the process exists."""
         self.window = range(self.window.start, min(self.window.stop, _ticks() + 1))
 
+    def pids(self) -> list[int]:
+        """Return the running processes that can be this command's."""
+        return [pid for pid, started in _processes(self.first_pid, self.container_id) if started in self.window]
+
     def overlaps(self, other: "Command") -> bool:
         """Return whether the processes of two commands could be confused."""
         mine, theirs = self.window, other.window

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from urllib.parse import urlsplit
 
 from windlass import RuntimeDriverError
+from windlass_runtime.lossless_socket import connect
 
 PROTOCOL = "v4.channel.k8s.io"
 CONNECT_SECONDS = 30.0
@@ -38,7 +39,7 @@ class SpdyConnection:
             raise RuntimeDriverError(f"the runtime streams over {parts.scheme}; turn off TLS for its streaming server")
         try:
             async with asyncio.timeout(CONNECT_SECONDS):
-                connection = cls(*await asyncio.open_connection(parts.hostname, parts.port), names)
+                connection = cls(*await connect((parts.hostname or "127.0.0.1", parts.port or 80)), names)
                 try:
                     await connection._upgrade(parts.netloc, parts.path)
                     await connection._open_streams()
@@ -82,7 +83,8 @@ class SpdyConnection:
             payload = await self._reader.readexactly(flags_and_length & 0xFFFFFF)
             if kind != PING:
                 return kind, payload
-            self._send(PING, payload)
+            if not self._writer.is_closing():  # more output may follow in the buffer
+                self._send(PING, payload)
 
     async def receive(self) -> tuple[str, bytes] | None:
         """Return the next data with its stream's name, or None once the connection has ended."""

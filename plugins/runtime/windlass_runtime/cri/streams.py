@@ -3,7 +3,7 @@
 import asyncio
 import json
 import math
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 
 from windlass import RuntimeDriverError
@@ -13,6 +13,7 @@ from windlass_runtime.cri.client import CallTimeoutError, CriClient
 from windlass_runtime.cri.execs import Command, Commands
 from windlass_runtime.cri.inventory import Inventory
 from windlass_runtime.cri.spdy import SpdyConnection
+from windlass_runtime.read_ahead import ReadAhead, process_exists
 
 KILL_SECONDS = 2.0
 """How long the runtime may take to kill a command that has timed out. containerd also waits for the command's children."""
@@ -42,15 +43,18 @@ async def _connect(url: str, *, stdin: bool, tty: bool) -> SpdyConnection:
 class _Stream:
     """What exec and attach have in common. Without `closes_stdin`, the end of the input is not forwarded."""
 
-    def __init__(self, connection: SpdyConnection, *, tty: bool, closes_stdin: bool) -> None:
+    def __init__(
+        self, connection: SpdyConnection, is_running: Callable[[], bool], *, tty: bool, closes_stdin: bool
+    ) -> None:
         self._connection = connection
         self._tty = tty
         self._closes_stdin = closes_stdin
         self._result = b""
+        self._ahead = ReadAhead(connection.receive, lambda: asyncio.sleep(0, result=is_running()))
 
     async def output(self) -> AsyncIterator[tuple[str, bytes]]:
         """Yield the output, until the process has exited or the connection is closed."""
-        while received := await self._connection.receive():
+        while received := await self._ahead.receive():
             name, data = received
             if name == "error":
                 self._result += data
@@ -81,7 +85,7 @@ class ExecStream(_Stream):
     def __init__(
         self, connection: SpdyConnection, commands: Commands, command: Command, *, stdin: bool, tty: bool
     ) -> None:
-        super().__init__(connection, tty=tty, closes_stdin=stdin)
+        super().__init__(connection, lambda: bool(command.pids()), tty=tty, closes_stdin=stdin)
         self._commands = commands
         self._command = command
 
@@ -97,6 +101,7 @@ class ExecStream(_Stream):
 
     async def close(self) -> None:
         """Close the connection, and hang up the command unless it has exited."""
+        self._ahead.close()
         self._connection.close()
         await self._commands.end(self._command, has_exited=bool(self._result))
 
@@ -105,20 +110,32 @@ class AttachStream(_Stream):
     """The streams of a container's first process."""
 
     def __init__(
-        self, connection: SpdyConnection, inventory: Inventory, container_id: str, *, tty: bool, closes_stdin: bool
+        self,
+        connection: SpdyConnection,
+        inventory: Inventory,
+        container: ContainerStatus,
+        *,
+        tty: bool,
+        closes_stdin: bool,
     ) -> None:
-        super().__init__(connection, tty=tty, closes_stdin=closes_stdin)
+        super().__init__(connection, lambda: process_exists(container.pid), tty=tty, closes_stdin=closes_stdin)
         self._inventory = inventory
-        self._container_id = container_id
+        self._container_id = container.id
 
     async def wait(self) -> int:
-        """Return the container's exit code, which the protocol does not carry, or 0 if it still runs."""
+        """Return the container's exit code, which the protocol does not carry, or 0 if it still runs.
+
+        Raises RuntimeDriverError if the output was cut.
+        """
+        if not self._result:
+            raise RuntimeDriverError("the connection to the runtime was lost")
         with suppress(TimeoutError):
             await asyncio.wait_for(self._inventory.wait_exit(self._container_id), DETACHED_SECONDS)
         return next((one.exit_code for one in await self._inventory.containers(id=self._container_id)), KILLED)
 
     async def close(self) -> None:
         """Detach."""
+        self._ahead.close()
         self._connection.close()
 
 
@@ -172,7 +189,7 @@ class Streams:
 
     async def attach(self, container_id: str, *, stdin: bool) -> AttachStream:
         """Connect to a container's first process."""
-        await self._running(container_id)
+        container = await self._running(container_id)
         records = map(translate.record_of, await self._inventory.listed_containers(id=container_id))
         record = next(records, {})
         tty = bool(record.get("tty"))
@@ -181,4 +198,4 @@ class Streams:
         connection = await _connect(response.url, stdin=stdin, tty=tty)
         # Without `stdin_once`, containerd would end the client's output together with its input.
         closes_stdin = stdin and bool(record.get("stdin_once"))
-        return AttachStream(connection, self._inventory, container_id, tty=tty, closes_stdin=closes_stdin)
+        return AttachStream(connection, self._inventory, container, tty=tty, closes_stdin=closes_stdin)

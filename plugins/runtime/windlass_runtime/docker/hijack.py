@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 
 from windlass import RuntimeDriverError
 from windlass_runtime.docker.engine import UNAVAILABLE, DockerEngine, raise_for
+from windlass_runtime.lossless_socket import connect
 
 HEAD_LIMIT = 1 << 16
 HEAD_SECONDS = 30.0
@@ -19,9 +20,9 @@ Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 async def _connect(endpoint: str) -> Connection:
     if endpoint.startswith("unix://"):
-        return await asyncio.open_unix_connection(endpoint.removeprefix("unix://"), limit=HEAD_LIMIT)
+        return await connect(endpoint.removeprefix("unix://"))
     parts = urlsplit(endpoint)
-    return await asyncio.open_connection(parts.hostname or "127.0.0.1", parts.port or 2375, limit=HEAD_LIMIT)
+    return await connect((parts.hostname or "127.0.0.1", parts.port or 2375))
 
 
 def request_head(path: str, host: str, body: bytes) -> bytes:

@@ -29,6 +29,11 @@ class FrameParser:
     def __init__(self) -> None:
         self._buffer = bytearray()
 
+    @property
+    def is_within_frame(self) -> bool:
+        """Whether the last frame is incomplete."""
+        return bool(self._buffer)
+
     def feed(self, chunk: bytes) -> Iterator[tuple[str, bytes]]:
         """Take a chunk and yield the frames that it completes."""
         self._buffer += chunk

@@ -13,6 +13,7 @@ from windlass.plugin.interfaces.runtime import ExecResult, ExecTimeoutError
 from windlass_runtime.docker.engine import UNAVAILABLE, DockerApiError, DockerEngine
 from windlass_runtime.docker.hijack import Connection, open_stream
 from windlass_runtime.docker.logs import FrameParser
+from windlass_runtime.read_ahead import Piece, ReadAhead, process_exists
 
 CHUNK = 1 << 16
 FIRST_POLL_SECONDS = 0.002
@@ -21,6 +22,9 @@ RESIZE_TRIES = 10
 STARTING_POLLS = 40
 STARTING_POLL_SECONDS = 0.05
 HANGUP_SECONDS = 1.0
+DISCARD_SECONDS = 2.0
+BUFFER_BYTES = 1_000_000
+"""`DISCARD_SECONDS` after a process's exit, Docker discards the output that has not fitted into a buffer of this size."""
 START_FAILED = b"OCI runtime exec failed"
 """Docker reports a command that it cannot start as that command's output, which begins with this."""
 log = get_logger(__name__)
@@ -29,16 +33,17 @@ log = get_logger(__name__)
 class DockerStream:
     """A ContainerStream over a hijacked connection. `exit_code` waits for the process to exit, and `hang_up` terminates it.
 
-    `check_start` receives the first output, and raises if that is Docker's error.
+    `check_start` receives the first output, and raises if that is Docker's error. `find_pid` returns 0 after the exit.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 - the calls that differ between exec and attach, by keyword
         self,
         connection: Connection,
         *,
         tty: bool,
         exit_code: Callable[[], Awaitable[int]],
         resize: Callable[[int, int], Awaitable[None]],
+        find_pid: Callable[[], Awaitable[int]],
         hang_up: Callable[[], Awaitable[None]] | None = None,
         check_start: Callable[[bytes], Awaitable[None]] | None = None,
     ) -> None:
@@ -50,26 +55,49 @@ class DockerStream:
         self._check_start = check_start
         self._ended = False
         self._closed = False
+        self._find_pid = find_pid
+        self._pid = 0
+        self._is_visible = False
+        self._ahead = ReadAhead(self._receive, self._is_running)
+
+    async def _receive(self) -> Piece | None:
+        chunk = await self._reader.read(CHUNK)
+        return ("stdout", chunk) if chunk else None
+
+    async def _is_running(self) -> bool:
+        if not self._pid:
+            self._pid = await self._find_pid()
+        if not process_exists(self._pid):
+            return False
+        self._is_visible = True  # it never is if Docker runs in another PID namespace
+        return True
 
     async def output(self) -> AsyncIterator[tuple[str, bytes]]:
-        """Yield the process's output, until it has exited or the connection is closed."""
+        """Yield the process's output, until it has exited or the connection is closed.
+
+        Raises RuntimeDriverError at the end if a part may be missing.
+        """
         parser, check_start = FrameParser(), self._check_start
         while not self._closed:
-            try:
-                chunk = await self._reader.read(CHUNK)
-            except OSError:
-                chunk = b""
-            if not chunk:
+            piece = await self._ahead.receive()
+            if piece is None:
                 break
-            for name, data in [("stdout", chunk)] if self._tty else parser.feed(chunk):
+            for name, data in [piece] if self._tty else parser.feed(piece[1]):
                 if check_start:
                     await check_start(data)
                     check_start = None
                 yield name, data
+        if parser.is_within_frame and not self._closed:
+            raise RuntimeDriverError("the connection to Docker was lost", reason=UNAVAILABLE)
         self._ended = True
+        was_full = self._ahead.rest_bytes >= BUFFER_BYTES
+        if self._is_visible and was_full and self._ahead.delay_seconds > DISCARD_SECONDS:
+            raise RuntimeDriverError("Docker may have discarded the end of the output, because the node was overloaded")
 
     async def write(self, data: bytes) -> None:
         """Write to stdin. Data is discarded after the process has exited."""
+        if self._writer.is_closing():  # uvloop would raise RuntimeError
+            return
         with contextlib.suppress(ConnectionError):
             self._writer.write(data)
             await self._writer.drain()
@@ -94,6 +122,7 @@ class DockerStream:
         if self._closed:
             return
         self._closed = True
+        self._ahead.close()
         self._writer.close()
         if self._hang_up is not None and not self._ended:
             await self._hang_up()
@@ -131,6 +160,7 @@ class Processes:
             tty=tty,
             exit_code=lambda: self._exit_code(exec_id),
             resize=lambda width, height: self._resize(f"/exec/{exec_id}", width, height),
+            find_pid=lambda: self._pid(exec_id),
             hang_up=lambda: self._hang_up(exec_id),
             check_start=lambda output: self._check_start(exec_id, output),
         )
@@ -147,7 +177,19 @@ class Processes:
             tty=bool(config.get("Tty")),
             exit_code=exit_code,
             resize=lambda width, height: self._resize(f"/containers/{container_id}", width, height),
+            find_pid=lambda: self._first_pid(container_id),
         )
+
+    async def _first_pid(self, container_id: str) -> int:
+        """Return the pid of a container's first process once it has started, and 0 after its exit."""
+        while True:
+            try:
+                state = (await self._engine.request("GET", f"/containers/{container_id}/json"))["State"]
+            except RuntimeDriverError:
+                return 0
+            if state.get("Status") != "created":
+                return int(state.get("Pid") or 0)
+            await asyncio.sleep(STARTING_POLL_SECONDS)
 
     async def exec_sync(
         self, container_id: str, command: Sequence[str], *, timeout_seconds: float, max_output_bytes: int

@@ -20,7 +20,8 @@ from windlass_runtime.process import frames
 MAX_CLIENTS = 32
 MAX_PENDING = 1 << 20
 MAX_STDIN = 64 * 1024
-STALL_SECONDS = 30.0
+STALL_SECONDS = 4 * 3600.0
+"""As long as the API server lets a client pause."""
 
 
 class Client:

@@ -255,8 +255,10 @@ class AttachStream:
         await self._send(frames.frame(frames.RESIZE, frames.SIZE.pack(width & 0xFFFF, height & 0xFFFF)))
 
     async def wait(self) -> int:
-        """Return the container's exit code."""
+        """Return the container's exit code. Raises RuntimeDriverError if the output was cut."""
         await self._ended.wait()
+        if self._code is None and self._socket.fileno() >= 0:
+            raise RuntimeDriverError("the connection to the container's streams was lost")
         return self._lost() if self._code is None else self._code
 
     async def close(self) -> None:

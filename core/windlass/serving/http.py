@@ -19,6 +19,7 @@ from uvicorn.protocols.http.httptools_impl import STATUS_LINE, HttpToolsProtocol
 
 from windlass.aio import yield_to_loop
 from windlass.serving.links import LINK, Link
+from windlass.serving.slow_readers import PAUSE_SECONDS, close_when_sent
 from windlass.serving.spdy.upgrade import SpdyUpgrade
 from windlass.serving.websocket import PEER_CERTIFICATE, peer_certificate
 
@@ -35,7 +36,7 @@ JOIN_BYTES = 1 << 16
 PIECE_BYTES = 1 << 19
 """Longer bodies are written in pieces of this size. A chunk of a stream is not, so that cancellation cannot truncate it."""
 WRITE_SECONDS = 30.0
-"""How long a client may leave a full send buffer unread before it is disconnected."""
+"""How long a client may leave a full send buffer unread before it is disconnected, unless the response allows pauses."""
 MAX_PIPELINED = 256
 """The requests that may wait on one connection. Each costs a hundred times its size in memory."""
 NEWLINE, RETURN = b"\n\r"
@@ -165,7 +166,10 @@ class Exchange(RequestResponseCycle):
         self.response_complete = True
         self.message_event.set()
         if not self.keep_alive:
-            self.transport.close()
+            if self._link is not None and self._link.allows_pauses:
+                close_when_sent(self.transport)
+            else:
+                self.transport.close()
         self.on_response()
 
 
@@ -231,6 +235,8 @@ class PeerCertificateProtocol(HttpToolsProtocol):
 
     def _start_asgi_task(self, cycle: Any, app: Any) -> None:
         """Run a request in a task that unregisters itself. A done callback would cost an iteration of the loop."""
+        if self.link is not None:
+            self.link.allows_pauses = False
         cycle.task = self.loop.create_task(cycle.serve(app, self.tasks))
         self.tasks.add(cycle.task)
 
@@ -262,9 +268,13 @@ class PeerCertificateProtocol(HttpToolsProtocol):
             super().on_response_complete()
             return
         self.flow.resume_reading()
-        self._idle_until = self.loop.time() + self.timeout_keep_alive
+        self._idle_until = self.loop.time() + self._timeout(self.timeout_keep_alive)
         if self._idle_timer is None:
-            self._idle_timer = self.loop.call_at(self._idle_until, self._close_if_idle)
+            self._idle_timer = self.loop.call_later(self.timeout_keep_alive, self._close_if_idle)
+
+    def _timeout(self, usual_seconds: float) -> float:
+        """Return how long to wait for the client. A connection looks idle while the client still reads from buffers."""
+        return PAUSE_SECONDS if self.link is not None and self.link.allows_pauses else usual_seconds
 
     def shutdown(self) -> None:
         """Close the connection, but let a client that has just connected send its request: it would not retry."""
@@ -295,7 +305,7 @@ class PeerCertificateProtocol(HttpToolsProtocol):
     def pause_writing(self) -> None:
         """Start the timer for a client that has stopped reading."""
         super().pause_writing()
-        self._write_timer = self.loop.call_later(WRITE_SECONDS, self.transport.abort)
+        self._write_timer = self.loop.call_later(self._timeout(WRITE_SECONDS), self.transport.abort)
 
     def resume_writing(self) -> None:
         """Cancel the write timer."""
@@ -313,8 +323,9 @@ class PeerCertificateProtocol(HttpToolsProtocol):
         self._idle_timer = None
         if self._idle_until is None:
             return
-        if self._idle_until > self.loop.time():
-            self._idle_timer = self.loop.call_at(self._idle_until, self._close_if_idle)
+        remaining = self._idle_until - self.loop.time()
+        if remaining > 0:  # another request may shorten it
+            self._idle_timer = self.loop.call_later(min(remaining, self.timeout_keep_alive), self._close_if_idle)
         else:
             self.timeout_keep_alive_handler()
 

@@ -109,8 +109,8 @@ class Link:
     """One connection, from `accept` until its protocol calls `forget`."""
 
     __slots__ = (
-        "__weakref__", "_deadline", "_links", "_received_bytes", "_roster", "handshake", "is_exempt", "is_paced", "owner",
-        "transport",
+        "__weakref__", "_deadline", "_links", "_received_bytes", "_roster", "allows_pauses", "handshake", "is_exempt",
+        "is_paced", "owner", "transport",
     )  # fmt: skip
 
     def __init__(self, links: Links, address: str) -> None:
@@ -118,6 +118,8 @@ class Link:
         self.is_exempt = False
         self.is_paced = False
         """Whether its requests take turns on the event loop although it is exempt."""
+        self.allows_pauses = False
+        """Whether the client may pause while it reads the latest response. See `slow_readers`."""
         self.handshake: asyncio.Task[None] | None = None
         self.transport: asyncio.Transport | None = None
         self._links = links

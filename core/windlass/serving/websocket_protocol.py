@@ -5,16 +5,22 @@ from typing import Any
 
 from uvicorn.protocols.websockets.wsproto_impl import WSProtocol
 from wsproto.connection import ConnectionState
-from wsproto.events import Ping
+from wsproto.events import Ping, Pong
 
 from windlass.serving.links import LINK, Link
+from windlass.serving.slow_readers import PAUSE_SECONDS, probe_peer
 from windlass.serving.websocket import LOST, PEER_CERTIFICATE, PING, HangUp, peer_certificate
+
+PONG_BYTES = 128 << 10
+"""kubectl gives up after a minute without a pong, and the reply to its ping waits behind all buffered output. So the output
+carries a pong at this interval, as RFC 6455 allows in section 5.5.3."""
 
 
 class PeerWebSocketProtocol(WSProtocol):
     """WebSockets with the peer certificate and the end of the connection in the scope's extensions."""
 
     _link: Link | None = None
+    _bytes_since_pong = 0
 
     def adopt(self, link: Link | None) -> None:
         """Take over the limits of the connection from HTTP, before the application starts."""
@@ -31,6 +37,8 @@ class PeerWebSocketProtocol(WSProtocol):
     def handle_connect(self, event: Any) -> None:
         """Begin a WebSocket; the application starts only after this returns."""
         super().handle_connect(event)
+        self.close_timeout = PAUSE_SECONDS  # the client can confirm the close only after it has read everything
+        probe_peer(self.transport)
         self._lost = asyncio.Event()
         self._pong = asyncio.Event()
         self._hang_up = HangUp(self.transport)
@@ -38,10 +46,21 @@ class PeerWebSocketProtocol(WSProtocol):
         extensions |= {PEER_CERTIFICATE: peer_certificate(self.transport) or {}, LOST: self._lost, PING: self._ping}
         self.scope["extensions"] = extensions
 
+    async def send(self, message: Any) -> None:
+        """Send an ASGI message."""
+        await super().send(message)
+        self._bytes_since_pong += len(message.get("bytes") or b"")
+        if self._bytes_since_pong >= PONG_BYTES:
+            self._bytes_since_pong = 0
+            self._send_control(Pong())
+
+    def _send_control(self, frame: Ping | Pong) -> None:
+        if self.conn.state is ConnectionState.OPEN and not self.transport.is_closing():
+            self.transport.write(self.conn.send(frame))
+
     async def _ping(self) -> None:
         self._pong.clear()
-        if self.conn.state is ConnectionState.OPEN and not self.transport.is_closing():
-            self.transport.write(self.conn.send(Ping()))
+        self._send_control(Ping())
         await self._pong.wait()
 
     def handle_pong(self, event: Any) -> None:

@@ -11,6 +11,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 
 from windlass import ApiError, Clock, Obj, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerStatus, RuntimeDriver
+from windlass.serving.slow_readers import allow_pauses
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.observation import LABEL_UID
@@ -93,7 +94,7 @@ class ContainerLogs:
             raise falcon.HTTPInternalServerError(description=str(error)) from error
         lines = self._runtime.container_logs(chosen.id, follow=options.follow, since=options.since, tail=options.tail)
         resp.content_type = "text/plain; charset=utf-8"
-        resp.stream = _with_error_line(stream(lines, options))
+        resp.stream = _with_error_line(stream(lines, options), aborts=not options.follow)
 
     async def _find(self, namespace: str, pod: str, container: str, *, previous: bool) -> ContainerStatus:
         """Return the attempt that the status shows as `state`, or with `previous` as `lastState`."""
@@ -117,14 +118,19 @@ class ContainerLogs:
         return chosen
 
 
-async def _with_error_line(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
-    """Append an error line if the runtime fails mid-stream, when it is too late for an HTTP error."""
+async def _with_error_line(chunks: AsyncIterator[bytes], *, aborts: bool) -> AsyncIterator[bytes]:
+    """Append an error line if the runtime fails mid-stream, when it is too late for an HTTP error.
+
+    With `aborts`, the response stays incomplete, so that the client fails. One that follows the log would retry for ever.
+    """
     yield b""  # sends the headers: the API server would time out while it follows a container that prints nothing
     try:
         async for chunk in chunks:
             yield chunk
     except RuntimeDriverError as error:
         yield f"failed to read the log: {error}\n".encode()
+        if aborts:
+            raise
 
 
 async def _on_error(
@@ -179,6 +185,7 @@ def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
         if scope["type"] == "websocket":
             await streams(scope, receive, send)
         elif scope.get("path", "").startswith(("/containerLogs/", "/logs", "/workers/")) and scope["method"] == "GET":
+            allow_pauses(scope)
             await until_disconnect(app, scope, receive, send)
         else:
             await app(scope, receive, send)

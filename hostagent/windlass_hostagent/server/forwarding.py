@@ -92,6 +92,7 @@ class ForwardedConnection:
             if self._taken is not None:
                 await self._taken(len(data))
         if not broken and not writer.transport.is_closing():
+            writer.transport.set_write_buffer_limits(0)  # otherwise `drain` returns with up to 64 KiB unsent
             writer.write_eof()
             await writer.drain()
 

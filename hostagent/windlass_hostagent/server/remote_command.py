@@ -25,7 +25,7 @@ from windlass.apimachinery.channels import (
 )
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerStream
-from windlass.serving.websocket import PeerGoneError, WebSocketPeer
+from windlass.serving.websocket import INTERNAL_ERROR, PeerGoneError, WebSocketPeer
 
 CHUNK_BYTES = 32 * 1024
 CLOSE_SECONDS = 10.0
@@ -72,6 +72,8 @@ class RemoteCommand:
         self._reports_exit_code = reports_exit_code
         self._detaches = detaches
         self._input_ended = asyncio.Event()
+        self._sending = asyncio.Lock()
+        self._sending_seconds = 0.0
 
     async def run(self) -> None:
         """Copy until either side closes, and then close both."""
@@ -87,8 +89,14 @@ class RemoteCommand:
             await asyncio.shield(self._close())
 
     async def _detach(self) -> None:
+        """End the session some time after the input. The time spent waiting for a slow client does not count."""
         await self._input_ended.wait()
-        await asyncio.sleep(DETACH_SECONDS)
+        remaining = DETACH_SECONDS
+        while remaining > DETACH_SECONDS / 10:
+            before = self._sending_seconds
+            await asyncio.sleep(remaining)
+            async with self._sending:
+                remaining = min(remaining, self._sending_seconds - before)
         await self._send_status(error_message(self._codec, exit_status(0)))
 
     async def _close(self) -> None:
@@ -97,14 +105,22 @@ class RemoteCommand:
                 await self._stream.close()
         except (RuntimeDriverError, TimeoutError, OSError) as error:
             log.warning("container_stream_not_closed", error=str(error))
-        await self._peer.close()
+        # It is closed already if a status was sent. kubectl takes a normal close without one for success.
+        await self._peer.close(INTERNAL_ERROR, "the node ended the stream before the command had exited")
+
+    async def _send_data(self, channel: int, data: bytes) -> None:
+        async with self._sending:
+            loop = asyncio.get_running_loop()
+            started = loop.time()
+            for at in range(0, len(data), CHUNK_BYTES):
+                await self._peer.send(self._codec.encode(channel, data[at : at + CHUNK_BYTES]))
+            self._sending_seconds += loop.time() - started
 
     async def _send_output(self) -> None:
         try:
             async for name, data in self._stream.output():
                 if self._options.wants(name):
-                    for at in range(0, len(data), CHUNK_BYTES):
-                        await self._peer.send(self._codec.encode(CHANNELS[name], data[at : at + CHUNK_BYTES]))
+                    await self._send_data(CHANNELS[name], data)
             code = await self._stream.wait()
         except (RuntimeDriverError, OSError) as error:
             await self._send_failure(f"the stream from the container failed: {error}")

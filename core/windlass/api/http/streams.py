@@ -13,6 +13,7 @@ from windlass.api.http.request import HANDSHAKE, ApiRequest
 from windlass.api.http.response import ApiResponse, LongBody, Response, SendChunk, Stream, StreamAbortedError, Upgraded
 from windlass.errors import BadRequestError
 from windlass.logs import get_logger
+from windlass.serving.slow_readers import allow_pauses
 from windlass.serving.websocket import GOING_AWAY, INTERNAL_ERROR, SPDY, PeerGoneError, Receive, Send, WebSocketPeer
 
 LOG_PROTOCOLS = ("binary.k8s.io", "")
@@ -41,10 +42,13 @@ def respond(req: ApiRequest, resp: falcon.asgi.Response, result: Response) -> No
     elif req.method == "HEAD":
         resp.data = b""
     else:
-        resp.stream = _push(result, req.connection)
+        is_watch = req.context.verb == "watch"
+        if not is_watch:
+            allow_pauses(req.scope)
+        resp.stream = _push(result, req.connection, is_resumable=is_watch)
 
 
-async def _push(stream: Stream, connection: Connection) -> AsyncIterator[bytes]:
+async def _push(stream: Stream, connection: Connection, *, is_resumable: bool) -> AsyncIterator[bytes]:
     """Yield once, so that Falcon sends the headers. Then write directly until the stream ends or the client leaves."""
 
     async def send(chunk: bytes) -> None:
@@ -56,6 +60,8 @@ async def _push(stream: Stream, connection: Connection) -> AsyncIterator[bytes]:
     except StreamAbortedError:
         raise  # an exception is the only way in ASGI to abort a connection
     except Exception as error:
+        if not is_resumable:  # a regular end would pass for the whole content
+            raise StreamAbortedError(repr(error)) from error
         log.warning("stream_failed", exc_info=error)
 
 

@@ -13,13 +13,13 @@ from urllib.parse import unquote
 from uvicorn.protocols.http.httptools_impl import STATUS_LINE, HttpToolsProtocol
 
 from windlass.serving.links import Link
+from windlass.serving.slow_readers import PAUSE_SECONDS, probe_peer
 from windlass.serving.spdy import frames
 from windlass.serving.websocket import DENIAL, LOST, SPDY, HangUp
 
 VERSION_HEADER = b"x-stream-protocol-version"
 DRAIN = 4001
 """The close code that lets the client disconnect first. Closing here could reset the connection and discard unread data."""
-LINGER_SECONDS = 600.0
 PING = frames.ping(2)  # a server's pings have even IDs
 
 
@@ -112,8 +112,6 @@ class SpdyUpgrade(asyncio.Protocol):
 
     async def _send(self, event: Any) -> None:
         kind = event["type"]
-        if kind == "websocket.send":
-            await self._writable.wait()
         if not self._connected or self.transport.is_closing():
             raise ConnectionResetError("the client disconnected")
         if kind == "websocket.accept":
@@ -124,8 +122,11 @@ class SpdyUpgrade(asyncio.Protocol):
             self._write_head(event["status"], [*event["headers"], (b"connection", b"close")])
         elif kind != "websocket.close":
             self.transport.write(event.get("bytes") or event.get("body") or b"")
+            # Only afterwards, so that a timeout cannot drop the frame that reports a failure.
+            await self._writable.wait()
         elif event["code"] == DRAIN:
-            self._linger = self._loop.call_later(LINGER_SECONDS, self.transport.abort)
+            probe_peer(self.transport)
+            self._linger = self._loop.call_later(PAUSE_SECONDS, self.transport.abort)
             self._resume_reading()
 
     def _schedule_ping(self) -> None:

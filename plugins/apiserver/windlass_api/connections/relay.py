@@ -75,16 +75,21 @@ class Relay:
     async def _to_backend(self) -> None:
         while (message := await self._peer.receive()) is not None:
             self._extend_deadline()
-            if isinstance(message, bytes):
-                await self._backend.send_bytes(message)
-            else:
-                await self._backend.send_str(message)
+            # The client may not have the last output of a backend that has closed. `_to_client` ends the session.
+            with suppress(ConnectionError):
+                if isinstance(message, bytes):
+                    await self._backend.send_bytes(message)
+                else:
+                    await self._backend.send_str(message)
 
     async def _to_client(self) -> None:
         import aiohttp  # noqa: PLC0415 - already imported to open the backend
 
         while True:
-            message = await self._backend.receive()
+            try:
+                message = await self._backend.receive()
+            except ConnectionError:  # aiohttp could not reply to a ping, but has the messages that followed it
+                continue
             self._extend_deadline()
             if message.type in (aiohttp.WSMsgType.BINARY, aiohttp.WSMsgType.TEXT):
                 await self._peer.send(message.data)

@@ -3,6 +3,7 @@
 import asyncio
 import os
 import socket
+import struct
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from typing import NamedTuple
@@ -169,6 +170,10 @@ async def _forward(client: Client, connection: socket.socket, destination: Desti
         upload = group.create_task(_upload(connection, channels))
         await _download(channels, connection)
         upload.cancel()
+    if channels.was_cut:
+        report("the connection to the pod was lost")
+        with suppress(OSError):  # reset it, because the local client would take a regular close for the end of the data
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
 
 async def _upload(connection: socket.socket, channels: Channels) -> None:

@@ -20,12 +20,23 @@ class Channels:
 
     def __init__(self, socket: aiohttp.ClientWebSocketResponse) -> None:
         self._socket = socket
+        self._is_closed = False
+        self.was_cut = False
+        """Whether the messages ended because of a failure, so that some may be missing."""
 
     async def __aiter__(self) -> AsyncIterator[tuple[int, bytes]]:
         """Yield each message's channel and data, until the connection closes."""
-        async for message in self._socket:
+        while True:
+            try:
+                message = await self._socket.receive()
+            except ConnectionError:  # aiohttp could not reply to a ping, but has the messages that followed it
+                continue
             if message.type is aiohttp.WSMsgType.BINARY and message.data:
                 yield message.data[0], message.data[1:]
+            elif message.type not in (aiohttp.WSMsgType.BINARY, aiohttp.WSMsgType.TEXT):
+                is_normal = message.type is aiohttp.WSMsgType.CLOSE and message.data == aiohttp.WSCloseCode.OK
+                self.was_cut = not is_normal and not self._is_closed
+                return
 
     async def send(self, channel: int, data: bytes) -> bool:
         """Send data, and return whether the connection is still open."""
@@ -41,6 +52,7 @@ class Channels:
 
     async def close(self) -> None:
         """Close the connection."""
+        self._is_closed = True
         await self._socket.close()
 
 

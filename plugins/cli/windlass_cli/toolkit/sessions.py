@@ -1,7 +1,9 @@
 """Connects this process's streams to a command in a container."""
 
 import asyncio
+import io
 import os
+import select
 import signal
 import sys
 import termios
@@ -92,12 +94,23 @@ async def _receive_output(channels: Channels, stdout: IO[bytes], *, until_accept
         if channel == STATUS and data:
             return dict(orjson.loads(data))
         if channel in (STDOUT, STDERR):
-            stream = stdout if channel == STDOUT else sys.stderr.buffer
-            stream.write(data)
-            stream.flush()
+            _write_all(stdout if channel == STDOUT else sys.stderr.buffer, data)
         if until_accepted:
             break
     return {}
+
+
+def _write_all(stream: IO[bytes] | io.FileIO, data: bytes) -> None:
+    if not isinstance(stream, io.FileIO):
+        stream.write(data)
+        stream.flush()
+        return
+    # With PYTHONUNBUFFERED, a signal or a non-blocking pipe makes a write stop early.
+    while data:
+        written = stream.write(data) or 0
+        data = data[written:]
+        if data:
+            select.select([], [stream], [])
 
 
 async def _send_input(channels: Channels, stdin: int) -> None:

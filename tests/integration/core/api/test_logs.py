@@ -13,14 +13,14 @@ ASKED: list[str] = []
 
 
 class Agent(BaseHTTPRequestHandler):
-    """The agent's log route: the same bytes for every container but `gone`."""
+    """The agent's log route: the same bytes for every container but `gone`. A previous log breaks off."""
 
     def do_GET(self):
         ASKED.append(self.path)
         known = "/gone" not in self.path
         body = OUTPUT if known else b"no such container"
         self.send_response(200 if known else 404)
-        self.send_header("Content-Length", str(len(body)))
+        self.send_header("Content-Length", str(len(body) * 2 if "previous" in self.path else len(body)))
         self.end_headers()
         self.wfile.write(body)
 
@@ -135,3 +135,10 @@ def test_an_agent_with_another_identity(api, agent):
     assert said["reason"] == "ServiceUnavailable"
     assert said["message"].startswith("the host agent of node two at 127.0.0.1:")
     assert "cannot be reached: Connection refused; " in said["message"]
+
+
+async def test_a_log_that_breaks_off_does_not_look_complete(api, agent):
+    url = f"https://127.0.0.1:{api.port}{PODS}/on-one/log?container=main&previous=true"
+    async with aiohttp.ClientSession() as session, session.get(url, ssl=api.context("admin")) as response:
+        with pytest.raises(aiohttp.ClientPayloadError):
+            await response.read()

@@ -5,6 +5,7 @@ import json
 
 import pytest
 
+from tests.support.time_skips import run_with_skips, skip
 from windlass.apimachinery.channels import OLD, V4, V4_BASE64, V5, Codec
 from windlass.errors import RuntimeDriverError
 from windlass_hostagent.server.remote_command import RemoteCommand, StreamOptions
@@ -151,3 +152,30 @@ async def test_a_process_that_closed_its_stdin(socket, container, running):
         container.produced.put_nowait(("stdout", b"bye"))
         container.end(0)
         assert b"\x01bye" in await socket.hear_all()
+
+
+async def test_a_session_that_ends_without_a_status_is_closed_with_an_error(socket, container):
+    session = asyncio.ensure_future(command(socket, container))
+    await socket.hear()
+    session.cancel()
+    await asyncio.wait([session])
+    assert socket.closed["code"] == 1011
+
+
+def test_detaching_waits_for_a_slow_reader(make_socket, container):
+    async def attach():
+        socket = make_socket(window=1)
+        for _ in range(10):
+            container.produced.put_nowait(("stdout", b"out"))
+        socket.say(b"\xff\x00")
+        remote = RemoteCommand(socket.peer, Codec(V5), container, EVERYTHING, reports_exit_code=False, detaches=True)
+        session = asyncio.ensure_future(remote.run())
+        heard = []
+        while None not in heard:
+            await skip(60)
+            await skip(60)
+            heard.append(await socket.hear())
+        await session
+        return heard
+
+    assert run_with_skips(attach()).count(b"\x01out") == 10

@@ -1,10 +1,12 @@
 """Messages between two WebSockets: both ends, silence, and a backend that does not listen."""
 
 import asyncio
+from unittest.mock import AsyncMock
 
 import aiohttp
 import pytest
 
+from tests.support.waiting import eventually
 from windlass.serving.websocket import WebSocketPeer
 from windlass_api.connections.relay import Relay
 
@@ -103,3 +105,22 @@ async def test_one_message_at_a_time(ends):
     assert backend.messages.qsize() == 99
     client.inbox.put_nowait({"type": "websocket.disconnect", "code": 1000})
     await running
+
+
+async def test_writes_to_a_backend_that_has_closed_do_not_drop_its_output(ends):
+    client, backend = ends
+    last = aiohttp.WSMessage(aiohttp.WSMsgType.BINARY, b"last", None)
+    close = aiohttp.WSMessage(aiohttp.WSMsgType.CLOSE, 1000, "")
+    pending = AsyncMock(side_effect=[ConnectionResetError("no pong"), last, close])
+
+    async def receive():
+        await eventually(lambda: backend.send_bytes.await_count == 2)
+        return await pending()
+
+    backend.close_code = 1000
+    backend.receive = receive
+    backend.send_bytes = AsyncMock(side_effect=ConnectionResetError)
+    for _ in range(2):
+        client.inbox.put_nowait({"type": "websocket.receive", "bytes": b"input"})
+    await run(client, backend)
+    assert [event.get("bytes") or event["code"] for event in client.sent] == [b"last", 1000]

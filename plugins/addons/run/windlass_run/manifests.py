@@ -24,6 +24,7 @@ MAX_RESTARTS = 6
 """A pod that is evicted for using too much of its node would otherwise restart forever."""
 MASTER_PORT = 29500
 HOME, SCRATCH = "/home/run", "/work"
+NOTIFY_VALUES = {"end": "true", "failure": "failure"}
 INDEX_PLACEHOLDER = "{index}"
 AWAIT_MASTER = """import os, socket, sys, time
 while True:
@@ -79,6 +80,8 @@ def job(  # noqa: PLR0913 - the shape of a run, by keyword
     }
     if options.output:
         annotations[names.OUTPUT] = "python" if package.directory else "tar"
+    if options.notify in NOTIFY_VALUES:
+        annotations[names.NOTIFY] = NOTIFY_VALUES[options.notify]
     pod = _pod(name, package, command, options, has_own_claims=pods > 1)
     container = pod["spec"]["containers"][0]
     if is_gang:
@@ -177,6 +180,7 @@ def _pod(name: str, package: Package, command: Sequence[str], options: Options, 
     spec = {
         "restartPolicy": "Never",
         "activeDeadlineSeconds": options.time,
+        "priorityClassName": options.priority,
         "shareProcessNamespace": True,  # as process 1, Python would ignore SIGTERM and leave zombies
         "nodeSelector": dict(options.node_selector),
         "securityContext": _identity(options),

@@ -20,6 +20,8 @@ from windlass_run.names import LABEL
 
 TABLE = "tool.windlass.run"
 MIN_MEMORY_BYTES = 8 << 20
+SLURM_TIMES = (r"(?:(?P<h>\d+):)?(?P<m>\d+):(?P<s>\d\d)", r"(?P<d>\d+)-(?P<h>\d+)(?::(?P<m>\d\d)(?::(?P<s>\d\d))?)?")
+"""[HOURS:]MINUTES:SECONDS and DAYS-HOURS[:MINUTES[:SECONDS]]. Each group is named after its unit."""
 VOLUME = re.compile(r"(?P<source>[^:.~][^:]*)(?::(?!r[ow]$)(?P<path>[^:]+))?(?::(?P<mode>r[ow]))?")
 
 
@@ -63,9 +65,17 @@ def _gpus(value: Any) -> float:
 
 
 def _seconds(value: Any) -> int:
-    if clock := re.fullmatch(r"(\d+):(\d\d):(\d\d)", str(value)):  # as in Slurm
-        value = "{}h{}m{}s".format(*clock.groups())
+    for pattern in SLURM_TIMES:
+        found = re.fullmatch(pattern, str(value))
+        if found:
+            value = "".join(f"{number}{unit}" for unit, number in found.groupdict("0").items())
     return math.ceil(Seconds().convert(value, None, None))
+
+
+def _occasion(value: Any) -> str:
+    if value not in ("end", "failure", "never"):
+        raise ValueError
+    return str(value)
 
 
 def _user(value: Any) -> int:
@@ -100,7 +110,9 @@ KEYS: dict[str, tuple[Callable[[Any], Any], str]] = {
     "gpus": (_gpus, "a whole number, or a share between 0.001 and 0.999"),
     "gpu_resource": (_text, "a resource's name, such as amd.com/gpu"),
     "queue": (_text, "a Queue's name"),
-    "time": (_seconds, "a duration, such as 90m, 2h or 3d"),
+    "priority": (_text, "a PriorityClass's name"),
+    "notify": (_occasion, "end, failure or never"),
+    "time": (_seconds, "a duration, such as 90m, 2h, 3d or 1:30:00"),
     "keep": (_seconds, "a duration, such as 90m, 2h or 3d"),
     "env": (lambda value: _pairs(value, _local_variable), "NAME=VALUE, or the NAME of a local variable"),
     "secrets": (_texts, "NAME or NAME:PATH"),
@@ -127,6 +139,8 @@ class Options:
     gpus: float = 0
     gpu_resource: str = "nvidia.com/gpu"
     queue: str = ""
+    priority: str = ""
+    notify: str = "never"
     time: int = 0
     keep: int = 0
     env: Mapping[str, str] = field(default_factory=dict)

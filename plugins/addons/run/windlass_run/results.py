@@ -8,6 +8,7 @@ from typing import NamedTuple
 from windlass import Obj
 from windlass.objects import is_being_deleted
 from windlass_run import states
+from windlass_run.arrays import trial_number
 from windlass_run.states import Outcome
 
 
@@ -56,7 +57,7 @@ def _result_of_trials(job: Obj, pods: dict[int, Obj]) -> Result:
     failed: dict[Outcome, list[int]] = defaultdict(list)
     for index in sorted(set(range(states.size_of(job))) - succeeded):
         outcome = states.outcome(pods[index]) if index in pods else Outcome(states.NOT_RUN, "did not finish")
-        failed[outcome].append(index)
+        failed[outcome].append(trial_number(job, index))
     details = [f"trial{'s' * (len(found) > 1)} {_ranges(found)}: {outcome}" for outcome, found in failed.items()]
     code = next((outcome.code or states.NOT_RUN for outcome in failed), 0)
     return Result(code, f"finished: {len(succeeded)} of {states.size_of(job)} trials succeeded", details)

@@ -11,13 +11,13 @@ from windlass import ConfigError, Obj
 from windlass.client import Client
 from windlass.commands import Scope, ScopedCommand, is_interactive, scoped_command
 from windlass_images.public import Program
-from windlass_run import manifests, names, output, states
+from windlass_run import arrays, manifests, names, output, preflight, slurm, states
 from windlass_run.options import Options
 from windlass_run.programs import Package, package
 from windlass_run.sessions import Session, report
 from windlass_run.submission import submit
 
-MAX_TRIALS, MAX_PARALLEL = 10_000, 100
+MAX_PARALLEL = 100
 SHELL = ("/bin/sh", "-c", "command -v bash >/dev/null && exec bash --norc; exec sh")
 """bash's own files would greet a user without an account with an error, and may reset the image's PATH."""
 SHELL_SECONDS = 8 * 3600
@@ -51,7 +51,7 @@ class _Shape:
     """The options that only a command line has."""
 
     nodes: int
-    array: int | None
+    array: arrays.Trials | None
     parallel: int | None
     shell: bool
     detach: bool
@@ -62,6 +62,10 @@ class _Shape:
             raise click.UsageError("choose only one of --nodes, --array and --shell")
         if self.parallel and not self.array:
             raise click.UsageError("--parallel needs --array")
+        if self.array and self.array.parallel and self.parallel:
+            raise click.UsageError("give the number of trials at a time only once: after %, or with --parallel")
+        if self.array and not (words or self.array.are_indexes):
+            raise click.UsageError("name the command, or number the trials from 0 without gaps")
         if not (words or self.shell or options.image):
             raise click.UsageError("name a script, a module with -m, or a command; or use --shell")
         if "".join(words[1:2]).startswith("--image") and not words[0].endswith(".py"):
@@ -78,17 +82,40 @@ class _Shape:
         return replace(options, time=options.time or SHELL_SECONDS) if self.shell else options
 
 
+def _read_trials(_ctx: click.Context, _param: click.Parameter, text: str | None) -> arrays.Trials | None:
+    try:
+        return None if text is None else arrays.parse_trials(text)
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from None
+
+
+def _report_pitfalls(scope: Scope, words: tuple[str, ...], time: str | None, options: Options) -> None:
+    """Report what will not work as the user may expect. `time` is the option as it was typed."""
+    lines = list(slurm.hints(words, time))
+    if options.notify in manifests.NOTIFY_VALUES:
+        lines += preflight.delivery_warnings(scope)
+    for line in lines:
+        report(line)
+
+
 @scoped_command("run", RunCommand)
 @click.argument("words", nargs=-1, type=click.UNPROCESSED, metavar="SCRIPT|-m MODULE|COMMAND [ARGUMENT]...")
 @click.option("--cpus", metavar="N", help="CPUs for each pod.  [default: none reserved; 1 for a trial]")
-@click.option("--memory", metavar="SIZE", help="Memory for each pod, such as 16G.  [default: none reserved]")
+@click.option("--memory", "--mem", metavar="SIZE", help="Memory for each pod, such as 16G.  [default: none reserved]")
 @click.option("--gpus", metavar="N", help="GPUs for each pod, or a share of one such as 0.5.")
 @click.option("--gpu-resource", metavar="NAME", help="The resource that --gpus counts.  [default: nvidia.com/gpu]")
-@click.option("--time", metavar="DURATION", help="Time limit, such as 2h.  [default: none; 8h for a shell]")
+@click.option("--time", metavar="DURATION", help="Time limit, such as 2h or 1:30:00.  [default: none; 8h for a shell]")
 @click.option("--queue", metavar="NAME", help="Queue.  [default: the kubeconfig's, or the namespace's]")
+@click.option("--priority", metavar="CLASS", help="A PriorityClass that you are granted; see `windlass queues`.")
+@click.option("--notify", metavar="end|failure|never", help="When to send you a message.  [default: never]")
 @click.option("--node-selector", multiple=True, metavar="LABEL=VALUE", help="Run only on such nodes. Repeatable.")
 @click.option("--nodes", type=click.IntRange(1, 1000), default=1, metavar="N", help="Start a gang of N ranks.")
-@click.option("--array", type=click.IntRange(1, MAX_TRIALS), metavar="N", help="Run N independent trials.")
+@click.option(
+    "--array",
+    callback=_read_trials,
+    metavar="N|RANGES",
+    help="Run N independent trials, or those such as 0-3 or 1,5-7.",
+)
 @click.option(
     "--parallel", type=click.IntRange(1), metavar="N", help=f"Most trials at a time.  [default: {MAX_PARALLEL}]"
 )
@@ -124,6 +151,7 @@ def run(scope: Scope, words: tuple[str, ...], **given: Any) -> None:
     shape = _Shape(**{one.name: given.pop(one.name) for one in fields(_Shape)})
     options = shape.completed(Options.read(Path.cwd(), given, scope.connection))
     shape.check(words, options)
+    _report_pitfalls(scope, words, given["time"], options)
     directory = _output_directory(options)
     program = Program.of_command(Path.cwd(), words, has_image=bool(options.image))
 
@@ -172,11 +200,16 @@ def _objects(scope: Scope, program: Program, packaged: Package, options: Options
     is_bare_shell = shape.shell and not program.command
     name = manifests.new_name("shell" if is_bare_shell else program.stem)
     command = SHELL if is_bare_shell else packaged.command
+    pods = len(shape.array.numbers) if shape.array else shape.nodes
+    annotations = {names.COMMAND: shlex.join(program.command)[:200]}
+    if shape.array and not shape.array.are_indexes:
+        command = arrays.renumbering(command, shape.array, manifests.INDEX_PLACEHOLDER)
+        annotations[arrays.ANNOTATION] = shape.array.text
     kind = {"is_gang": shape.nodes > 1, "is_array": bool(shape.array)}
-    job = manifests.job(name, scope.namespace, packaged, command, options, pods=shape.array or shape.nodes, **kind)
-    job["metadata"]["annotations"][names.COMMAND] = shlex.join(program.command)[:200]
+    job = manifests.job(name, scope.namespace, packaged, command, options, pods=pods, **kind)
+    job["metadata"]["annotations"] |= annotations
     if shape.array:
-        job["spec"]["parallelism"] = min(shape.array, shape.parallel or MAX_PARALLEL)
+        job["spec"]["parallelism"] = min(pods, shape.parallel or shape.array.parallel or MAX_PARALLEL)
     if shape.shell:
         container = job["spec"]["template"]["spec"]["containers"][0]
         container |= {"stdin": True, "tty": True}

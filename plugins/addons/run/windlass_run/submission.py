@@ -12,6 +12,7 @@ from windlass.aio import every, shielded
 from windlass.apis.resources import CONFIGMAPS, JOBS, PERSISTENTVOLUMECLAIMS, SECRETS, SERVICES
 from windlass.client import Client
 from windlass_run import names
+from windlass_run.preflight import check_queue
 from windlass_run.states import is_finished
 
 RESOURCES = {"ConfigMap": CONFIGMAPS, "Service": SERVICES, "PersistentVolumeClaim": PERSISTENTVOLUMECLAIMS}
@@ -22,6 +23,7 @@ START_SECONDS = 300
 ADVICE = {
     "must specify": "this namespace has a quota, so state what the run needs with --cpus and --memory",
     "restricted volume types|hostPath volumes": "ask an administrator for a claim with this data, and mount it with --volume",
+    "no PriorityClass": "`windlass queues` lists the priorities that you are granted",
     "runAsUser=0": "leave out --user 0",
 }
 
@@ -31,7 +33,9 @@ async def submit(client: Client, objects: Sequence[Obj]) -> Obj:
     job, *others = objects
     namespace, own = job["metadata"]["namespace"], {one["metadata"]["name"] for one in others}
     needed = [(resource, name) for resource, name in _references(job["spec"]["template"]["spec"]) if name not in own]
-    await every(_check_pod(client, job), *(_check_exists(client, *one, namespace) for one in needed))
+    await every(
+        _check_pod(client, job), check_queue(client, job), *(_check_exists(client, *one, namespace) for one in needed)
+    )
     job = await _with_deadline(client, job)
     creation = asyncio.ensure_future(client.create(JOBS, job))
     try:

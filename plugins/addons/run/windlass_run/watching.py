@@ -11,6 +11,7 @@ from windlass.apis.resources import EVENTS, JOBS, PODS
 from windlass.client import Client
 from windlass.objects import is_being_deleted
 from windlass_run import names, results, states
+from windlass_run.arrays import trial_number
 from windlass_run.programs import Report
 
 RETRY_SECONDS = 0.5
@@ -87,7 +88,7 @@ class Watcher:
         uid, is_array = pod["metadata"]["uid"], states.is_array(self.job)
         subject = self._name
         if is_array or states.size_of(self.job) > 1:
-            subject += f": {'trial' if is_array else 'rank'} {states.index_of(pod)}"
+            subject += f": {'trial' if is_array else 'rank'} {trial_number(self.job, states.index_of(pod))}"
         has_stopped = states.has_ended(pod) or is_being_deleted(pod)
         if states.is_running(pod) and not (uid in self._started or has_stopped or is_array):
             self._started.add(uid)

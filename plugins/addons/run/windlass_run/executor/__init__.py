@@ -23,6 +23,7 @@ class Executor(concurrent.futures.Executor):
     ) -> None:
         if max_workers <= 0:
             raise ValueError("max_workers must be greater than 0")
+        self._max_workers = max_workers  # dask reads this attribute of the standard executors
         setup = pack(lambda: (initializer(*initargs) if initializer else None) is None, (), {})  # drops its result
         self._pool = Pool(opened_hosts(max_workers, settings), setup, retries)
         weakref.finalize(self, self._pool.close)

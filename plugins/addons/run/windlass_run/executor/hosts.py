@@ -140,7 +140,7 @@ async def opened_hosts(count: int, settings: dict[str, Any]) -> AsyncIterator[li
     connection = connection_of(context)
     namespace = settings.pop("namespace", "") or connection.kubeconfig.namespace or "default"
     start, grace = settings.pop("start_timeout", 600), max(settings.pop("grace_period", 120), 1)
-    options = replace(Options.read(Path.cwd(), settings, connection), output="")
+    options = replace(Options.read(Path.cwd(), settings, connection), output="", notify="never")
     program, paths = _find_program(has_image=bool(options.image))
     source, reported = worker_source(HEARTBEAT_FILE, grace, paths), set[str]()
     async with AsyncExitStack() as stack:

@@ -21,7 +21,7 @@ import cloudpickle  # type: ignore[import-untyped, unused-ignore]
 from windlass import WindlassError
 from windlass.aio import first
 from windlass_cli.public import Channels
-from windlass_run.executor import worker
+from windlass_run.executor import caches, worker
 from windlass_run.executor.worker import CALL, CHUNK_BYTES, DATA, ERROR, HEADER, HEARTBEAT, RESULT, STDERR, STDOUT
 
 HEARTBEATS_PER_GRACE = 20
@@ -54,14 +54,14 @@ class BrokenExecutorError(WindlassError, BrokenExecutor):
 
 def worker_source(heartbeat_file: str, grace_seconds: float, paths: list[str]) -> bytes:
     """Return the input with which BOOTSTRAP becomes a worker that imports from `paths`."""
-    modules = {module.__name__: inspect.getsource(module) for module in (cloudpickle.cloudpickle, cloudpickle)}
+    modules = {module.__name__: inspect.getsource(module) for module in (cloudpickle.cloudpickle, cloudpickle, caches)}
     arguments = f"Path({heartbeat_file!r}), {grace_seconds / HEARTBEATS_PER_GRACE}, {modules!r}, {paths!r}"
     source = f"{inspect.getsource(worker)}\nmain({arguments})\n".encode()
     return b"%d\n%b" % (len(source), source)
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
-    dispatch_table = cloudpickle.Pickler.dispatch_table.new_child(REDUCERS)
+    dispatch_table = cloudpickle.Pickler.dispatch_table.new_child({**REDUCERS, **caches.REDUCERS})
 
 
 def pack(function: Callable[..., Any], arguments: tuple[Any, ...], keywords: dict[str, Any]) -> bytes:

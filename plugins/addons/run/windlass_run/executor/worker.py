@@ -93,6 +93,7 @@ def _serve(calls: IO[bytes], replies: IO[bytes], modules: dict[str, str]) -> Non
         module = sys.modules[name] = types.ModuleType(name)
         module.__package__, module.__path__ = "cloudpickle", []
         exec(compile(source, f"<{name}>", "exec"), vars(module))  # noqa: S102
+    sys.modules["cloudpickle"].Pickler.dispatch_table.update(module.REDUCERS)  # the last module is `caches`
     # Whole lines keep the workers from mixing their output.
     outputs = [open(number, "w", buffering=1, encoding="utf-8", errors="backslashreplace") for number in (1, 2)]  # noqa: PTH123, SIM115
     sys.stdin, sys.stdout, sys.stderr = open(0), *outputs  # noqa: SIM115 - the old one has buffered frames

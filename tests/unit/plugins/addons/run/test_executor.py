@@ -416,3 +416,31 @@ def test_shutdown_returns_if_the_cluster_is_unreachable(cluster, start, caplog):
         cluster.errors = [("delete", UnavailableError("no route"))]
     assert (len(cluster.jobs), cluster.errors) == (1, [])
     assert "which ends after `grace_period`: no route" in caplog.text
+
+
+@pytest.mark.long
+def test_the_cached_functions_of_a_script_keep_their_caches_in_a_worker(tmp_path):
+    script = """
+import functools, urllib.parse
+@functools.lru_cache(maxsize=50)
+def fib(n):
+    return n if n < 2 else fib(n - 1) + fib(n - 2)
+class Model:
+    @functools.cache
+    def size(self):
+        return fib(10)
+with Executor(image="python") as executor:
+    call = lambda *words: executor.submit(*words).result(60)
+    print(call(fib, 30), call(lambda: fib.cache_info()[1:]), call(lambda: fib) is fib, call(Model).size())
+    print(call(lambda split: split is urllib.parse.urlsplit, urllib.parse.urlsplit))
+    @functools.cache
+    def fib(n):
+        return -n
+    print(call(fib, 30))
+"""
+    done = run_script(tmp_path, script)
+    assert done.stdout == "832040 (31, 50, 31) True 55\nTrue\n-30\n", done.stderr
+
+
+def test_dask_finds_the_number_of_workers_where_the_standard_executors_have_it(start):
+    assert start(2)._max_workers == concurrent.futures.ThreadPoolExecutor(2)._max_workers

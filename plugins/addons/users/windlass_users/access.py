@@ -14,6 +14,10 @@ QUEUES = Resource("scheduling.windlass.dev", "v1", "queues", namespaced=False)
 CREATED_FOR, GRANTS = "windlass.dev/created-for-user", "windlass.dev/user-grants"
 """The first is on a Namespace or RoleBinding that `users add` created. The second is on a Queue: what it granted."""
 ENFORCE, LEVELS = "pod-security.kubernetes.io/enforce", ("restricted", "baseline", "privileged")
+MEMBER = "windlass.dev/member"
+"""The label by which the Queues treat a Namespace like one that `users add` created."""
+PRIORITIES = "windlass.dev/priority-classes"
+"""A Namespace's annotation: the PriorityClasses that the Queues' admission lets it use."""
 
 
 async def find(client: Client, resource: Resource, name: str, namespace: str = "") -> Obj:
@@ -64,6 +68,9 @@ async def check(client: Client, user: User, options: Obj, *, is_new: bool) -> No
             raise WindlassError(f"{subject} exists, so --pod-security does not apply; set its label {ENFORCE}")
         if labels.get(ENFORCE) not in LEVELS[:2]:
             click.echo(f"warning: no Pod Security label keeps the pods of {subject} from root on the nodes", err=True)
+        if not {CREATED_FOR, MEMBER} & labels.keys():
+            risk = f"the pods of {subject} can use any priority, and what Queues guarantee to others"
+            click.echo(f"warning: {risk}; to prevent that, give it the label {MEMBER}=true", err=True)
 
 
 async def grant(client: Client, user: User, level: str | None, undo: AsyncExitStack) -> None:
@@ -74,7 +81,8 @@ async def grant(client: Client, user: User, level: str | None, undo: AsyncExitSt
         undo.push_async_callback(release_queues, client, user.namespace, user.queue)
     if not await find(client, api.NAMESPACES, user.namespace):
         labels = {CREATED_FOR: user.name, ENFORCE: level or LEVELS[0]}
-        await client.create(api.NAMESPACES, {"metadata": {"name": user.namespace, "labels": labels}})
+        namespace = {"metadata": {"name": user.namespace, "labels": labels, "annotations": {PRIORITIES: ""}}}
+        await client.create(api.NAMESPACES, namespace)
         undo.push_async_callback(client.delete, api.NAMESPACES, user.namespace)
     role, subject = {"kind": "ClusterRole", "name": user.role}, {"kind": "User", "name": user.name}
     metadata = {"name": PREFIX + user.name, "labels": {CREATED_FOR: user.name}}

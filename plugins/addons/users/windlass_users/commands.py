@@ -12,15 +12,15 @@ from typing import Any
 
 import click
 
-from windlass import WindlassError
+from windlass import Obj, WindlassError
 from windlass.apis.resources import ENDPOINTS, NAMESPACES, ROLEBINDINGS, SECRETS
 from windlass.client import Client
 from windlass.clock import rfc3339
 from windlass.commands import Columns, Connection, Seconds, plugin_options
 from windlass.documents import to_yaml
-from windlass.objects import is_being_deleted, labels_of
+from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass.plugin.hostfs.files import atomic_file
-from windlass_users import access
+from windlass_users import access, namespaces
 from windlass_users.tokens import NAME, PREFIX, SYSTEM, TOKEN, TYPE, User, digest_of
 
 LOCAL = re.compile(r"https://(127\.|\[::1]|localhost\b|10\.243\.)")  # loopback, and the default Node address
@@ -33,6 +33,10 @@ users = click.Group("users", help="Add, list and remove users.")
 @click.option("-n", "--namespace", help="Namespace, which may exist and be shared.  [default: a new one, NAME]")
 @click.option("--role", help="ClusterRole to grant in the namespace.  [default: edit]")
 @click.option("--queue", help="Let the namespace use this Queue, and make it the user's default for `windlass run`.")
+@click.option("--isolate", is_flag=True, help="Keep the pods of other namespaces from connecting to this one's.")
+@click.option(
+    "--priority", multiple=True, metavar="CLASS", help="Grant only these PriorityClasses, or with '' none. Repeatable."
+)
 @click.option("--pod-security", type=click.Choice(access.LEVELS), help="For a new namespace.  [default: restricted]")
 @click.option("--ttl", type=Seconds(), default="365d", show_default=True, help="Lifetime of the kubeconfig.")
 @click.option("--server", help="URL at which the user reaches the cluster.  [default: its address]")
@@ -54,14 +58,17 @@ async def add(client: Client, connection: Connection, name: str, **options: Any)
     written = TOKEN.search(path.read_text(errors="replace")) if path.is_file() else None
     if (exists := path.exists()) and not (written and digest_of(written[0]) == user.digest):
         raise WindlassError(f"{path} exists, and is not the current kubeconfig of {name}; delete it, or pass --output")
-    if user.digest and not exists and not options["renew"]:
+    keeps_token = bool(user.digest) and not options["renew"]
+    is_adjustment = (options["isolate"] or options["priority"]) and not options["output"]
+    if keeps_token and not (exists or is_adjustment):
         raise WindlassError(f"user {name} exists; --renew issues a new kubeconfig and revokes the old one")
     await access.check(client, user, options, is_new=not stored)
+    await namespaces.check_priorities(client, options["priority"])
     servers = await _servers(client, connection, options["server"])
     async with AsyncExitStack() as undo:
-        if exists and not options["renew"]:
-            await access.grant(client, user, options["pod_security"], undo)
-            result = f"{path} is unchanged; --renew issues a new one"
+        if keeps_token:
+            settings = await _grant(client, user, options, undo)
+            result = f"{path if exists else 'the kubeconfig'} is unchanged; --renew issues a new one"
         else:
             expires = rfc3339(datetime.now(UTC) + timedelta(seconds=options["ttl"]))
             token = f"windlass_{name}_{secrets.token_hex(32)}"
@@ -70,14 +77,26 @@ async def add(client: Client, connection: Connection, name: str, **options: Any)
                     record = {"metadata": {"name": PREFIX + name}, "type": TYPE, "stringData": asdict(user)}
                     await client.create(SECRETS, record, SYSTEM)
                     undo.push_async_callback(client.delete, SECRETS, PREFIX + name, SYSTEM)
-                await access.grant(client, user, options["pod_security"], undo)
+                settings = await _grant(client, user, options, undo)
                 user.digest, user.expires = digest_of(token), expires
                 await client.patch(SECRETS, PREFIX + name, {"stringData": asdict(user)}, SYSTEM)
             result = f"wrote {path} for {servers[0]}" + ("; earlier ones are revoked" if stored else "")
         undo.pop_all()
     queue = f", with Queue {user.queue}" if user.queue else ""
     click.echo(f"user {name} has the role {user.role} in namespace {user.namespace}{queue}, until {user.expires}")
-    click.echo(result)
+    for line in (*settings, result):
+        click.echo(line)
+
+
+async def _grant(client: Client, user: User, options: Obj, undo: AsyncExitStack) -> list[str]:
+    """Give a user what the options name, and return a line about each optional setting."""
+    await access.grant(client, user, options["pod_security"], undo)
+    lines = []
+    if options["isolate"]:
+        lines.append(await namespaces.isolate(client, user, undo))
+    if options["priority"]:
+        lines.append(await namespaces.grant_priorities(client, user, options["priority"], undo))
+    return lines
 
 
 async def _servers(client: Client, connection: Connection, given: str | None) -> list[str]:
@@ -153,6 +172,9 @@ async def remove(client: Client, name: str, *, delete_namespace: bool) -> None:
         click.echo(line)
     if is_own and namespace and not is_being_deleted(namespace):
         await access.revoke_account_tokens(client, user.namespace)
+        if annotations_of(namespace).get(access.PRIORITIES):
+            await namespaces.set_priorities(client, user.namespace, "")
+            click.echo(f"namespace {user.namespace} is no longer granted any priority")
     state = "are revoked" if is_own else f"stay valid, because it is {shared}"
     click.echo(f"the existing ServiceAccount tokens of namespace {user.namespace} {state}")
     if namespace and delete_namespace:

@@ -248,6 +248,7 @@ def test_existing_roles_are_not_inherited_silently_nor_deleted(cluster, run, nam
         ("system:node:a", "lowercase letters"),
         ("NAME --role absent", '"absent" not found'),
         ("NAME --queue absent", '"absent" not found'),
+        ("NAME --priority absent --isolate", "there is no PriorityClass absent"),
         ("NAME -n kube-system", "can control the cluster"),
         ("NAME -n Not_Valid --queue NAME", "Not_Valid"),
         ("NAME -o absent/file", "cannot write absent/file"),
@@ -338,3 +339,43 @@ def test_a_plugin_keeps_its_command_named_users(tmp_path, monkeypatch):
     monkeypatch.setenv("WINDLASS_PLUGINS_DIR", str(tmp_path))
     done = subprocess.run([sys.executable, "-m", "windlass.cli", "users"], capture_output=True, text=True, check=False)
     assert done.stdout == "theirs\n", done.stderr
+
+
+def test_a_namespace_is_isolated_also_after_the_kubeconfig_was_sent(cluster, run, name):
+    run(f"add {name} -o sent.kubeconfig")
+    assert not names(cluster, "networkpolicies", name)
+    for _ in range(2):
+        assert "is isolated" in run(f"add {name} --isolate")
+    [policy] = cluster.list("networkpolicies", name)
+    assert policy["spec"] == {
+        "podSelector": {},
+        "policyTypes": ["Ingress"],
+        "ingress": [{"from": [{"podSelector": {}}]}],
+    }
+    assert (whoami("sent"), Path(f"{name}.kubeconfig").exists()) == (name, False)
+    cluster.patch("networkpolicies", policy["metadata"]["name"], {"spec": {"ingress": [{}]}}, name)
+    assert "has other rules" in run(f"add {name} --isolate", fails=True)
+
+
+def test_priorities_are_replaced_kept_and_removed_with_the_user(cluster, run, name):
+    for priority in ("high", "top"):
+        header = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": priority}}
+        cluster.apply({**header, "value": 1})
+    for line, expected in (
+        ("add", ""),
+        ("add --priority top --priority high", "high top"),
+        ("add --renew", "high top"),
+        ("add --priority=", ""),
+        ("add --priority top", "top"),
+        ("remove", ""),
+    ):
+        run(f"{line} {name}")
+        assert cluster.get("namespaces", name)["metadata"]["annotations"][access.PRIORITIES] == expected
+
+
+def test_a_node_that_cannot_isolate_is_named(cluster, run, name):
+    for node, reason in (("open", "HostFirewall,NftablesUnavailable"), ("closed", "HostFirewall")):
+        status = {"conditions": [{"type": "NetworkDegraded", "status": "True", "reason": reason}]}
+        cluster.run(lambda client: client.create(NODES, {"metadata": {"name": node}, "status": status}))  # noqa: B023
+    assert re.findall(r"node (\w+) cannot isolate", run(f"add {name} --isolate")) == ["open"]
+    cluster.run(lambda client: client.delete_collection(NODES))

@@ -14,7 +14,7 @@ from windlass_queues.amounts import parse_amounts, thousandths
 from windlass_queues.jobs import is_admitted
 from windlass_queues.names import GANG, LABEL, QUEUES, RESTART, default_queue, is_gang, is_granted, queue_name
 
-_TEMPLATED = ("deployments.apps", "statefulsets.apps", "daemonsets.apps", "replicasets.apps")
+TEMPLATED = ("deployments.apps", "statefulsets.apps", "daemonsets.apps", "replicasets.apps")
 
 
 class QueueAdmission:
@@ -23,8 +23,8 @@ class QueueAdmission:
     name = "QueueAdmission"
     keeps_schema = True
     only_listed = True
-    admits = ("jobs.batch", *_TEMPLATED)
-    validates = ("jobs.batch", "cronjobs.batch", "pods", "pods/resize", QUEUES.qualified, *_TEMPLATED)
+    admits = ("jobs.batch", *TEMPLATED)
+    validates = ("jobs.batch", "cronjobs.batch", "pods", "pods/resize", QUEUES.qualified, *TEMPLATED)
 
     def admit(self, request: AdmissionRequest) -> None:
         """Hold back a queued Job's pods and its deadline. Give another workload's label to its pods."""
@@ -61,7 +61,8 @@ def _default_of(request: AdmissionRequest) -> str | None:
     return default_queue(request.reader.list(QUEUES.qualified), request.namespace)
 
 
-def _deny(request: AdmissionRequest, problem: str) -> ForbiddenError:
+def denial(request: AdmissionRequest, problem: str) -> ForbiddenError:
+    """Return the error that denies a request."""
     resource = f"{request.resource}.{request.group}".removesuffix(".")
     return ForbiddenError(f'{resource} "{request.name}" is forbidden: {problem}')
 
@@ -101,7 +102,7 @@ def _check_grant(request: AdmissionRequest, name: str) -> None:
         request.warnings.append(f'Queue "{name}" does not exist, so the {request.kind} waits until it is created')
     elif not is_granted(queue, request.namespace):
         fix = "an administrator can add it to the Queue's spec.namespaces"
-        raise _deny(request, f'Queue "{name}" is not granted to namespace {request.namespace}; {fix}')
+        raise denial(request, f'Queue "{name}" is not granted to namespace {request.namespace}; {fix}')
 
 
 def _check_template(request: AdmissionRequest, template: ObjView, field: str) -> None:
@@ -117,7 +118,7 @@ def _check_template(request: AdmissionRequest, template: ObjView, field: str) ->
 
 def _check_label_stays(request: AdmissionRequest, obj: ObjView, old: ObjView) -> None:
     if queue_name(obj) != queue_name(old):
-        raise _deny(request, f"the label {LABEL} cannot be added, changed or removed; create the {request.kind} again")
+        raise denial(request, f"the label {LABEL} cannot be added, changed or removed; create the {request.kind} again")
 
 
 def _check_job(request: AdmissionRequest, job: ObjView) -> None:
@@ -129,11 +130,11 @@ def _check_job(request: AdmissionRequest, job: ObjView) -> None:
     pod = _part(job, "template")
     for key in (GANG, RESTART):
         if annotations.get(key, "true") not in ("true", "false"):
-            raise _deny(request, f'the annotation {key} must be "true" or "false"')
+            raise denial(request, f'the annotation {key} must be "true" or "false"')
     if annotations.get(RESTART) == "true" and (_part(pod, "restartPolicy") != "Never" or not is_gang(job)):
-        raise _deny(request, f"{RESTART} needs a gang with the restartPolicy Never")
+        raise denial(request, f"{RESTART} needs a gang with the restartPolicy Never")
     if old is None and _part(pod, "nodeName"):
-        raise _deny(request, "pods with a nodeName cannot wait in a Queue; use a nodeSelector")
+        raise denial(request, "pods with a nodeName cannot wait in a Queue; use a nodeSelector")
     if old is None:
         _check_grant(request, name)
         _warn_of_implied_sweep(request, job)
@@ -158,14 +159,14 @@ def _check_started(request: AdmissionRequest, job: ObjView, old: ObjView, name: 
         return bool((job.get("spec") or {}).get(field, math.inf) > old["spec"].get(field, math.inf))
 
     if has_grown("parallelism") and is_gang(job) and is_gang(old):
-        raise _deny(request, "spec.parallelism cannot be raised after the Queue has started the Job")
+        raise denial(request, "spec.parallelism cannot be raised after the Queue has started the Job")
     if is_gang(job) and not is_gang(old) and annotations_of(job).get(GANG) == "true":
-        raise _deny(request, "a sweep cannot become a gang after the Queue has started it")
+        raise denial(request, "a sweep cannot become a gang after the Queue has started it")
     if has_grown("activeDeadlineSeconds") and request.authorize is not None:
         edit = Attributes(request.user, "update", QUEUES.group, QUEUES.version, QUEUES.plural, name=name)
         if not request.authorize(edit).allowed:
             fix = f'a user who may update Queue "{name}" can do it'
-            raise _deny(
+            raise denial(
                 request, f"spec.activeDeadlineSeconds cannot be raised after the Queue has started the Job; {fix}"
             )
 
@@ -185,10 +186,10 @@ def _check_pod(request: AdmissionRequest, pod: ObjView) -> None:
     before = pod_requests(old["spec"]) if old else {}
     added = {key: thousandths(key, amount - before.get(key, 0)) for key, amount in pod_requests(spec).items()}
     if old is None and (spec.get("resourceClaims") or any(is_extended(key) and added[key] for key in added)):
-        raise _deny(request, f'a pod with a nodeName cannot wait for devices in Queue "{name}"; use a nodeSelector')
+        raise denial(request, f'a pod with a nodeName cannot wait for devices in Queue "{name}"; use a nodeSelector')
     for key, amount in added.items():
         if amount > 0 and key in limit and used.get(key, 0) + amount > limit[key]:
-            raise _deny(
+            raise denial(
                 request, f'it would exceed the limit of Queue "{name}" for {key}; request less, or try again later'
             )
 
@@ -200,4 +201,4 @@ def _check_default(request: AdmissionRequest, queue: ObjView) -> None:
         shared = set(_part(queue, "namespaces")).intersection(other["spec"]["namespaces"])
         if shared and other["spec"].get("namespaceDefault") and other["metadata"]["name"] != request.name:
             problem = f'Queue "{other["metadata"]["name"]}" is already the default for {min(shared)}'
-            raise _deny(request, f"{problem}; unset spec.namespaceDefault on one of them")
+            raise denial(request, f"{problem}; unset spec.namespaceDefault on one of them")

@@ -1,6 +1,5 @@
 """What `windlass why` and the dashboard report for a Job or a pod that waits in a Queue."""
 
-import re
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from typing import Any
@@ -12,10 +11,10 @@ from windlass.objects import find_condition
 from windlass_diagnosis import Check, Problem
 from windlass_queues.jobs import admission_of, is_finishing
 from windlass_queues.names import QUEUES, Reason, queue_name
-from windlass_queues.status import FAR_BACK, PARTLY, QUEUED, job_key, waiting_jobs
+from windlass_queues.status import FAR_BACK, PARTLY, QUEUED_TEXT, job_key, waiting_jobs
 
 _ERRORS: dict[str, str] = {
-    Reason.NO_QUEUE: "Create the Queue, or submit the work again with one from `windlass get queues`.",
+    Reason.NO_QUEUE: "Create the Queue, or submit the work again with one from `windlass queues`.",
     Reason.NOT_GRANTED: "Have an administrator add the namespace to the Queue's `spec.namespaces`.",
     Reason.TOO_LARGE: "Request less, or have an administrator raise the Queue's `spec.limit`.",
     Reason.QUOTA: "Request less, delete other pods of the namespace, or have an administrator raise the quota.",
@@ -23,7 +22,6 @@ _ERRORS: dict[str, str] = {
     Reason.BACKOFF: "Find out from `windlass get events` why its pods did not start.",
     Reason.UNSCHEDULABLE: "Request less, correct the pods' scheduling rules, or add nodes.",
 }
-_QUEUED = re.compile(rf"{QUEUED} \((\w+)\): (.*)", re.DOTALL)
 SETTLE_SECONDS = 3.0
 """The first pods of a new namespace are rejected until its ServiceAccount exists."""
 
@@ -37,7 +35,7 @@ async def examine(job: Obj, cluster: Any) -> AsyncIterator[Problem]:
     if job["spec"].get("suspend"):
         cause = "The Job is suspended, and its Queue does not resume it."
         yield Problem("Suspended", cause, "Set `spec.suspend` to false.", severity="warning")
-    elif found := _QUEUED.fullmatch(message.removeprefix(f"{PARTLY} ")):
+    elif found := QUEUED_TEXT.fullmatch(message.removeprefix(f"{PARTLY} ")):
         yield _problem("rest of the Job", found[1], found[2])
     elif condition.get("status") == "False" and (reason != Reason.REJECTED or cluster.age(job) >= SETTLE_SECONDS):
         place = await _place(job, cluster) if message.startswith(FAR_BACK) else FAR_BACK
@@ -47,7 +45,7 @@ async def examine(job: Obj, cluster: Any) -> AsyncIterator[Problem]:
 async def examine_pod(pod: Obj, _cluster: Any) -> AsyncIterator[Problem]:
     """Yield the same for a pod that is queued by itself."""
     condition = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
-    if not pod["spec"].get("nodeName") and (found := _QUEUED.fullmatch(condition.get("message", ""))):
+    if not pod["spec"].get("nodeName") and (found := QUEUED_TEXT.fullmatch(condition.get("message", ""))):
         yield _problem("pod", found[1], found[2])
 
 
@@ -55,9 +53,7 @@ def _problem(kind: str, reason: str, message: str) -> Problem:
     cause = f"The {kind} is queued: {message.removesuffix('.')}."
     if reason in _ERRORS:
         return Problem(reason, cause, _ERRORS[reason])
-    return Problem(
-        reason, cause, "Wait. If you may read Queues, `windlass get queues` shows what is ahead.", severity="warning"
-    )
+    return Problem(reason, cause, "Wait. `windlass queues` shows what is used and what is free.", severity="warning")
 
 
 async def _place(job: Obj, cluster: Any) -> str:

@@ -13,11 +13,13 @@ from windlass.errors import WindlassError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.cluster_view import Placement, PodInfo, Simulation
 from windlass.plugin.interfaces.scheduler import SUCCESS, Code, PluginStatus, SchedulerHandle
-from windlass_queues.gangs import Plan, Wait
+from windlass_queues.gangs import Plan, Queue, Wait
 from windlass_queues.jobs import has_same_shape, is_finishing, is_foreign
+from windlass_queues.members import IMPLICIT_QUEUE, has_guarantees, is_lingering
 from windlass_queues.models import model_of
 from windlass_queues.names import PLUGIN, Reason, queue_name
 from windlass_queues.planning.backlog import Backlog
+from windlass_queues.planning.devices import without_foreign_devices
 from windlass_queues.planning.plan import Situation, plan_gangs
 from windlass_queues.reader import MAX_REQUEUE_SECONDS, Reader
 from windlass_queues.status import read_queue
@@ -106,6 +108,7 @@ class Dispatcher:
             changed |= self._apply(self._make_plan(now), now)
         for workload in changed.values():
             self._withdraw_surplus(workload, now)
+        changed |= self._find_overdue()
         rest_seconds = (self._clock.monotonic() - began) * REST_FACTOR
         is_written = await self._writer.write(changed, self._active, self._plan, has_planned=has_planned)
         if rest_seconds:
@@ -224,7 +227,7 @@ class Dispatcher:
         leaving = [slot for one in active for slot in one.reading.leaving]
         gangs = chain(heads, (slot.gang for slot in chain(running, leaving)))
         namespaces = {gang.samples[0].namespace for gang in gangs} if tracker.rules.quotas.keys else set()
-        queues = {name: read_queue(queue, now) for name, queue in tracker.rules.queues.items()}
+        queues = self._read_queues(now)
         limits = tracker.rules.limits(self._is_charged, namespaces)
         with self._simulation.trial():
             for workload in active:
@@ -234,11 +237,21 @@ class Dispatcher:
             plan = plan_gangs(situation, self._simulation, now, explains=not self._handle.is_offline)
         # A victim that had only a promise leaves without an event. A gang may have an affinity to one behind it.
         tracker.needs_plan = bool(plan.stop or (plan.start and any(head.has_rules for head in heads)))
+        # The pods that a borrowing gang has just replaced can be preempted only in the next plan.
+        tracker.needs_plan |= bool(repairs and plan.start and plan.wanted_nodes)
         unwatched = [head.shape for head in heads if head.has_claims]
         for shape in unwatched:
             self._hosts.pop(shape, None)
         self._recheck_at = now + RECHECK_SECONDS if unwatched else math.inf
         return plan
+
+    def _read_queues(self, now: float) -> dict[str, Queue]:
+        stored = self._tracker.rules.queues
+        queues = {name: read_queue(queue, now) for name, queue in stored.items()}
+        if not has_guarantees(stored.values()):
+            return queues
+        # Among the pods without a Queue, a higher priority preempts, as it does in the ordinary scheduler.
+        return without_foreign_devices(queues) | {IMPLICIT_QUEUE: Queue(preempts_own=True)}
 
     def _is_charged(self, pod: ObjView) -> bool:
         workload = self._tracker.workload_of(pod)
@@ -261,6 +274,23 @@ class Dispatcher:
             waiting = workload.reading.waiting
             self._tracker.needs_plan |= waiting is not None and plan.wait_of(waiting) is None
         return changed
+
+    def _find_overdue(self) -> dict[str, Workload]:
+        """Note the members' pods that are slow to leave nodes for which guaranteed work waits. Return their workloads."""
+        wanted = self._plan.wanted_nodes
+        found = {}
+        for uid, workload in self._active.items() if wanted else ():
+            leaving = [
+                one.pod for slot in workload.reading.leaving for one in slot.placements if one.node_name in wanted
+            ]
+            if leaving and self._tracker.rules.must_give_way(leaving[0].namespace):
+                current = (self._tracker.pods.get(pod.namespace, pod.name) for pod in leaving)
+                uids = {pod.uid for pod in leaving} - workload.doomed.keys()
+                workload.overdue = [
+                    pod for pod in current if pod and pod["metadata"]["uid"] in uids and is_lingering(pod)
+                ]
+                found[uid] = workload
+        return found
 
     def _withdraw_surplus(self, workload: Workload, now: float) -> None:
         """Have the pending pods of a Job deleted that the plan did not start."""

@@ -179,6 +179,8 @@ class Plan:
     stop: dict[Slot, str] = field(default_factory=dict)
     waits: dict[str, Wait] = field(default_factory=dict)
     reserved: list[Slot] = field(default_factory=list)
+    wanted_nodes: set[str] = field(default_factory=set)
+    """The nodes that could run work that waits within its guarantee."""
 
     def wait_of(self, gang: Gang) -> Wait | None:
         """Return what a gang of the backlog waits for."""

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import ClassVar
 
 from windlass import ObjView
-from windlass.apis.resources import JOBS, PODS
+from windlass.apis.resources import JOBS, NAMESPACES, PODS
 from windlass.plugin.interfaces.cluster_view import PodInfo
 from windlass.plugin.interfaces.scheduler import SUCCESS, PluginStatus, SchedulerHandle
 from windlass_queues.dispatcher import Dispatcher
@@ -25,7 +25,7 @@ class Queues:
         if handle.is_read_only:
             return
         informers = [handle.informers.informer(resource) for resource in (QUEUES, JOBS, PODS)]
-        for informer in informers:
+        for informer in (*informers, handle.informers.informer(NAMESPACES)):
             await informer.wait_settled()
         self._handle = handle
 

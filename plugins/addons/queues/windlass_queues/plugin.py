@@ -1,10 +1,14 @@
 """The built-in plugin `windlass-queues`. Every process loads this module, so it imports the others when they are used."""
 
+import asyncio
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from pkgutil import resolve_name
 from typing import Any
 
-from windlass import DriverContext, DriverRegistration, SchedulerPluginRegistration, hookimpl
+from windlass import CommandRegistration, DriverContext, DriverRegistration, SchedulerPluginRegistration, hookimpl
+from windlass.plugin.apiserver import ServerContext, ServerRegistration
+from windlass_queues.command_table import COMMANDS, PATH
 
 windlass_hookspec_versions = (1,)
 windlass_requires = ("windlass-kinds-batch",)
@@ -24,10 +28,45 @@ def _build_admission(_context: DriverContext) -> Any:
     return QueueAdmission()
 
 
+def _build_member_admission(_context: DriverContext) -> Any:
+    return resolve_name("windlass_queues.member_admission:MemberAdmission")()
+
+
 @hookimpl
 def register_admission_plugins() -> Sequence[DriverRegistration]:
-    """Register the checks of queued Jobs and pods."""
-    return [DriverRegistration("QueueAdmission", _build_admission, "limits work to the Queues of its namespace")]
+    """Register the checks of queued Jobs and pods, and of members' work."""
+    return [
+        DriverRegistration("QueueAdmission", _build_admission, "limits work to the Queues of its namespace"),
+        DriverRegistration("WindlassMembers", _build_member_admission, "keeps members from bypassing guarantees"),
+    ]
+
+
+class _OverviewRoute:
+    authorizes_requests = True
+
+    def __init__(self, server: ServerContext) -> None:
+        self._server = server
+
+    async def on_get(self, req: Any, resp: Any) -> None:
+        overview = await asyncio.to_thread(resolve_name, "windlass_queues.overview:overview")
+        resp.media = await overview(self._server, req)
+        resp.cache_control = ["no-store"]
+
+
+@hookimpl
+def register_routes() -> Sequence[ServerRegistration[Any]]:
+    """Register the overview."""
+
+    def build(server: ServerContext) -> Mapping[str, _OverviewRoute]:
+        return {PATH: _OverviewRoute(server)}
+
+    return [ServerRegistration("windlass-queues", build, "shows users the Queues and the free capacity")]
+
+
+@hookimpl
+def register_commands() -> Sequence[CommandRegistration]:
+    """Register `queues`."""
+    return COMMANDS
 
 
 def _check_options(options: Mapping[str, Any]) -> list[str]:

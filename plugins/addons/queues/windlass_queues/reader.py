@@ -116,7 +116,7 @@ class Reader:
             started = min(spec.get("parallelism", 1), spec.get("completions") or math.inf)
             if len(reading.placed) + self._succeeded < started:
                 return reading.placed, "it has lost a pod, and restarts as a whole"
-        seconds = self._rules.queues[self._payer]["spec"].get("readyTimeoutSeconds") if self._payer else None
+        seconds = self._rules.spec_of(self._payer).get("readyTimeoutSeconds")
         if seconds and (late := [one for one in reading.placed if self._is_late(one.pod, seconds)]):
             message = f"pod {late[0].pod.name} was not ready for {seconds} s"
             self._requeue(message)

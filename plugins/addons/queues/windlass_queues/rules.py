@@ -4,17 +4,18 @@ from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
 
 from windlass import ObjView
-from windlass.apis.resources import PODS, RESOURCECLAIMS, RESOURCECLAIMTEMPLATES, RESOURCEQUOTAS
+from windlass.apis.resources import NAMESPACES, PODS, RESOURCECLAIMS, RESOURCECLAIMTEMPLATES, RESOURCEQUOTAS
 from windlass.client import InformerFactory
 from windlass.plugin.interfaces.cluster_view import PodInfo
 from windlass_kinds.objects.quota import concerned, counts, usage_of
 from windlass_queues.amounts import Amounts, demand_of, parse_amounts
 from windlass_queues.gangs import Key, Wait
 from windlass_queues.jobs import has_terminated
+from windlass_queues.members import IMPLICIT_QUEUE, has_guarantees, is_member
 from windlass_queues.names import Reason, default_queue, is_granted, queue_name
 
 POD_SORT, CLAIM_SORT = (PODS.group, PODS.plural), (RESOURCECLAIMS.group, RESOURCECLAIMS.plural)
-DEVICES_SUFFIX = "/devices"
+DEVICES_SUFFIX = ".deviceclass.resource.k8s.io/devices"
 _NO_TIME = datetime.fromtimestamp(0, UTC)
 """For `usage_of`, so that a terminating pod counts until it is gone."""
 
@@ -26,14 +27,30 @@ class Rules:
         self.queues: dict[str, ObjView] = {}
         self.quotas, self.claims = informers.informer(RESOURCEQUOTAS), informers.informer(RESOURCECLAIMS)
         self.templates, self._pods = informers.informer(RESOURCECLAIMTEMPLATES), informers.informer(PODS)
+        self.namespaces = informers.informer(NAMESPACES)
+
+    def must_give_way(self, namespace: str) -> bool:
+        """Return whether a namespace is a member's, and there are guarantees to protect from it."""
+        return is_member(self.namespaces.get("", namespace)) and has_guarantees(self.queues.values())
+
+    def spec_of(self, name: str) -> ObjView:
+        """Return a Queue's spec, which is empty for work outside all Queues."""
+        spec: ObjView = self.queues[name]["spec"] if name in self.queues else {}
+        return spec
 
     def queue_of(self, obj: ObjView) -> str | None:
         """Return the name of the Queue in which a Job or a pod waits, or None if it is not queued."""
         label = queue_name(obj)
-        return default_queue(self.queues.values(), obj["metadata"]["namespace"]) if label is None else label
+        if label is not None:
+            return label
+        namespace = obj["metadata"]["namespace"]
+        default = default_queue(self.queues.values(), namespace)
+        return IMPLICIT_QUEUE if default is None and self.must_give_way(namespace) else default
 
     def denial(self, name: str, namespace: str) -> Wait | None:
         """Return why a namespace may not use a Queue."""
+        if name == IMPLICIT_QUEUE:
+            return None
         if name not in self.queues:
             return Wait(Reason.NO_QUEUE, f'Queue "{name}" does not exist')
         if not is_granted(self.queues[name], namespace):
@@ -44,20 +61,43 @@ class Rules:
         self, pods: Sequence[tuple[PodInfo, int]], queue: str, template: ObjView | None, *, charges_quota: bool
     ) -> tuple[Amounts, dict[Key, int]]:
         """Return the amounts and the charges of so many of each pod. `template` is the spec of a Job's pods."""
-        amounts = self._devices(pods, template)
+        amounts = self._devices(pods, queue, template)
+        has_claims = bool(amounts)
         for pod, count in pods:
             for resource, amount in demand_of(pod).items():
                 amounts[resource] += count * amount
-        limited = (self.queues[queue]["spec"].get("limit") or ()) if queue else ()
+        limited = self.spec_of(queue).get("limit") or ()
         charges = {(f'Queue "{queue}"', resource): amounts[resource] for resource in limited if amounts[resource]}
+        if has_claims and queue and self.must_give_way(pods[0][0].namespace):
+            charges |= {key: amounts[key[1]] for key in self._claim_limits(queue) if amounts[key[1]]}
         for quota in self.quotas.list(pods[0][0].namespace) if charges_quota else ():
             for pod, count in pods:
                 for key, amount in _quota_usage(quota, pod.obj):
                     charges[key] = charges.get(key, 0) + count * amount
         return amounts, charges
 
-    def _devices(self, pods: Sequence[tuple[PodInfo, int]], template: ObjView | None) -> Amounts:
-        """Return the devices of the pods' ResourceClaims. One that several pods share counts for the first of them."""
+    def _claim_limits(self, queue: str) -> dict[Key, int]:
+        """Limit members to a Queue's guarantee of the claimed devices that others are guaranteed: none can be taken back."""
+        own = self.spec_of(queue).get("guaranteed") or {}
+        foreign = (
+            name for other in self.queues if other != queue for name in self.spec_of(other).get("guaranteed") or ()
+        )
+        amounts = parse_amounts({name: own.get(name, "0") for name in foreign if name.endswith(DEVICES_SUFFIX)})
+        owner = f'Queue "{queue}" (members cannot borrow claimed devices)'
+        return {(owner, name): amount for name, amount in amounts.items()}
+
+    def _is_counted_elsewhere(self, claim: ObjView, uids: set[str], queue: str) -> bool:
+        """Return whether a claim's first consumer in a Queue is another pod than these."""
+        for consumer in (claim.get("status") or {}).get("reservedFor") or ():
+            if consumer["uid"] in uids:
+                return False
+            pod = self._pods.get(claim["metadata"]["namespace"], consumer["name"])
+            if pod is not None and not has_terminated(pod) and self.queue_of(pod) == queue:
+                return True
+        return False
+
+    def _devices(self, pods: Sequence[tuple[PodInfo, int]], queue: str, template: ObjView | None) -> Amounts:
+        """Return the devices of the pods' ResourceClaims. One that several pods share counts once in each Queue."""
         devices, seen, uids = Amounts(), set[str](), {pod.uid for pod, _ in pods}
         for pod, count in pods:
             statuses = (pod.obj.get("status") or {}).get("resourceClaimStatuses") or ()
@@ -69,8 +109,7 @@ class Rules:
                     devices.update(_claimed(pattern["spec"], count) if pattern else {})
                 elif name not in seen and (claim := self.claims.get(pod.namespace, name)):
                     seen.add(name)
-                    consumers = (claim.get("status") or {}).get("reservedFor")
-                    devices.update(_claimed(claim, 1) if not consumers or consumers[0]["uid"] in uids else {})
+                    devices.update({} if self._is_counted_elsewhere(claim, uids, queue) else _claimed(claim, 1))
         return devices
 
     def limits(self, is_charged: Callable[[ObjView], bool], namespaces: set[str]) -> dict[Key, int]:
@@ -83,6 +122,8 @@ class Rules:
             for name, queue in self.queues.items()
             for resource, amount in parse_amounts(queue["spec"].get("limit")).items()
         }
+        for name in (*self.queues, IMPLICIT_QUEUE):
+            limits |= self._claim_limits(name)
         for quota in (quota for namespace in namespaces for quota in self.quotas.list(namespace)):
             limits |= {(_owner(quota), resource): amount for resource, amount in _hard(quota).items()}
             for pod in self._pods.list(quota["metadata"]["namespace"]):

@@ -1,6 +1,7 @@
 """Reads a Queue's history from its status, and computes the statuses of Queues and Jobs after a plan. Pure."""
 
 import math
+import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 from typing import NamedTuple
@@ -12,6 +13,7 @@ from windlass_kinds.objects.workloads import ADMITTED, ADMITTED_PODS, admitted_p
 from windlass_queues.amounts import Amounts, format_amounts, parse_amounts
 from windlass_queues.gangs import Queue, Wait
 from windlass_queues.jobs import admission_of, past_seconds, seconds_of
+from windlass_queues.members import IMPLICIT_QUEUE
 from windlass_queues.names import LOWER_PRIORITY, PROMOTE_AFTER_SECONDS
 from windlass_queues.workloads import Workload
 
@@ -22,6 +24,8 @@ MAX_PLACE_IN_JOB = 20
 FAR_BACK = f"behind place {MAX_PLACE_IN_JOB}"
 MAX_MESSAGE_LENGTH = 500
 QUEUED, PARTLY = "queued", "further pods are"
+QUEUED_TEXT = re.compile(rf"{QUEUED} \((\w+)\): (.*)", re.DOTALL)
+"""Finds the reason and the message in a result of `queued_text`."""
 
 
 class Waiter(NamedTuple):
@@ -37,7 +41,9 @@ class Waiter(NamedTuple):
         if self.place is None:
             return self.wait.message[:MAX_MESSAGE_LENGTH]
         position = f"place {self.place}" if self.place <= MAX_PLACE_IN_JOB else FAR_BACK
-        return f'{position} in Queue "{self.workload.reading.queue}": {self.wait.message}'[:MAX_MESSAGE_LENGTH]
+        queue = self.workload.reading.queue
+        line = "among the pods without a Queue" if queue == IMPLICIT_QUEUE else f'in Queue "{queue}"'
+        return f"{position} {line}: {self.wait.message}"[:MAX_MESSAGE_LENGTH]
 
 
 def pod_message(waiter: Waiter) -> str:

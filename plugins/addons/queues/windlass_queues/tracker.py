@@ -1,7 +1,7 @@
 """Follows Jobs, pods, nodes and Queues, and notes which workloads must be read again."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from itertools import count
 
 from windlass import ObjView
@@ -9,6 +9,7 @@ from windlass.apis.resources import JOBS, NODES, PERSISTENTVOLUMECLAIMS, PODS
 from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
 from windlass.plugin.interfaces.scheduler import SchedulerHandle
 from windlass_queues.jobs import admission_of, has_terminated, is_finishing, job_reference, unready_since
+from windlass_queues.members import is_member
 from windlass_queues.names import QUEUES, Reason, queue_name
 from windlass_queues.rules import Rules
 from windlass_queues.status import job_key, waiting_jobs
@@ -45,6 +46,7 @@ class Tracker:
             informers.informer(PERSISTENTVOLUMECLAIMS).on_event(self._on_volume_claim),
             self.jobs.on_event(self._on_job, replay=True),
             self.pods.on_event(self._on_pod, replay=True),
+            self.rules.namespaces.on_event(self._on_namespace),
             self.rules.quotas.on_event(self._on_quota),
             self.rules.claims.on_event(self._on_claim),
             self.rules.templates.on_event(self._on_claim),
@@ -153,12 +155,26 @@ class Tracker:
         elif old is None or is_newer(new, queues[name]):
             queues[name] = new
         if old is None or new is None or old["spec"] != new["spec"]:
-            if any(queue and queue["spec"].get("namespaceDefault") for queue in (old, new)):
-                for pod in self.pods.list():
-                    self.assign(pod)
+            specs = [queue["spec"] for queue in (old, new) if queue]
+            if any(spec.get("namespaceDefault") or spec.get("guaranteed") for spec in specs):
+                self._reassign(self.pods.list())
             self._mark_all(lambda _: True)
             self.has_new_capacity = True
             self.changed.set()
+
+    def _on_namespace(self, _event: str, old: ObjView | None, new: ObjView | None) -> None:
+        if new is not None and is_member(old) != is_member(new):
+            name = new["metadata"]["name"]
+            self._reassign(self.pods.list(name))
+            self._mark_all(lambda workload: workload.obj["metadata"]["namespace"] == name)
+            self.has_new_capacity = True
+
+    def _reassign(self, pods: Iterable[ObjView]) -> None:
+        """Give pods to the Queues that now apply. A pending one must pass the gate again to be held back."""
+        for pod in pods:
+            was_queued = self.workload_of(pod) is not None
+            if self.assign(pod) is not None and not (was_queued or pod["spec"].get("nodeName")):
+                self._handle.activate([pod["metadata"]["uid"]])
 
     def _on_quota(self, _event: str, old: ObjView | None, new: ObjView | None) -> None:
         if old is None or new is None or old.get("spec") != new.get("spec"):
@@ -217,7 +233,8 @@ def _pod_facts(pod: ObjView | None) -> tuple[object, ...]:
     if pod is None:
         return ()
     status = pod.get("status") or {}
-    state = is_being_deleted(pod), has_terminated(pod), unready_since(pod), status.get("resourceClaimStatuses")
+    deleted_at = pod["metadata"].get("deletionTimestamp")  # it changes when the grace period is shortened
+    state = deleted_at, has_terminated(pod), unready_since(pod), status.get("resourceClaimStatuses")
     return pod["spec"], labels_of(pod), get_controller_of(pod), state
 
 

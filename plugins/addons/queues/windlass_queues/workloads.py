@@ -61,6 +61,8 @@ class Workload:
     """Whether promised pods did not come, as in the Job's own back-off. It takes no turn until one does."""
     doomed: dict[str, str] = field(default_factory=dict)
     """Why each of these pods is to be deleted, by UID. The text is empty for a pod that never ran."""
+    overdue: list[ObjView] = field(default_factory=list)
+    """A member's leaving pods whose grace period is to be limited, because guaranteed work waits."""
     setback: Wait | None = None
     retry_at: float = 0.0
     attempts: int = 0

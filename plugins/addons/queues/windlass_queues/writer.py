@@ -17,6 +17,7 @@ from windlass_kinds.objects.workloads import admitted_pods
 from windlass_queues import status
 from windlass_queues.gangs import Gang, Plan
 from windlass_queues.jobs import is_admitted, is_finishing, is_foreign, is_stopping
+from windlass_queues.members import IMPLICIT_QUEUE, limited_grace_seconds
 from windlass_queues.names import IN_LINE, PREEMPTED, QUEUES
 from windlass_queues.planning.backlog import Backlog
 from windlass_queues.status import MAX_LISTED_JOBS, Waiter
@@ -56,6 +57,8 @@ class Writer:
                 fields |= self._list_waiters(queue, active, plan) if is_reporting else {}
                 if updated := status.updated_queue(queue, fields, self._handle.clock.now()):
                     writes.append(partial(self._write_queue, updated))
+            if IMPLICIT_QUEUE in self._backlog.lines:  # it has no status, but its pods show their places
+                self._list_waiters({"metadata": {"name": IMPLICIT_QUEUE}, "spec": {}}, active, plan)
             workloads |= {uid: waiter.workload for uid, waiter in self._waiters.items()}
         writes += filter(None, (self._write_for(one, self._waiter_of(one, plan)) for one in workloads.values()))
         self._has_failed = not await _run(writes)
@@ -121,7 +124,7 @@ class Writer:
             workload.message = message
             if workload.reading.keeps_pods:
                 self._handle.activate(pod.uid for pod in workload.reading.pending)
-        return partial(self._write_workload, workload, job) if job or workload.doomed else None
+        return partial(self._write_workload, workload, job) if job or workload.doomed or workload.overdue else None
 
     async def _write_workload(self, workload: Workload, job: Obj | None) -> None:
         """Update a Job before its pods are deleted, so that the Job controller does not replace them."""
@@ -133,7 +136,12 @@ class Writer:
         pods = self._tracker.pods.by_index(JOB_INDEX, workload.uid) if workload.is_job else [workload.obj]
         doomed = [pod for pod in pods if pod["metadata"]["uid"] in workload.doomed and not is_being_deleted(pod)]
         reasons = workload.doomed
-        if not await _run([partial(self._withdraw, workload, pod, reasons[pod["metadata"]["uid"]]) for pod in doomed]):
+        writes: list[Write] = [
+            partial(self._withdraw, workload, pod, reasons[pod["metadata"]["uid"]]) for pod in doomed
+        ]
+        writes += [partial(self._limit_grace, pod) for pod in workload.overdue]
+        workload.overdue = []  # each sync finds them again
+        if not await _run(writes):
             raise ConflictError("a pod was not deleted")
         del self._tracker.unwritten[workload.uid]
 
@@ -151,6 +159,13 @@ class Writer:
         await client.delete(PODS, metadata["name"], metadata["namespace"], uid=metadata["uid"])
         if is_reported:
             self.recorder.event(workload.obj, "Normal", "Requeued" if workload.is_job else "Preempted", reason)
+
+    async def _limit_grace(self, pod: ObjView) -> None:
+        metadata = pod["metadata"]
+        seconds = limited_grace_seconds(pod)
+        await self._handle.client.delete(
+            PODS, metadata["name"], metadata["namespace"], uid=metadata["uid"], grace_period_seconds=seconds
+        )
 
     async def _mark_disrupted(self, metadata: ObjView, message: str) -> None:
         """Put the reason into the pod, which is where the history finds it."""

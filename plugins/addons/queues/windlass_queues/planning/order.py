@@ -13,6 +13,7 @@ from typing import NamedTuple
 from windlass_queues.amounts import Amounts
 from windlass_queues.gangs import Gang, Queue, Slot
 from windlass_queues.planning.backlog import Backlog
+from windlass_queues.planning.devices import fits_anywhere, remainders
 
 
 class Turn(NamedTuple):
@@ -20,6 +21,8 @@ class Turn(NamedTuple):
 
     gang: Gang
     is_guaranteed: bool
+    is_compact: bool = False
+    """Whether it also fits into the guarantee in whole devices, so that it goes before scattered work."""
 
 
 class Order:
@@ -54,13 +57,14 @@ class Order:
         """Yield waiting gangs by guarantee, promotion, priority, fair share and arrival."""
         return heapq.merge(*map(self._turns_of, sorted(self._backlog.lines)), key=self._rank)
 
-    def _rank(self, turn: Turn) -> tuple[bool, bool, int, float, tuple[float, int]]:
+    def _rank(self, turn: Turn) -> tuple[tuple[bool, bool], bool, int, float, tuple[float, int]]:
         gang, queue = turn.gang, self._queues[turn.gang.queue]
+        entitlement = (not turn.is_guaranteed, not turn.is_compact)
         if gang.uid == queue.promoted and not self.served[gang.uid]:
             # By arrival alone, so that promoted gangs do not take turns in starving each other.
-            return not turn.is_guaranteed, False, 0, 0.0, gang.arrival
+            return entitlement, False, 0, 0.0, gang.arrival
         share = self._share(gang.queue) if len(self._backlog.lines) > 1 else 0.0
-        return not turn.is_guaranteed, True, -gang.priority, share, gang.arrival
+        return entitlement, True, -gang.priority, share, gang.arrival
 
     def _share(self, name: str) -> float:
         """Return the largest fraction of any of the cluster's resources that a Queue uses and has recently used."""
@@ -86,7 +90,7 @@ class Order:
             name, queue.promoted, lambda it: 0 if it in beyond else self.cutoffs.get(it)
         ):
             while self._is_open(gang) and queue.guarantees(self.claimed[name] + ahead, gang.amounts):
-                yield Turn(gang, is_guaranteed=True)
+                yield Turn(gang, is_guaranteed=True, is_compact=self._is_compact(gang))
             if not self._is_open(gang):
                 continue
             beyond.add(gang.line)
@@ -95,6 +99,10 @@ class Order:
                     yield Turn(gang, is_guaranteed=False)
             elif self._could_run(gang) and self._keeps_place(gang):
                 ahead.update(gang.amounts)
+
+    def _is_compact(self, gang: Gang) -> bool:
+        sharing = (slot for slot in self._running if slot.gang.has_shares and slot.gang.queue == gang.queue)
+        return fits_anywhere(gang, self._queues[gang.queue], self.claimed[gang.queue] + remainders(sharing))
 
     def _keeps_place(self, gang: Gang) -> bool:
         """Return whether the gangs behind one that exceeds the rest of the guarantee must leave that rest to it.

@@ -21,6 +21,7 @@ from windlass_queues.gangs import Gang, Key, Plan, Queue, Repair, Slot, Wait
 from windlass_queues.jobs import has_same_shape
 from windlass_queues.names import IN_LINE, PREEMPTED, Reason
 from windlass_queues.planning.backlog import Backlog
+from windlass_queues.planning.devices import scattered
 from windlass_queues.planning.order import Order, Turn, borrowers, cheapest_first
 from windlass_queues.planning.searches import fewest_victims, freeing, holding, try_place
 from windlass_queues.planning.timeline import Timeline
@@ -75,6 +76,8 @@ class _Planner:
         for turn in self._order.turns():
             gang = turn.gang
             wait = self._try_start(gang)
+            if turn.is_guaranteed and wait is not None and wait.reason in (Reason.CAPACITY, Reason.TURN):
+                self._plan.wanted_nodes.update(self._hosts(gang))
             if wait is None or (wait.reason in IN_LINE and self._preempt(turn)):
                 self._order.claim(gang)
                 self._order.served[gang.uid] += 1
@@ -198,6 +201,10 @@ class _Planner:
         borrowed = borrowers(running, self._situation.queues) if turn.is_guaranteed else []
         own = [slot for slot in running if slot.gang.queue == gang.queue and slot.gang.priority < gang.priority]
         candidates = cheapest_first(slot for slot in borrowed if slot.gang.queue != gang.queue)
+        if turn.is_compact and any(slot.gang.has_shares for slot in running):
+            uncovered = set(borrowed)
+            covered = (slot for slot in running if slot.gang.queue != gang.queue and slot not in uncovered)
+            candidates += cheapest_first(scattered(covered, self._situation.queues))
         found = self._find_victims(gang, candidates + cheapest_first(own if preempts_own else ()))
         if found is None:
             self._cannot_preempt.add((gang.line, turn.is_guaranteed))

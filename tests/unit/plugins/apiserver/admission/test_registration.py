@@ -23,7 +23,7 @@ DEFAULT_ORDER = [
     "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ResourceClaimAdminAccess",
     *ADD_ONS, "ValidatingAdmissionPolicy", "NodeEncryption", "PodSecurity",
 ]  # fmt: skip
-LAST = ["QueueAdmission", "RunOutput", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
+LAST = ["QueueAdmission", "WindlassMembers", "RunOutput", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,130 @@
+"""The route behind `windlass queues`. It shows members what they cannot list, without the names of others' work."""
+
+import asyncio
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from windlass import Obj, ObjView
+from windlass.apis.resources import JOBS, NAMESPACES, NODES, PODS
+from windlass.objects import find_condition, is_condition_true, is_extended, labels_of
+from windlass.plugin.apiserver import ServerContext
+from windlass.plugin.interfaces.authn import Attributes
+from windlass_kinds.objects.devices import WHOLE_DEVICE, device_number, device_share
+from windlass_kinds.objects.pods import pod_requests, reserved_spec
+from windlass_queues.amounts import Amounts, format_amounts, parse_amounts, thousandths
+from windlass_queues.jobs import admission_of, has_terminated, is_finishing
+from windlass_queues.members import IMPLICIT_QUEUE, granted_priorities
+from windlass_queues.names import QUEUES, default_queue, is_granted, queue_name
+from windlass_queues.status import QUEUED_TEXT, job_key, waiting_jobs
+
+MODEL_LABEL = "nvidia.com/gpu.product"
+READY = "Ready"
+
+
+async def overview(server: ServerContext, req: Any) -> Obj:
+    """Return the overview for a namespace, or for all. With `only=queues`, it has only that part. Raises ApiError."""
+    namespace = req.get_param("namespace") or ""
+    server.authorize(Attributes(req.context.user, "list", JOBS.group, JOBS.version, JOBS.plural, namespace=namespace))
+    # Not from the cache: `windlass run` rejects a Queue that is missing here.
+    queues = (await server.client.list(QUEUES))["items"]
+    default = default_queue(queues, namespace)
+    found: Obj = {"queues": [_queue_entry(queue, namespace, default) for queue in queues]}
+    if req.get_param("only") == "queues":
+        return found
+    stored = server.reader.get(NAMESPACES.qualified, "", namespace)
+    found["priorities"] = granted_priorities(stored) if stored else []
+    found["waiting"] = _waiting(server, queues, namespace)
+    found["nodes"] = []
+    for node in server.reader.list(NODES.qualified):
+        pods = server.reader.list(PODS.qualified, "", f"spec.nodeName={node['metadata']['name']}")
+        found["nodes"].append(_node_entry(node, pods))
+        await asyncio.sleep(0)  # parsing all pods at once would block other requests
+    return found
+
+
+def _queue_entry(queue: ObjView, namespace: str, default: str | None) -> Obj:
+    status = queue.get("status") or {}
+    return {
+        "name": queue["metadata"]["name"],
+        "granted": not namespace or is_granted(queue, namespace),
+        "default": queue["metadata"]["name"] == default,
+        "guaranteed": queue["spec"].get("guaranteed") or {},
+        "limit": queue["spec"].get("limit") or {},
+        "used": status.get("used") or {},
+        "running": status.get("running", 0),
+        "waiting": status.get("waiting", 0),
+    }
+
+
+def _waiting(server: ServerContext, queues: Sequence[ObjView], namespace: str) -> list[Obj]:
+    """Return the work that the Queues list, and then what is too far back for that, or has no Queue that exists."""
+    listed = [
+        {"queue": queue["metadata"]["name"], **entry}
+        for queue in queues
+        for entry in waiting_jobs(queue)
+        if namespace in ("", entry["job"].partition("/")[0])
+    ]
+    known = {(entry.get("kind"), entry["job"]) for entry in listed}
+    jobs = _waiting_jobs(server.reader.list(JOBS.qualified, namespace))
+    pods = _waiting_pods(server.reader.list(PODS.qualified, namespace, "status.phase=Pending"), queues)
+    return listed + [entry for entry in (*jobs, *pods) if (entry.get("kind"), entry["job"]) not in known]
+
+
+def _waiting_jobs(jobs: Iterable[ObjView]) -> Iterator[Obj]:
+    for job in jobs:
+        condition = admission_of(job)
+        if condition.get("status") == "False" and not (is_finishing(job) or job["spec"].get("suspend")):
+            wait = {key: condition.get(key, "") for key in ("reason", "message")}
+            yield {"queue": queue_name(job) or IMPLICIT_QUEUE, "job": job_key(job), **wait}
+
+
+def _waiting_pods(pods: Iterable[ObjView], queues: Sequence[ObjView]) -> Iterator[Obj]:
+    for pod in pods:
+        condition = find_condition(pod["status"].get("conditions"), "PodScheduled") or {}
+        if condition.get("status") != "False":
+            continue
+        queue = queue_name(pod) or default_queue(queues, pod["metadata"]["namespace"])
+        entry = {"queue": queue or IMPLICIT_QUEUE, "job": job_key(pod), "kind": "Pod"}
+        queued = QUEUED_TEXT.fullmatch(condition.get("message", ""))
+        if queued:
+            yield entry | {"reason": queued[1], "message": queued[2]}
+        elif queue is None:  # otherwise its Job has the entry
+            yield entry | {key: condition.get(key, "") for key in ("reason", "message")}
+
+
+def _node_entry(node: ObjView, pods: Iterable[ObjView]) -> Obj:
+    offered = parse_amounts((node.get("status") or {}).get("allocatable"))
+    allocatable = {name: amount for name, amount in offered.items() if name in ("cpu", "memory") or is_extended(name)}
+    used = _occupied_by(pods)
+    state = _state_of(node)
+    free = {name: max(0, amount - used[name]) if state == READY else 0 for name, amount in allocatable.items()}
+    return {
+        "name": node["metadata"]["name"],
+        "state": state,
+        "model": labels_of(node).get(MODEL_LABEL, ""),
+        "allocatable": format_amounts(allocatable),
+        "free": format_amounts(free),
+    }
+
+
+def _state_of(node: ObjView) -> str:
+    if not is_condition_true((node.get("status") or {}).get("conditions"), "Ready"):
+        return "NotReady"
+    return "Cordoned" if (node.get("spec") or {}).get("unschedulable") else READY
+
+
+def _occupied_by(pods: Iterable[ObjView]) -> Amounts:
+    """Return what a node's pods occupy. A shared device is not free, and counts once."""
+    used = Amounts()
+    shared: set[tuple[str, int]] = set()
+    for pod in pods:
+        if has_terminated(pod):
+            continue
+        used.update({name: thousandths(name, amount) for name, amount in pod_requests(reserved_spec(pod)).items()})
+        share = device_share(pod)
+        number = device_number(pod)
+        if share is not None and number is not None:
+            if (share.resource, number) in shared:
+                used[share.resource] -= WHOLE_DEVICE
+            shared.add((share.resource, number))
+    return used

@@ -66,6 +66,10 @@ def test_a_backup_undoes_a_mistake(machine, tmp_path):
     assert names(machine) == {"saved"}
 
 
+def test_a_plugin_adds_to_the_plan(machine, tmp_path):
+    Shell(machine.environment, tmp_path).follow_example("extend/restores.md")
+
+
 def test_a_corrupt_database_is_replaced_by_a_backup(machine, shell):
     write(machine, "later")
     machine.down("--keep-pods")

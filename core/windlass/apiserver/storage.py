@@ -13,6 +13,7 @@ from windlass.clock import Clock
 from windlass.errors import ConfigError, StoreUnavailableError, UnknownOutcomeError, UnusableStoreError
 from windlass.logs import get_logger
 from windlass.plugin.loading.manager import PluginManager
+from windlass.plugin.restoring import rules_of
 from windlass.store.backup.transfer import check_restore_finished
 from windlass.store.cache.watchcache import WatchCache
 from windlass.store.config import SECTION
@@ -95,4 +96,4 @@ def scheduled_backups(
         return None
     from windlass.store.backup.schedule import BackupSchedule, ScheduledBackups  # noqa: PLC0415 - off by default
 
-    return ScheduledBackups(BackupSchedule(**table), store, clock, options.data_dir, options.config)
+    return ScheduledBackups(BackupSchedule(**table), store, clock, options.data_dir, options.config, rules_of(plugins))

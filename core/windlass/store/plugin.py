@@ -9,6 +9,7 @@ from windlass.errors import ConfigError
 from windlass.plugin.contexts import PrerequisitesContext, StoreContext
 from windlass.plugin.hookspecs import hookimpl
 from windlass.plugin.interfaces.prerequisites import Prerequisites
+from windlass.plugin.interfaces.restore import Restore, RestoreRules
 from windlass.plugin.registration import DriverRegistration
 from windlass.store.config import SECTION, StoresSchema
 from windlass.store.interface import Store
@@ -86,3 +87,14 @@ def register_prerequisites() -> Sequence[DriverRegistration]:
 def register_config_schema() -> Mapping[str, Any]:
     """Return the schema of the plugin's section."""
     return {"section": SECTION, "schema": StoresSchema}
+
+
+def _silence(restore: Restore) -> None:
+    if restore.remove_setting(SECTION, "backup"):
+        restore.notes.append("turn off scheduled backups of the store")
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep a drill out of the directory that has the original's backups."""
+    return [RestoreRules("windlass-stores", silence=_silence)]

@@ -7,6 +7,7 @@ from typing import Any
 from marshmallow import Schema, fields, validate
 
 from windlass import DriverRegistration, HttpContext, hookimpl
+from windlass.plugin.interfaces.restore import Restore, RestoreRules
 
 windlass_hookspec_versions = (1,)
 ABSOLUTE = validate.Regexp("^/", error="must be an absolute path")
@@ -63,3 +64,14 @@ def register_middleware() -> Sequence[DriverRegistration]:
 def register_config_schema() -> Mapping[str, Any]:
     """Register the section `windlass-audit`."""
     return {"section": "windlass-audit", "schema": AuditSchema}
+
+
+def _silence(restore: Restore) -> None:
+    if restore.remove_setting("windlass-audit"):
+        restore.notes.append("turn off the audit log")
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep a drill from writing to the original's log, and from rotating it."""
+    return [RestoreRules("windlass-audit", silence=_silence)]

@@ -6,6 +6,7 @@ from typing import Any
 
 from windlass import CommandRegistration, hookimpl
 from windlass.plugin.apiserver import ServerRegistration
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_cluster.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
@@ -27,3 +28,15 @@ def register_server_controllers() -> Sequence[ServerRegistration[Any]]:
     description = "keeps the API's addresses in this machine's certificate and kubeconfig"
     kinds = ("kinds/Service", "kinds/Endpoints", "kinds/EndpointSlice", "kinds/Node")
     return [ServerRegistration("api-address", _build_api_address, description, requires=kinds)]
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Register the rules for the CA, join tokens and the network's settings."""
+    return [
+        RestoreRules(
+            "windlass-cluster",
+            keep="windlass_cluster.restoring.own_rules:keep",
+            forget_machines="windlass_cluster.restoring.own_rules:forget_machines",
+        )
+    ]

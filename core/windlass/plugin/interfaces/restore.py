@@ -4,13 +4,14 @@ A restore is planned in memory while no process of the cluster runs. Each plugin
 their edits. The command then prints the plan, and writes the result unless it has `--dry-run`.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj, ObjView
+from windlass.apis.resources import NAMESPACES
 from windlass.plugin.interfaces.stored_objects import StoredObjects
 
 
@@ -34,6 +35,8 @@ class Restore:
     """Whether the user lets credentials and permissions go back in time."""
     allows_old_keys: bool = False
     """Whether the backup's CA and keys replace the present ones."""
+    has_newer_keys: bool = False
+    """Whether the backup has keys that the cluster has replaced, and that are not restored."""
     allows_old_volumes: bool = False
     """Whether the user lets claims return to the volumes that they had."""
     saved: Mapping[str, bytes] = field(default_factory=dict)
@@ -50,7 +53,8 @@ class Restore:
     def keep_present(self, resource: Resource, where: Callable[[ObjView], bool] | None = None) -> list[str]:
         """Leave a resource's objects as they are now, and deleted if they are. Return the names of those that differ.
 
-        `where` selects objects by either of their two versions. Without a present state, this does nothing.
+        `where` selects objects by either of their two versions. An object whose namespace is not restored is left out.
+        Without a present state, this does nothing.
         """
         if self.present is None:
             return []
@@ -61,10 +65,30 @@ class Restore:
                 continue
             if current is None:
                 self.objects.remove(resource, obj)
-            else:
+            elif not resource.namespaced or self.objects.get(NAMESPACES, obj["metadata"].get("namespace", "")):
                 self.objects.put(resource, deepcopy(current))
+            else:
+                continue
             names.append(self.name_of(obj))
         return sorted(names)
+
+    def keep_existing(self, resource: Resource, where: Callable[[ObjView], bool] | None = None) -> list[str]:
+        """Work like `keep_present`, but let deleted objects come back."""
+        existing = self.present.of(resource) if self.present else []
+        names = set(map(self.name_of, filter(where, existing)))
+        return self.keep_present(resource, lambda obj: self.name_of(obj) in names)
+
+    def keep_revoked(self, resource: Resource, where: Callable[[ObjView], bool] | None = None) -> list[str]:
+        """Work like `keep_present` for the backup's credentials or grants, unless the user lets them go back."""
+        if self.allows_revoked_access:
+            return []
+        names = set(map(self.name_of, filter(where, self.objects.of(resource))))
+        return self.keep_present(resource, lambda obj: self.name_of(obj) in names)
+
+    def revived(self, resource: Resource) -> list[Obj]:
+        """Return the objects that differ from the present ones, or all if those are lost. Use it to fill `access`."""
+        present = self.present
+        return [obj for obj in self.objects.of(resource) if not present or obj != present.counterpart(resource, obj)]
 
     def remove_all(self, resource: Resource, where: Callable[[ObjView], bool] | None = None) -> list[str]:
         """Leave out a resource's objects, or those that `where` selects. Return their names."""
@@ -99,7 +123,7 @@ class RestoreRules:
     """A plugin's part in backups and restores. With only a name, it declares that the plugin needs none.
 
     Each step is a function, or its name as `module:function`, which is imported when it is needed. Steps may block.
-    A restore runs one step of all plugins before the next step. An exception stops it.
+    A restore runs one step of all plugins before the next step. An exception stops it before it has changed anything.
     """
 
     name: str
@@ -111,6 +135,8 @@ class RestoreRules:
     """
     keep: Callable[[Restore], None] | str | None = None
     """Keep what must not go back in time. It runs in every restore, also without a present state."""
+    of_machines: Sequence[Resource] = ()
+    """Resources that describe machines. They stay as they are now, and are removed if the machines are lost."""
     forget_machines: Callable[[Restore], None] | str | None = None
     """Remove or replace what belonged to a machine. It runs after the loss of all machines, and in a drill."""
     silence: Callable[[Restore], None] | str | None = None
@@ -118,5 +144,6 @@ class RestoreRules:
     load: Callable[[Restore], None] | str | None = None
     """Write the saved files to the data directory, without losing newer data there.
 
-    It runs after the store is written, and again if the restore is repeated.
+    It runs just before the store is written, and again if the restore is repeated. If it raises, the restore continues
+    with a warning.
     """

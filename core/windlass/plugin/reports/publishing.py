@@ -34,6 +34,7 @@ CONTROL_PLANE = {
     "apiserver": {
         "kinds",
         "stores",
+        "restore_rules",
         "authenticators",
         "authorizers",
         "admission_plugins",

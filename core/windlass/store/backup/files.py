@@ -41,7 +41,13 @@ def collect_keys(data_dir: Path, config: Path | None) -> dict[str, bytes]:
 
 
 async def save_backup(
-    store: Store, path: Path, clock: Clock, *, passphrase: str = "", keys: Mapping[str, bytes] | None = None
+    store: Store,
+    path: Path,
+    clock: Clock,
+    *,
+    passphrase: str = "",
+    keys: Mapping[str, bytes] | None = None,
+    saved: Mapping[str, bytes] | None = None,
 ) -> Summary:
     """Replace `path` with a backup that only its owner can read. `keys` need a passphrase. Raises BackupError."""
     try:
@@ -49,11 +55,11 @@ async def save_backup(
             file = unfinished.enter_context(atomic_file(path, sync=True))
             if passphrase:
                 plain = io.BytesIO()
-                summary = await back_up(store, plain, clock)
+                summary = await back_up(store, plain, clock, saved)
                 content = await asyncio.to_thread(encryption.encrypt, plain.getvalue(), keys or {}, passphrase)
                 await asyncio.to_thread(file.write, content)
             else:
-                summary = await back_up(store, file, clock)
+                summary = await back_up(store, file, clock, saved)
             await asyncio.to_thread(unfinished.pop_all().close)  # waits for the disk
     except OSError as error:
         raise BackupError(f"cannot write {path}: {error.strerror}") from error

@@ -7,13 +7,16 @@
     {"t":"E","objects":1,"changes":2,"revision":20,"sha256":"..."}
 
 Objects come first, each once; changes after them, in order: applying all of it gives the store as of `revision`.
-Reading and writing are streamed: one record is in memory at a time.
+Reading and writing are streamed: one object is in memory at a time.
+
+The files that plugins save come last, in parts. Each part is the deletion of a key that no store has, but with a value.
+Releases up to 0.4.0 therefore restore such a backup without the files, instead of rejecting it.
 """
 
 import gzip
 import hashlib
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import IO, Any, NamedTuple
 
@@ -26,6 +29,9 @@ FORMAT, VERSION = "windlass-backup", 1
 OBJECT, PUT, DELETE, END = "O", "P", "D", "E"
 MAX_LINE_BYTES = 64 << 10
 COMPRESSION = 3
+SAVED_PREFIX = "windlass.dev/savedfiles/_/"
+PART_BYTES = 256 << 10
+"""Within every store's limit, which earlier releases apply to all records."""
 
 
 class Record(NamedTuple):
@@ -55,6 +61,7 @@ class BackupWriter:
         self._gzip = gzip.GzipFile(fileobj=file, mode="wb", compresslevel=COMPRESSION, mtime=0)
         self._sha = hashlib.sha256()
         self._objects = self._changes = 0
+        self._parts = 0
         self._line({"format": FORMAT, "version": VERSION, "made": made})
 
     def write(self, record: Record) -> None:
@@ -66,12 +73,20 @@ class BackupWriter:
         else:
             self._changes += 1
 
+    def write_saved(self, files: Mapping[str, bytes]) -> None:
+        """Append the plugins' files."""
+        for name, content in files.items():
+            key = SAVED_PREFIX + name.encode().hex()  # a name may have characters that a key must not
+            for start in range(0, len(content) or 1, PART_BYTES):
+                self.write(Record(DELETE, key, content[start : start + PART_BYTES], 0))
+                self._parts += 1
+
     def end(self, revision: int) -> Summary:
         """Append the trailer and finish the compression; the file itself stays open."""
         counts = {"objects": self._objects, "changes": self._changes, "revision": revision}
         self._line({"t": END, **counts, "sha256": self._sha.hexdigest()})
         self._gzip.close()
-        return Summary(self._made, self._objects, self._changes, revision)
+        return Summary(self._made, self._objects, self._changes - self._parts, revision)
 
     def close(self) -> None:
         """Stop writing. Unless `end` was called, the file is not a valid backup."""
@@ -92,6 +107,8 @@ class BackupReader:
         self._gzip = gzip.GzipFile(fileobj=file, mode="rb")
         self._sha = hashlib.sha256()
         self.summary: Summary | None = None
+        self.saved: dict[str, list[bytes]] = {}
+        """The parts of the plugins' files, which the iteration does not yield."""
 
     def __iter__(self) -> Iterator[Record]:
         """Yield the records. Raises BackupError if the file is truncated, damaged or of an unknown version."""
@@ -111,7 +128,12 @@ class BackupReader:
             if fields["t"] == END:
                 self._finish(header, fields, (objects, changes, digest))
                 return
-            yield self._record(fields)
+            record = self._record(fields)
+            if record.key.startswith(SAVED_PREFIX):
+                name = bytes.fromhex(record.key.removeprefix(SAVED_PREFIX)).decode()
+                self.saved.setdefault(name, []).append(record.value)
+            else:
+                yield record
             if fields["t"] == OBJECT:
                 objects += 1
             else:
@@ -142,7 +164,8 @@ class BackupReader:
             raise BackupError("the backup is damaged: its checksum does not match")
         if self._gzip.read(1):
             raise BackupError("the backup is damaged: there is data after the trailer")
-        self.summary = Summary(str(header["made"]), found[0], found[1], int(fields["revision"]))
+        changes = found[1] - sum(map(len, self.saved.values()))
+        self.summary = Summary(str(header["made"]), found[0], changes, int(fields["revision"]))
 
     def _line(self) -> dict[str, Any]:
         line = self._gzip.readline(MAX_LINE_BYTES)

@@ -9,6 +9,7 @@ minute.
 import asyncio
 import fcntl
 import os
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -20,6 +21,8 @@ from windlass.clock import Clock, is_future
 from windlass.errors import BackupError, WindlassError
 from windlass.files import make_directories
 from windlass.logs import get_logger
+from windlass.plugin.interfaces.restore import RestoreRules
+from windlass.plugin.restoring import collect_files
 from windlass.store.backup.encryption import read_passphrase
 from windlass.store.backup.files import collect_keys, save_backup
 from windlass.store.interface import Store
@@ -47,7 +50,13 @@ class ScheduledBackups:
     """Takes a backup whenever the newest one is older than the interval. `config` is included with the keys."""
 
     def __init__(
-        self, schedule: BackupSchedule, store: Store, clock: Clock, data_dir: Path, config: Path | None
+        self,
+        schedule: BackupSchedule,
+        store: Store,
+        clock: Clock,
+        data_dir: Path,
+        config: Path | None,
+        rules: Sequence[RestoreRules] = (),
     ) -> None:
         self._schedule = schedule
         self._directory = Path(schedule.directory)
@@ -55,6 +64,9 @@ class ScheduledBackups:
         self._clock = clock
         self._data_dir = data_dir
         self._config = config
+        self._rules = rules
+        self.omissions: list[str] = []
+        """A warning for each plugin whose files the latest backup lacks."""
         self.newest_timestamp = 0.0
         """When the newest backup was started, in Unix seconds. 0 if there is none."""
         self.from_future: list[Path] = []
@@ -97,7 +109,8 @@ class ScheduledBackups:
             raise BackupError("this cluster is on standby; see `windlass volumes take-over`")
         passphrase, keys = await asyncio.to_thread(self._secrets)
         path = self._directory / now.astimezone(UTC).strftime(NAME)
-        summary = await save_backup(self._store, path, self._clock, passphrase=passphrase, keys=keys)
+        saved, self.omissions = await asyncio.to_thread(collect_files, self._rules, self._data_dir)
+        summary = await save_backup(self._store, path, self._clock, passphrase=passphrase, keys=keys, saved=saved)
         self.newest_timestamp = int(now.timestamp())
         log.info("scheduled_backup_written", path=str(path), objects=summary.objects)
         await asyncio.to_thread(self._prune, [*(old for _, old in existing), path])

@@ -8,7 +8,7 @@ therefore derived from the time, at a rate that no store keeps up with.
 """
 
 import asyncio
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import aclosing, closing, suppress
 from itertools import islice
 from typing import IO
@@ -41,19 +41,22 @@ MAX_CLOCK_REVISION = 1 << 62
 """Reached in the year 2106. It keeps a wrong clock from overflowing 64 bits."""
 UNFINISHED = "windlass.dev/restores/_/unfinished"
 """This key exists while a restore is in progress. No API server serves a store that has it."""
+COPY_AT = "copyAt"
+"""A field of that key's value: where the store's former contents are, or ''."""
+NOT_EMPTY = "the store is not empty; use --force to replace its contents with the backup"
 
 
-async def back_up(store: Store, file: IO[bytes], clock: Clock) -> Summary:
+async def back_up(store: Store, file: IO[bytes], clock: Clock, saved: Mapping[str, bytes] | None = None) -> Summary:
     """Write everything in the store, as of one revision. Raises BackupError when history is trimmed faster than it is read."""
     for _ in range(MAX_ATTEMPTS):
         file.seek(0)
         file.truncate()
         with closing(BackupWriter(file, rfc3339(clock.now()))) as writer, suppress(CompactedError):
-            return await _write(store, writer)
+            return await _write(store, writer, saved or {})
     raise BackupError("the store's history was compacted faster than the backup could read it; try again")
 
 
-async def _write(store: Store, writer: BackupWriter) -> Summary:
+async def _write(store: Store, writer: BackupWriter, saved: Mapping[str, bytes]) -> Summary:
     if await store.get(UNFINISHED) is not None:
         raise BackupError("a restore into this store did not finish, so its data is incomplete")
     start, after, more = None, "", True
@@ -67,6 +70,7 @@ async def _write(store: Store, writer: BackupWriter) -> Summary:
     until = await store.barrier()
     if until > start:
         await _write_changes(store, writer, start, until)
+    await asyncio.to_thread(writer.write_saved, saved)
     return await asyncio.to_thread(writer.end, max(start, until))
 
 
@@ -100,7 +104,9 @@ def verify(file: IO[bytes], max_value_bytes: int = LARGEST_VALUE_BYTES) -> Summa
     return reader.summary
 
 
-async def restore(store: Store, file: IO[bytes], *, force: bool = False, clock: Clock | None = None) -> Summary:
+async def restore(
+    store: Store, file: IO[bytes], *, force: bool = False, clock: Clock | None = None, copy_at: str = ""
+) -> Summary:
     """Restore a backup into a store that has no other writer. With `force`, it replaces the store's contents.
 
     Nothing is written until the whole file is verified. After an interrupted restore, the store reports an error until
@@ -108,9 +114,9 @@ async def restore(store: Store, file: IO[bytes], *, force: bool = False, clock: 
     """
     summary = await asyncio.to_thread(verify, file, value_limit(store))
     if not force and (await store.list("", limit=1)).items:
-        raise BackupError("the store is not empty; use --force to replace its contents with the backup")
+        raise BackupError(NOT_EMPTY)
     await advance_past_lost_history(store, summary.revision, clock)
-    mark = await _mark(store)
+    mark = await _mark(store, copy_at)
     await _clear(store)
     if isinstance(store, SkipsUnreadable):
         await store.discard_unreadable()
@@ -136,11 +142,11 @@ async def check_restore_finished(store: Store) -> None:
         )
 
 
-async def _mark(store: Store) -> int:
+async def _mark(store: Store, copy_at: str) -> int:
     known = await store.get(UNFINISHED)
     if known is not None:
         return known.revision
-    return await store.create(UNFINISHED, orjson.dumps({"metadata": {"name": "unfinished"}}))
+    return await store.create(UNFINISHED, orjson.dumps({"metadata": {"name": "unfinished"}, COPY_AT: copy_at}))
 
 
 async def _clear(store: Store) -> None:

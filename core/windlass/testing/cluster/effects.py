@@ -21,9 +21,17 @@ NEVER_BUILT = {
     "dns_drivers": NO_NETWORK,
     "stores": "the API server uses the store memory; test it with its conformance suite",
 }
-OUTSIDE_CLUSTER = dict.fromkeys(("commands", "prerequisites", "trace_formats"), "only the `windlass` command uses it")
+OUTSIDE_CLUSTER = dict.fromkeys(
+    ("commands", "prerequisites", "trace_formats", "restore_rules"), "only the `windlass` command uses it"
+)
 """No test expects these in a cluster, so they are reported only for a plugin that has nothing else."""
-PASSIVE_HOOKS = {"register_commands", "register_prerequisites", "register_trace_formats", "register_config_schema"}
+PASSIVE_HOOKS = {
+    "register_commands",
+    "register_prerequisites",
+    "register_trace_formats",
+    "register_restore_rules",
+    "register_config_schema",
+}
 NODE_DRIVERS = ("volume_drivers", "device_drivers", "container_listeners", "image_providers", "node_workers")
 
 

@@ -8,6 +8,7 @@ import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and no
 from windlass import CommandRegistration, DriverContext, DriverRegistration, NodeContext, ObjView, hookimpl
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.interfaces.controller import ControllerRegistration
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_backups.command_table import COMMANDS
 from windlass_backups.names import TASK
 
@@ -135,3 +136,15 @@ def register_dashboard_pages() -> Sequence[Any]:
     from windlass_dashboard import Page  # noqa: PLC0415
 
     return [Page("volume-backups", "Volume backups", Path(__file__).parent / "reports" / "page")]
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Register the rules for repositories and tasks."""
+    return [
+        RestoreRules(
+            "windlass-backups",
+            keep="windlass_backups.cluster.rules:keep",
+            forget_machines="windlass_backups.cluster.rules:forget_machines",
+        )
+    ]

@@ -8,6 +8,7 @@ from typing import Any
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
 from windlass import CommandRegistration, DriverRegistration, hookimpl
 from windlass.plugin.apiserver import ServerRegistration
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_history.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
@@ -63,3 +64,16 @@ def register_node_workers() -> Sequence[DriverRegistration]:
     """Register the worker that keeps a node's logs and measures its pods."""
     build = resolve_name("windlass_history.node.worker:HistoryWorker")
     return [DriverRegistration("history", build, "keeps the logs of the node's pods, and measures them")]
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Put the records into the cluster's backups."""
+    return [
+        RestoreRules(
+            "windlass-history",
+            save="windlass_history.restoring:save",
+            keep="windlass_history.restoring:keep",
+            load="windlass_history.restoring:load",
+        )
+    ]

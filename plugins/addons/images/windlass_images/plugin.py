@@ -7,6 +7,7 @@ from typing import Any
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
 from windlass import CommandRegistration, DriverRegistration, KindDefinition, NodeContext, hookimpl
 from windlass.plugin.apiserver import ServerRegistration
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_images.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
@@ -60,3 +61,9 @@ def register_commands() -> Sequence[CommandRegistration]:
 def register_config_schema() -> Mapping[str, Any]:
     """Register the section `windlass-images`."""
     return {"section": "windlass-images", "schema": resolve_name("windlass_images.settings:ImagesSchema")}
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep the images that are newer than a backup."""
+    return [RestoreRules("windlass-images", keep="windlass_images.restoring:keep")]

@@ -5,6 +5,7 @@ from pkgutil import resolve_name
 from typing import Any
 
 from windlass import CommandRegistration, ControllerRegistration, hookimpl
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_notify.names import PLUGIN
 
 windlass_hookspec_versions = (1,)
@@ -44,3 +45,13 @@ def register_commands() -> Sequence[CommandRegistration]:
 def register_diagnosis_checks() -> Sequence[Any]:
     """Register the checks of targets and of Jobs' annotations."""
     return list(resolve_name("windlass_notify.checks:CHECKS"))
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep messages from being repeated, or sent by a drill."""
+    return [
+        RestoreRules(
+            "windlass-notify", keep="windlass_notify.restoring:keep", silence="windlass_notify.restoring:silence"
+        )
+    ]

@@ -8,6 +8,7 @@ from typing import Any
 
 from windlass import CommandRegistration, DriverContext, DriverRegistration, SchedulerPluginRegistration, hookimpl
 from windlass.plugin.apiserver import ServerContext, ServerRegistration
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_queues.command_table import COMMANDS, PATH
 
 windlass_hookspec_versions = (1,)
@@ -101,3 +102,9 @@ def register_dashboard_pages() -> Sequence[Any]:
     from windlass_dashboard import Page  # noqa: PLC0415
 
     return [Page("queues", "Job queues", Path(__file__).with_name("page"))]
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep revoked grants from coming back."""
+    return [RestoreRules("windlass-queues", keep="windlass_queues.restoring:keep")]

@@ -6,6 +6,7 @@ from pkgutil import resolve_name
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
 from windlass import CommandRegistration, DriverRegistration, hookimpl
 from windlass.plugin.apiserver import ServerRegistration
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_users.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
@@ -32,3 +33,9 @@ def register_authenticators() -> Sequence[DriverRegistration]:
 def register_commands() -> Sequence[CommandRegistration]:
     """Register `users`."""
     return COMMANDS
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep removed users from coming back."""
+    return [RestoreRules("windlass-users", keep="windlass_users.restoring:keep")]

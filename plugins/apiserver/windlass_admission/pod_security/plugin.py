@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 from marshmallow import Schema, fields, validate
 
 from windlass import DriverContext, DriverRegistration, hookimpl
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_admission.pod_security.levels import LEVELS, MODES, VERSION
 
 if TYPE_CHECKING:
@@ -68,3 +69,9 @@ def register_config_schema() -> Mapping[str, Any]:
 def register_admission_plugins() -> Sequence[DriverRegistration]:
     """Register PodSecurity."""
     return (DriverRegistration("PodSecurity", build, "enforces the Pod Security Standards"),)
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep a restore from lowering a namespace's level."""
+    return [RestoreRules("windlass-pod-security", keep="windlass_admission.pod_security.restoring:keep")]

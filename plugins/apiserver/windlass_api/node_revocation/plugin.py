@@ -4,6 +4,7 @@ The authenticator `certificate` checks the records that this plugin writes. The 
 and the middleware, so a server without them cannot delete a Node and leave its certificates valid.
 """
 
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_kinds.registration import hook, part
 
 register_commit_wrappers = hook(
@@ -22,4 +23,7 @@ register_middleware = hook(
 )
 register_server_controllers = hook(
     part("node-revocation", "windlass_api.node_revocation.pruning:build", "deletes the records of expired certificates")
+)
+register_restore_rules = hook(
+    RestoreRules("windlass-node-revocation", keep="windlass_api.node_revocation.restoring:keep")
 )

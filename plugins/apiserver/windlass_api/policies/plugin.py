@@ -3,11 +3,15 @@
 from collections.abc import Sequence
 
 from windlass import DriverRegistration, hookimpl
-from windlass_kinds.registration import kinds_hook
+from windlass.plugin.interfaces.restore import RestoreRules
+from windlass_kinds.registration import hook, kinds_hook
 
 # ruff: noqa: PLC0415 - only the API server pays for these imports
 windlass_requires = ("windlass-kinds",)
 register_kinds = kinds_hook("windlass_kinds.admissionregistration.v1.policy")
+register_restore_rules = hook(
+    RestoreRules("windlass-admission-policies", keep="windlass_kinds.restoring.policies:keep_admission_policies")
+)
 
 
 def _policies(_config: object) -> object:

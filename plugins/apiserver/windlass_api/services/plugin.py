@@ -3,6 +3,7 @@
 A server without Service CIDRs allocates nothing, and runs none of the controllers.
 """
 
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_kinds.registration import hook, kinds_hook, part
 
 windlass_requires = ("windlass-kinds",)
@@ -30,4 +31,11 @@ register_server_controllers = hook(
         requires=("kinds/ServiceCIDR",),
     ),
     part("dns-service", "windlass_api.services.dns_service:build", "creates the Service kube-dns", SERVICES),
+)
+register_restore_rules = hook(
+    RestoreRules(
+        "windlass-services",
+        forget_machines="windlass_api.services.restoring:forget_machines",
+        silence="windlass_api.services.restoring:silence",
+    )
 )

@@ -4,12 +4,20 @@ from collections.abc import Generator, Sequence
 from functools import partial
 
 from windlass import DriverRegistration, hookimpl
-from windlass_kinds.registration import kinds_hook
+from windlass.plugin.interfaces.restore import RestoreRules
+from windlass_kinds.registration import hook, kinds_hook
 
 # ruff: noqa: PLC0415 - only the API server pays for these imports
 windlass_requires = ("windlass-kinds",)
 register_kinds = kinds_hook("windlass_kinds.admissionregistration.v1.webhook")
 Results = list[Sequence[DriverRegistration]]
+register_restore_rules = hook(
+    RestoreRules(
+        "windlass-webhooks",
+        keep="windlass_kinds.restoring.policies:warn_of_webhooks",
+        silence="windlass_kinds.restoring.policies:silence_webhooks",
+    )
+)
 
 
 def _webhooks(phase: str, _config: object) -> object:

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_kinds.registration import hook, kinds_hook, part
 
 if TYPE_CHECKING:
@@ -27,6 +28,7 @@ register_server_controllers = hook(
         "deletes the unused default roles of earlier releases",
     ),
 )
+register_restore_rules = hook(RestoreRules("windlass-rbac", keep="windlass_auth.rbac.restoring:keep"))
 
 
 def writer_checks() -> Mapping[str, "WriterCheck"]:

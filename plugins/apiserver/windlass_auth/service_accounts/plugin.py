@@ -1,5 +1,6 @@
 """The plugin `windlass-auth-tokens`: issues service account tokens. Their authenticator belongs to `windlass-auth`."""
 
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_kinds.registration import hook, part
 
 register_api_resources = hook(
@@ -17,3 +18,4 @@ register_routes = hook(
         "the documents for verifying service account tokens",
     )
 )
+register_restore_rules = hook(RestoreRules("windlass-tokens", keep="windlass_auth.service_accounts.restoring:keep"))

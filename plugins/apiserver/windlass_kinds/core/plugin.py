@@ -1,6 +1,7 @@
 """The plugin `windlass-kinds-core`: the kinds of `v1` that are not essential."""
 
-from windlass_kinds.registration import kinds_hook
+from windlass.plugin.interfaces.restore import RestoreRules
+from windlass_kinds.registration import hook, kinds_hook
 
 windlass_requires = ("windlass-kinds",)
 register_kinds = kinds_hook(
@@ -15,4 +16,23 @@ register_kinds = kinds_hook(
     "windlass_kinds.core.v1.replication_controller",
     "windlass_kinds.core.v1.secret",
     "windlass_kinds.core.v1.serviceaccount",
+)
+# First, because other rules depend on which claims, namespaces and pods remain.
+register_restore_rules = hook(
+    RestoreRules(
+        "windlass-volumes",
+        keep="windlass_kinds.restoring.volumes:keep",
+        forget_machines="windlass_kinds.restoring.volumes:forget_machines",
+    ),
+    RestoreRules(
+        "windlass-nodes",
+        keep="windlass_kinds.restoring.nodes:keep",
+        forget_machines="windlass_kinds.restoring.nodes:forget_machines",
+    ),
+    RestoreRules(
+        "windlass-pods",
+        forget_machines="windlass_kinds.restoring.pods:forget_machines",
+        silence="windlass_kinds.restoring.pods:silence",
+    ),
+    tryfirst=True,
 )

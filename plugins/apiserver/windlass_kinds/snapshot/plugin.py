@@ -1,7 +1,8 @@
 """The plugin `windlass-kinds-snapshot`: volume snapshots, their contents and their classes."""
 
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_kinds.initial_objects import initial_objects_hook
-from windlass_kinds.registration import kinds_hook
+from windlass_kinds.registration import hook, kinds_hook
 from windlass_kinds.rules.snapshots import IS_DEFAULT
 
 DEFAULT_CLASS = {
@@ -19,3 +20,4 @@ register_server_controllers = initial_objects_hook(
     "VolumeSnapshotClass",
     {"snapshot.storage.k8s.io/volumesnapshotclasses/_/standard": DEFAULT_CLASS},
 )
+register_restore_rules = hook(RestoreRules("windlass-snapshots", keep="windlass_kinds.restoring.snapshots:keep"))

@@ -6,33 +6,31 @@ starts.
 """
 
 import os
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import IO
+from typing import Any
 
 import click
 
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
-from windlass.cli.local.ready import NotReadyError
 from windlass.cli.options import FILE, config_option, data_dir_option
 from windlass.cli.questions import is_interactive, prompt_secret
 from windlass.clock import SystemClock
-from windlass.errors import BackupError, CorruptStoreError
+from windlass.errors import BackupError
+from windlass.plugin.restoring import collect_files, rules_of
 from windlass.store import identity
 from windlass.store.backup import transfer
 from windlass.store.backup.encryption import read_passphrase
 from windlass.store.backup.files import collect_keys, open_backup, save_backup
 from windlass.store.backup.format import Summary
 from windlass.store.interface import SkipsUnreadable, Store
-from windlass_api.services.server_leases import forget_servers
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.lifecycle.zookeeper import stop_member
-from windlass_cluster.processes import ProcessTable
-from windlass_cluster.rollouts.restoring import restore_plugins
-from windlass_cluster.store.access import StoreAccess, check_stopped, move_aside
-from windlass_cluster.store.keys import install_keys
-from windlass_cluster.zookeeper.member_dir import MemberDir
+from windlass_cluster.restoring.contents import Objects
+from windlass_cluster.restoring.from_file import Request, open_restore
+from windlass_cluster.restoring.rules import load_plugins
+from windlass_cluster.store.access import StoreAccess, check_stopped
 
 PASSPHRASE_VARIABLE = "WINDLASS_BACKUP_PASSPHRASE"  # noqa: S105 - the variable's name
 
@@ -79,9 +77,13 @@ def backup(
     encrypted = include_keys or passphrase_file or os.environ.get(PASSPHRASE_VARIABLE)
     passphrase = _passphrase(passphrase_file, confirm=True) if encrypted else ""
 
+    saved, omissions = collect_files(rules_of(load_plugins(access.config)), data_dir.root)
+    for omission in omissions:
+        warn(omission)
+
     async def save(opened: Store) -> Summary:
         await access.marker.check_contents(opened)
-        summary = await save_backup(opened, file, SystemClock(), passphrase=passphrase, keys=keys)
+        summary = await save_backup(opened, file, SystemClock(), passphrase=passphrase, keys=keys, saved=saved)
         for key in opened.unreadable_keys if isinstance(opened, SkipsUnreadable) else ():
             click.echo(f"warning: {key!r} is unreadable and is not in the backup", err=True)
         return summary
@@ -101,50 +103,60 @@ def backup(
 )
 @click.option("--keys-only", is_flag=True, help="Restore only the keys and options, for a store that is intact.")
 @click.option("--skip-keys", is_flag=True, help="Restore only the objects.")
+@click.option("--dry-run", is_flag=True, help="Print the plan, and change nothing. The cluster can keep running.")
+@click.option("--allow-old-keys", is_flag=True, help="Bring back a CA and keys that were replaced after the backup.")
+@click.option(
+    "--allow-revoked-access",
+    is_flag=True,
+    help="Bring back revoked users, tokens, nodes and permissions, and drop newer security policies.",
+)
+@click.option(
+    "--allow-old-volumes",
+    is_flag=True,
+    help="Detach current data: return claims to the volumes that they had, and delete newer claims.",
+)
+@click.option("--planned", type=click.Choice(["recovery", "drill"]), hidden=True)
 @passphrase_option
 @data_dir_option
 @config_option
-def restore(  # noqa: PLR0913 - one per option
-    file: Path,
-    store: str,
-    data_dir: DataDir,
-    config_path: Path | None,
-    *,
-    force: bool,
-    keys_only: bool,
-    skip_keys: bool,
-    passphrase_file: Path | None,
-) -> None:
+def restore(file: Path, *, dry_run: bool, passphrase_file: Path | None, **options: Any) -> None:
     """Restore the backup FILE into a store, and its keys into the data directory. Stop the API servers first.
+
+    The command first prints its plan. What was revoked since the backup stays revoked, and claims keep their current
+    volumes, unless you pass an --allow option.
 
     To keep containers running during the restore, stop each control plane with `windlass down --keep-pods
     --keep-store`. The next `windlass up` adopts the containers whose pods are in the backup.
     """
-    if keys_only and skip_keys:
-        raise click.UsageError("--keys-only cannot be combined with --skip-keys")
-    check_stopped(data_dir)
-    label = SystemClock().now().strftime("%Y%m%dT%H%M%S.%fZ")
+    request = Request(**options)
+    if request.skip_keys and (request.keys_only or request.allow_old_keys):
+        other = "--keys-only" if request.keys_only else "--allow-old-keys"
+        raise click.UsageError(f"{other} cannot be combined with --skip-keys")
+    if dry_run:
+        request = replace(request, force=True)
+    else:
+        check_stopped(request.data_dir)
     with open_backup(file, partial(_passphrase, passphrase_file)) as (opened, keys):
         summary = transfer.verify(opened)
-        if keys_only and not keys:
-            raise BackupError(f"{file} has no keys; `windlass backup --include-keys` includes them")
-        if not keys_only:
-            StoreAccess.choose(data_dir, store, config_path).check_unused()
-        data_dir.prepare()
-        restored = []
-        if keys and not skip_keys:
-            is_new_machine = not data_dir.cluster_file.exists()
-            install_keys(data_dir, keys, store, force=force, label=f"replaced-{label}", exact=keys_only)
-            if is_new_machine:
-                restore_plugins(data_dir, opened)
-            restored.append("the keys")
-        access = StoreAccess.choose(data_dir, store, config_path)
-        if not keys_only:
-            _restore_objects(access, opened, f"corrupt-{label}", force=force)
-            restored.append(_describe(summary))
-    access.marker.set()
-    same = " and the same --store" if store and getattr(Cluster.load(data_dir), "store", "") != store else ""
-    click.echo(f"restored {' and '.join(restored)}; start the cluster with `windlass up`{same}")
+        opened.seek(0)
+        objects = Objects(opened)
+    if not keys and (request.keys_only or request.allow_old_keys):
+        raise BackupError(f"{file} has no keys; `windlass backup --include-keys` includes them")
+    if not request.keys_only and not dry_run:
+        request.access().check_unused()
+    with open_restore(request, objects, keys) as planned:
+        for line in planned.plan():
+            click.echo(line, err=not dry_run)
+        parts = ["the keys"] if planned.restores_keys else []
+        if not request.keys_only:
+            parts.append(_describe(summary))
+        if dry_run:
+            click.echo(f"would restore {' and '.join(parts)}; nothing was changed")
+            return
+        planned.apply()
+    recorded_store = getattr(Cluster.load(request.data_dir), "store", "")
+    same = "" if request.store in ("", recorded_store) else " and the same --store"
+    click.echo(f"restored {' and '.join(parts)}; start the cluster with `windlass up`{same}")
 
 
 @click.command("reset-identity")
@@ -163,30 +175,6 @@ def reset_identity(store: str, data_dir: DataDir, config_path: Path | None) -> N
     access.check_unused()
     found = access.run(identity.reset)
     click.echo(f"{'removed the' if found else 'the store has no'} identity; the next API server records its own")
-
-
-def _restore_objects(access: StoreAccess, file: IO[bytes], label: str, *, force: bool) -> None:
-    async def work(store: Store) -> None:
-        await transfer.restore(store, file, force=force)
-        await forget_servers(store)
-
-    try:
-        access.run(work)
-    except CorruptStoreError:
-        if not force or access.url.partition("://")[0] != "sqlite":
-            raise
-        database = access.data_dir.database
-        click.echo(f"moved the corrupt {database} to {move_aside(database, label)}")
-        access.run(work)
-    except NotReadyError as error:  # ZooKeeper exits if it cannot load its files
-        member_dir = MemberDir(access.data_dir)
-        if not force or member_dir.peers:
-            raise
-        warn(str(error))
-        stop_member(ProcessTable(access.data_dir.run, access.data_dir.logs))
-        moved = member_dir.directory.rename(member_dir.directory.with_suffix(f".{label}"))
-        click.echo(f"moved {member_dir.directory}, with which ZooKeeper does not start, to {moved}")
-        access.run(work)
 
 
 def _passphrase(file: Path | None, *, confirm: bool = False) -> str:

@@ -8,6 +8,7 @@ from windlass import hookimpl
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.config.cluster_plugins import FILE_VARIABLE
 from windlass.plugin.apiserver import ServerRegistration
+from windlass.plugin.interfaces.restore import RestoreRules
 
 if TYPE_CHECKING:
     from windlass.client import Client
@@ -62,3 +63,15 @@ async def on_startup(process: str, client: "Client | None", config: Mapping[str,
         from windlass_cluster.rollouts.trigger import run  # noqa: PLC0415
 
         await run(client, config or {}, is_manager=process == "manager")
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Register the rules for the rollout and the machines' reports."""
+    return [
+        RestoreRules(
+            "windlass-rollouts",
+            keep="windlass_cluster.rollouts.restoring:keep",
+            forget_machines="windlass_cluster.rollouts.restoring:forget_machines",
+        )
+    ]

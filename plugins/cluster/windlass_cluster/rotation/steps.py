@@ -5,18 +5,20 @@ from pathlib import Path
 
 from cryptography.hazmat.primitives import serialization
 
-from windlass.auth.pki import FRONT_PROXY, CertificateAuthority, certificate_key_hash, signing_request
+from windlass.auth.pki import FRONT_PROXY, CertificateAuthority, authority_hashes, certificate_key_hash, signing_request
 from windlass.auth.service_accounts.keys import KEY_FILE, NEXT_KEY_FILE, OLD_KEYS
 from windlass.certificates import write_private
 from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.identities import certificate_seconds, write_user_kubeconfig
 from windlass.cli.local.key_pairs import finish_replacements, replace_pair
+from windlass.plugin.hostfs.files import read_or_empty
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.unfinished import unfinished_role_change
 from windlass_cluster.rotation.orders import Order, Progress, RotationError, load_key, unseal, verify
 from windlass_cluster.rotation.pod_files import stale_pods
 from windlass_cluster.rotation.staging import AUTHORITIES, Staging, Step
+from windlass_cluster.store.keys import REPLACED_FILE
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.observation import observe
 
@@ -108,6 +110,7 @@ class LocalMachine:
             self._rekey(public_facing=True)
 
     def _retire(self, _order: Order) -> None:
+        self._record_replaced()
         # The token key goes first, because dropping the CA is what ends the streams of old tokens.
         if (token_key := self._staging.directory / KEY_FILE).exists():
             write_private(self._pki / KEY_FILE, token_key.read_bytes())
@@ -115,6 +118,13 @@ class LocalMachine:
                 path.unlink()
         for current, staged in self._authorities():
             write_private(current / "ca.crt", (staged / "ca.crt").read_bytes())
+
+    def _record_replaced(self) -> None:
+        """Let a restore recognize a backup that has the old CA."""
+        path = self._data_dir.root / REPLACED_FILE
+        known = {*read_or_empty(path).split(), *authority_hashes((self._pki / "ca.crt").read_bytes())}
+        replaced = known.difference(authority_hashes(self._staging.authority))
+        write_private(path, "\n".join(sorted(replaced)).encode())
 
     def _authorities(self) -> Iterator[tuple[Path, Path]]:
         """Yield the folder of each CA that is replaced on this machine, and the folder of its successor."""

@@ -9,34 +9,41 @@ from windlass.certificates import write_private
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import report, warn
 from windlass.errors import BackupError
-from windlass.store.backup.files import CA_FILE, CONFIG_FILE, OPTIONS_FILE, PLAIN_FILES
+from windlass.store.backup.files import CONFIG_FILE, OPTIONS_FILE, PLAIN_FILES
 from windlass.store.zookeeper.url import CREDENTIALS_FILE
 
+TOKEN_KEY_FILE = f"pki/{KEY_FILE}"
+REPLACED_FILE = "replaced-cas"
+"""In the data directory: the hashes of the CAs that `windlass rotate-ca` has retired. It outlasts the store."""
+TRANSITIONAL = ("pki/rotation/", "pki/service-account-")
+"""The files of a rotation. They are deleted to revoke their keys."""
 
-def install_keys(
-    data_dir: DataDir, files: Mapping[str, bytes], store: str, *, force: bool, label: str, exact: bool = False
-) -> None:
-    """Write the files that are missing. `store` replaces the backup's store in the options.
 
-    With `force`, another cluster's keys are first renamed to NAME.`label`. Another token key is taken for a
-    rotation and kept, unless `exact`. Raises BackupError before it changes anything.
-    """
+def check_names(files: Mapping[str, bytes]) -> None:
+    """Raise BackupError if a backup would write a file other than keys and options."""
     for name in files:
         parts = PurePosixPath(name).parts
         if name not in (*PLAIN_FILES, CONFIG_FILE) and (parts[:1] != ("pki",) or ".." in parts):
             raise BackupError(f"the backup includes the unexpected file {name!r}")
-    compared = (CA_FILE, f"pki/{KEY_FILE}") if exact else (CA_FILE,)
-    if different := [name for name in compared if _differs(data_dir, files, name)]:
-        if not force:
-            raise BackupError(
-                f"{data_dir.root / different[0]} differs from the backup; use --force to replace it, or --skip-keys to keep it"
-            )
-        _rename(data_dir.pki, label)
-        if _differs(data_dir, files, CREDENTIALS_FILE) and not store:
-            _rename(data_dir.root / CREDENTIALS_FILE, label)
-        if _differs(data_dir, files, OPTIONS_FILE):
-            warn(f"the options in {data_dir.cluster_file} were kept; they are not the backup's")
+
+
+def set_keys_aside(data_dir: DataDir, files: Mapping[str, bytes], store: str, label: str) -> None:
+    """Rename the keys that a backup's replace to NAME.`label`."""
+    _rename(data_dir.pki, label)
+    if differs(data_dir, files, CREDENTIALS_FILE) and not store:
+        _rename(data_dir.root / CREDENTIALS_FILE, label)
+    if differs(data_dir, files, OPTIONS_FILE):
+        warn(f"the options in {data_dir.cluster_file} were kept; they are not the backup's")
+
+
+def install_keys(data_dir: DataDir, files: Mapping[str, bytes], store: str) -> None:
+    """Write the files that are missing. `store` replaces the backup's store in the options. Raises BackupError."""
+    check_names(files)
     contents = {name: content for name, content in files.items() if name not in (OPTIONS_FILE, CONFIG_FILE)}
+    if (data_dir.root / TOKEN_KEY_FILE).exists():
+        contents = {name: content for name, content in contents.items() if not name.startswith(TRANSITIONAL)}
+    elif TOKEN_KEY_FILE in contents:
+        contents[TOKEN_KEY_FILE] = contents.pop(TOKEN_KEY_FILE)  # last, so that an interruption loses none of those
     if not data_dir.cluster_file.exists():
         contents |= _options(data_dir, files, store)
     for name, content in contents.items():
@@ -58,7 +65,8 @@ def _options(data_dir: DataDir, files: Mapping[str, bytes], store: str) -> dict[
     return {**contents, OPTIONS_FILE: json.dumps(options).encode()}
 
 
-def _differs(data_dir: DataDir, files: Mapping[str, bytes], name: str) -> bool:
+def differs(data_dir: DataDir, files: Mapping[str, bytes], name: str) -> bool:
+    """Return whether a backup and a data directory have different versions of a file."""
     path = data_dir.root / name
     return name in files and path.exists() and path.read_bytes().strip() != files[name].strip()
 

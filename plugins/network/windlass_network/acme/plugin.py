@@ -7,6 +7,7 @@ from marshmallow import Schema, ValidationError, fields, validate, validates_sch
 
 from windlass import hookimpl
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
+from windlass.plugin.interfaces.restore import RestoreRules
 
 windlass_hookspec_versions = (1,)
 
@@ -63,3 +64,15 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 def register_config_schema() -> Mapping[str, Any]:
     """Register the schema of the plugin's section."""
     return {"section": "windlass-network-acme", "schema": AcmeSchema}
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Register what must match the CA's records."""
+    return [
+        RestoreRules(
+            "windlass-acme",
+            keep="windlass_network.acme.restoring:keep",
+            silence="windlass_network.acme.restoring:silence",
+        )
+    ]

@@ -7,6 +7,7 @@ from marshmallow import Schema, ValidationError, fields, validate, validates
 
 from windlass import hookimpl
 from windlass.plugin.interfaces.controller import ControllerRegistration
+from windlass.plugin.interfaces.restore import Restore, RestoreRules
 from windlass_network.loadbalancer.plan import parse_pool
 
 windlass_hookspec_versions = (1,)
@@ -55,3 +56,14 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 def register_config_schema() -> Mapping[str, Any]:
     """Register the schema of the plugin's section."""
     return {"section": "windlass-network-loadbalancer", "schema": LoadBalancerSchema}
+
+
+def _silence(restore: Restore) -> None:
+    if restore.remove_setting("windlass-network-loadbalancer"):
+        restore.notes.append("remove the load balancer's pools")
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep a drill from announcing the original's addresses."""
+    return [RestoreRules("windlass-loadbalancer", silence=_silence)]

@@ -6,6 +6,7 @@ from typing import Any
 from marshmallow import Schema, fields, validate
 
 from windlass import DriverRegistration, NodeContext, PrerequisitesContext, hookimpl
+from windlass.plugin.interfaces.restore import Restore, RestoreRules
 
 windlass_hookspec_versions = (1,)
 
@@ -66,3 +67,16 @@ def register_prerequisites() -> Sequence[DriverRegistration]:
 def register_config_schema() -> Mapping[str, Any]:
     """Register the schema of the plugin's section."""
     return {"section": "windlass-runtime-docker", "schema": DockerSchema}
+
+
+def _silence(restore: Restore) -> None:
+    for sections in restore.configurations:
+        section = sections.get("windlass-runtime-docker", {})
+        if section.get("endpoint", "").startswith("tcp:"):
+            restore.notes.append(f"use this machine's Docker instead of {section.pop('endpoint')}")
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep a drill from managing the original's containers over the network."""
+    return [RestoreRules("windlass-docker", silence=_silence)]

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from windlass import CommandRegistration, DriverRegistration, NodeContext, hookimpl
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_storage.remote.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
@@ -25,3 +26,9 @@ def register_volume_drivers() -> Sequence[DriverRegistration]:
 def register_commands() -> Sequence[CommandRegistration]:
     """Register `storage`."""
     return COMMANDS
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep the storage's credentials from a drill."""
+    return [RestoreRules("windlass-remote-storage", silence="windlass_storage.remote.restoring:silence")]

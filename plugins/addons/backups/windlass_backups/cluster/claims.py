@@ -7,6 +7,7 @@ from datetime import datetime
 from windlass import Obj, ObjView
 from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
 from windlass.objects import annotations_of, int_value, is_being_deleted
+from windlass.plugin.interfaces.stored_objects import StoredObjects
 from windlass_backups.builtin_objects import is_short_lived
 from windlass_backups.docker_volumes import moving_in, request_of
 from windlass_backups.last_good import LastGood, last_good
@@ -22,7 +23,6 @@ from windlass_backups.names import (
     phase_of,
 )
 from windlass_backups.storage_classes import is_local_class
-from windlass_cluster.backup_contents import Objects
 from windlass_kinds.objects.volumes import (
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
@@ -49,7 +49,7 @@ Key = tuple[str, str]
 
 
 def replace_volumes(
-    objects: Objects, stored: Iterable[Obj], now: datetime, stand_ins: Collection[str] = ()
+    objects: StoredObjects, stored: Iterable[Obj], now: datetime, stand_ins: Collection[str] = ()
 ) -> list[str]:
     """Replace the volumes that were on a node, and return warnings. `stored` are the backups in the repository.
 
@@ -87,7 +87,7 @@ def replace_volumes(
     return warnings + _settle_volumes(objects, replaced, stand_ins)
 
 
-def _settle_volumes(objects: Objects, replaced: Collection[str], stand_ins: Collection[str]) -> list[str]:
+def _settle_volumes(objects: StoredObjects, replaced: Collection[str], stand_ins: Collection[str]) -> list[str]:
     """Edit the volumes, and return warnings. `replaced` has the UIDs of the claims that no longer use theirs."""
     nodes = objects.of(NODES)
     kept = {claim["metadata"]["uid"] for claim in objects.of(PERSISTENTVOLUMECLAIMS)}.difference(replaced)
@@ -104,7 +104,7 @@ def _settle_volumes(objects: Objects, replaced: Collection[str], stand_ins: Coll
     return warnings
 
 
-def _set_aside(objects: Objects, volume: Obj) -> str:
+def _set_aside(objects: StoredObjects, volume: Obj) -> str:
     """Keep a remote volume that has no claim. A move or a restore may have given it one after the cluster's backup."""
     name = volume["metadata"]["name"]
     volume["metadata"]["annotations"][OLD_COPY] = ""
@@ -115,7 +115,7 @@ def _set_aside(objects: Objects, volume: Obj) -> str:
     return f"volume {name} of claim {claim} is not used, and its data stays. Check that before you discard it"
 
 
-def _is_kept(objects: Objects, claim: ObjView, backup: ObjView | None, stand_ins: Collection[str]) -> bool:
+def _is_kept(objects: StoredObjects, claim: ObjView, backup: ObjView | None, stand_ins: Collection[str]) -> bool:
     """Return whether a claim keeps its remote volume. A later backup may show that it was given another one."""
     if backup is None:
         return True
@@ -126,7 +126,7 @@ def _is_kept(objects: Objects, claim: ObjView, backup: ObjView | None, stand_ins
     return not is_outdated and storage_class_of(claim) not in stand_ins
 
 
-def _warn_of_newer_data(objects: Objects, claim: ObjView, backup: ObjView) -> Iterator[str]:
+def _warn_of_newer_data(objects: StoredObjects, claim: ObjView, backup: ObjView) -> Iterator[str]:
     """Name a remote volume that the cluster's backup does not know, and that may have outlasted the cluster."""
     class_name = backup["status"]["claim"].get("storageClassName", "")
     storage_class = objects.get(STORAGECLASSES, class_name)
@@ -138,7 +138,9 @@ def _warn_of_newer_data(objects: Objects, claim: ObjView, backup: ObjView) -> It
         yield f"{subject} is restored from its backup. The storage of class {class_name} may have newer data in {name}"
 
 
-def _last_good_backups(objects: Objects, stored: Iterable[Obj], now: datetime) -> tuple[dict[Key, LastGood], list[str]]:
+def _last_good_backups(
+    objects: StoredObjects, stored: Iterable[Obj], now: datetime
+) -> tuple[dict[Key, LastGood], list[str]]:
     """Return the last good backup of each claim, in any repository. A backup belongs to the UID of its namespace."""
     namespaces = {found["metadata"]["uid"]: found["metadata"]["name"] for found in objects.of(NAMESPACES)}
     candidates = list(stored)
@@ -163,7 +165,7 @@ def _last_good_backups(objects: Objects, stored: Iterable[Obj], now: datetime) -
     return {key: choice for key, choice in choices.items() if choice}, sorted(warnings)
 
 
-def _is_newer(backup: ObjView, objects: Objects) -> bool:
+def _is_newer(backup: ObjView, objects: StoredObjects) -> bool:
     """Return whether a backup was taken after the cluster's. One that had succeeded by then was not, whatever its date."""
     known = objects.get(BACKUPS, backup["metadata"]["name"], backup["metadata"]["namespace"]) or {}
     return phase_of(known) != Phase.SUCCEEDED and backup["status"]["pointInTime"] >= objects.made
@@ -184,7 +186,7 @@ def is_on_node(volume: ObjView, nodes: list[Obj]) -> bool:
     return any(node["metadata"]["name"] in values for node in nodes)
 
 
-def _add_missing_claims(objects: Objects, latest: dict[Key, Obj]) -> None:
+def _add_missing_claims(objects: StoredObjects, latest: dict[Key, Obj]) -> None:
     """Add the claims that were created after the cluster's backup, or that a move was replacing.
 
     A StatefulSet would create them empty.
@@ -212,7 +214,7 @@ def _add_missing_claims(objects: Objects, latest: dict[Key, Obj]) -> None:
             objects.put(PERSISTENTVOLUMECLAIMS, claim)
 
 
-def _restore_from(objects: Objects, claim: Obj, backup: Obj, *, is_used: bool) -> None:
+def _restore_from(objects: StoredObjects, claim: Obj, backup: Obj, *, is_used: bool) -> None:
     objects.put(BACKUPS, {**backup, "metadata": {**objects.new_identity(), **backup["metadata"]}})
     annotations = {key: value for key, value in annotations_of(claim).items() if key not in BINDING_ANNOTATIONS}
     annotations[RESTORED] = backup["status"]["pointInTime"]

@@ -1,32 +1,23 @@
-"""Edits a cluster's backup so that a drill takes nothing from the original, which still runs."""
+"""Gives a drill volumes and a network of its own. Each plugin's restore rules silence the rest."""
 
 import ipaddress
-import json
 import socket
 import sys
-import tomllib
 from collections.abc import Iterator
-
-import tomli_w
 
 from windlass import Obj
 from windlass.apis.resources import (
-    CRONJOBS,
-    JOBS,
     NODES,
     PERSISTENTVOLUMECLAIMS,
     PERSISTENTVOLUMES,
-    SERVICES,
     STORAGECLASSES,
     VOLUMESNAPSHOTCONTENTS,
 )
-from windlass.errors import BackupError
-from windlass.objects import annotations_of, is_condition_true
+from windlass.objects import annotations_of
 from windlass.plugin.hostfs.files import read_or_empty
-from windlass.plugin.interfaces.proxy import BALANCER_RECORDS
+from windlass.plugin.interfaces.stored_objects import StoredObjects
 from windlass_backups.cluster.claims import LOST, SHARED, is_on_node, mark_lost
 from windlass_backups.storage_classes import access_modes_in, is_local_class
-from windlass_cluster.backup_contents import CONFIG_FILE, INHERITED_FILE, Objects
 from windlass_kinds.objects.docker_volumes import MOVE_IN, REQUEST
 from windlass_kinds.objects.local_storage import HOSTPATH_PROVISIONER
 from windlass_kinds.objects.volumes import (
@@ -40,15 +31,13 @@ from windlass_kinds.objects.volumes import (
     storage_class_of,
 )
 
-OUTWARD_SECTIONS = ("windlass-network-acme", "windlass-network-loadbalancer")
-"""They order certificates with the original's account, and announce its addresses."""
 DEFAULT_POD_RANGE = "10.244.0.0/16"
 UNDERLAYS = ipaddress.IPv4Network("10.88.0.0/16")
 """The links of `windlass up --nodes`."""
 ROUTES = "/proc/net/route"
 
 
-def localize_classes(objects: Objects) -> list[str]:
+def localize_classes(objects: StoredObjects) -> list[str]:
     """Give the local provisioner to every class that may be remote, and return their names.
 
     A volume is named after its claim's UID, so a claim that was pending would otherwise get the original's data.
@@ -75,44 +64,7 @@ def localize_classes(objects: Objects) -> list[str]:
     return names
 
 
-def isolate(objects: Objects, files: dict[str, bytes], options: Obj) -> list[str]:
-    """Change the objects, the configuration files and the options of `up` in place. Return what the user must know."""
-    _edit_configuration(files, options)
-    for service in objects.of(SERVICES):
-        if service["spec"].get("type") == "LoadBalancer":
-            service["status"] = {"loadBalancer": {}}
-            annotations = annotations_of(service).items()
-            service["metadata"]["annotations"] = {key: text for key, text in annotations if key not in BALANCER_RECORDS}
-    for cron_job in objects.of(CRONJOBS):
-        cron_job["spec"]["suspend"] = True
-    for job in objects.of(JOBS):
-        if not any(is_condition_true(job.get("status", {}).get("conditions"), end) for end in ("Complete", "Failed")):
-            job["spec"]["suspend"] = True
-    return [*_detach_storage(objects), *_avoid_original(options)]
-
-
-def _edit_configuration(files: dict[str, bytes], options: Obj) -> None:
-    if CONFIG_FILE in files:
-        try:
-            config = tomllib.loads(files[CONFIG_FILE].decode("utf-8-sig"))
-        except ValueError as error:
-            raise BackupError(f"the backup's {CONFIG_FILE} is invalid: {error}. Give an earlier --snapshot") from error
-        _drop_outward_sections(config.get("plugins", {}).get("config", {}))
-        files[CONFIG_FILE] = tomli_w.dumps(config).encode()
-        options["config"] = ""  # otherwise a file at the original's path would be used
-    if INHERITED_FILE in files:
-        sections = json.loads(files[INHERITED_FILE])
-        _drop_outward_sections(sections)
-        files[INHERITED_FILE] = json.dumps(sections).encode()
-
-
-def _drop_outward_sections(sections: Obj) -> None:
-    for name in OUTWARD_SECTIONS:
-        sections.pop(name, None)
-    sections.get("windlass-stores", {}).pop("backup", None)  # its directory has the original's backups
-
-
-def _detach_storage(objects: Objects) -> Iterator[str]:
+def detach_storage(objects: StoredObjects) -> Iterator[str]:
     """Keep the drill from mounting or deleting the volumes and snapshots that the original still uses."""
     for stored in objects.of(PERSISTENTVOLUMECLAIMS):
         for key in (REQUEST, MOVE_IN):
@@ -150,8 +102,11 @@ def _disown(obj: Obj) -> None:
         metadata["finalizers"].remove(PROVISIONER_FINALIZER)
 
 
-def _avoid_original(options: Obj) -> Iterator[str]:
-    """Both clusters have the same addresses for pods and Services, so they cannot share a network namespace."""
+def avoid_original(options: Obj) -> Iterator[str]:
+    """Change the options of `up` on the original's machine, and yield a warning about that.
+
+    Both clusters have the same addresses for pods and Services, so they cannot share a network namespace.
+    """
     routes = list(_routed_addresses())
     ranges = [ipaddress.ip_network(text) for text in options.get("cluster_cidrs") or [DEFAULT_POD_RANGE]]
     if not options.get("nodes") and not any(route in pods for route in routes for pods in ranges):

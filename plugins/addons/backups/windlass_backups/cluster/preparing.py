@@ -7,38 +7,59 @@ import json
 import re
 import socket
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from itertools import pairwise
 from pathlib import Path
 
 from windlass import Obj
-from windlass.apis.resources import CONFIGMAPS, SECRETS
+from windlass.apis.resources import CONFIGMAPS, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, SECRETS
 from windlass.errors import BackupError
+from windlass.objects import annotations_of
 from windlass.plugin.hostfs.files import staging_directory
+from windlass.plugin.interfaces.restore import Restore
 from windlass_backups.cluster.choosing import Choice
-from windlass_backups.cluster.claims import replace_volumes
-from windlass_backups.cluster.drill import isolate, localize_classes
-from windlass_backups.cluster.machines import forget_machines
+from windlass_backups.cluster.claims import LOST, RESTORED, replace_volumes
+from windlass_backups.cluster.drill import avoid_original, detach_storage, localize_classes
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
-from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE
+from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE, awaits_backup
 from windlass_backups.restic.locations import PASSWORD
 from windlass_backups.restic.repository import Repository, Snapshot
 from windlass_backups.tags import backup_of
 from windlass_backups.writers.home import HOME_FILE
 from windlass_backups.writers.identity import DRILL, Writer
-from windlass_cluster.backup_contents import OPTIONS_FILE, Objects, decrypt, encrypt
+from windlass_cluster.backup_contents import OPTIONS_FILE, Objects, decrypt, encrypt, plan_recovery
 
 LOCAL_STORES = ("sqlite", "zookeeper")
 
 
 @dataclass(frozen=True, slots=True)
 class Prepared:
-    """An encrypted backup, the store that it is for, and what the user must know."""
+    """An encrypted backup, the store that it is for, and the lines of the plan."""
 
     content: bytes
     store: str
-    warnings: Sequence[str]
+    plan: Sequence[str]
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """The new cluster's data directory, its `--store` if one was given, and the arguments for `windlass up`."""
+
+    data_dir: Path
+    store: str = ""
+    up_options: Sequence[str] = ()
+
+    def option(self, name: str) -> str:
+        """Return the last value of an option of `up`, or ''."""
+        words = [part for word in self.up_options for part in (word.split("=", 1) if word.startswith("--") else [word])]
+        return dict(pairwise(words)).get(name, "")
+
+    def node_name(self, options: Obj) -> str:
+        """Return the name that `up` gives this machine's node, or its first simulated host."""
+        has_hosts = (self.option("--nodes") or str(options.get("nodes", 0))) != "0"
+        return "node1" if has_hosts else self.option("--node-name") or options["node_name"]
 
 
 def download(repository: Repository, snapshot: Snapshot) -> bytes:
@@ -53,26 +74,46 @@ def download(repository: Repository, snapshot: Snapshot) -> bytes:
         return file.read_bytes()
 
 
-def prepare(content: bytes, repository: Repository, choice: Choice, store: str, now: datetime) -> Prepared:
+def prepare(content: bytes, repository: Repository, choice: Choice, target: Target, now: datetime) -> Prepared:
     """Adapt a downloaded backup to this machine. Raises BackupError, also for one that the password did not encrypt."""
     passphrase = repository.secret[PASSWORD].strip()
     plain, files = decrypt(content, passphrase)
     objects = Objects(io.BytesIO(plain))
     name = choice.snapshot.tags[REPOSITORY]
-    described = (backup_of(snapshot, name) for snapshot in choice.inherited)
-    stand_ins = localize_classes(objects) if choice.writer.standby == DRILL else []
-    warnings = [f"in a drill, StorageClass {stand_in} keeps its volumes on this machine" for stand_in in stand_ins]
-    warnings += replace_volumes(objects, filter(None, described), now, stand_ins)
-    forget_machines(objects)
     _point_at(objects, name, repository)
     _put_on_standby(objects, choice.writer)
     files.pop(HOME_FILE, None)
-    options = _options_for_this_machine(json.loads(files.get(OPTIONS_FILE, b"{}")), store)
-    if choice.writer.standby == DRILL:
-        warnings += isolate(objects, files, options)
+    is_drill = choice.writer.standby == DRILL
+    restore = Restore(objects=objects, backup=objects.unedited(), data_dir=target.data_dir, is_drill=is_drill)
+    restore.warnings += choice.warnings
+    described = (backup_of(snapshot, name) for snapshot in choice.inherited)
+    _plan_volumes(restore, filter(None, described), now)
+    options = _options_for_this_machine(json.loads(files.get(OPTIONS_FILE, b"{}")), target.store)
+    if is_drill:
+        restore.warnings += avoid_original(options)
     if OPTIONS_FILE in files:
         files[OPTIONS_FILE] = json.dumps(options).encode()
-    return Prepared(encrypt(objects.to_backup(), files, passphrase), options["store"], warnings)
+    restore.node_name = target.node_name(options)
+    config = target.option("--config")
+    plan = plan_recovery(restore, files, objects.saved, Path(config) if config else None)
+    return Prepared(encrypt(objects.to_backup(), files, passphrase), options["store"], plan)
+
+
+def _plan_volumes(restore: Restore, stored: Iterable[Obj], now: datetime) -> None:
+    """Give the claims their backups. This is no rule, so that no configuration lets a drill reach the original's data."""
+    objects = restore.objects
+    stand_ins = localize_classes(objects) if restore.is_drill else []
+    restore.warnings += [f"in a drill, StorageClass {name} keeps its volumes on this machine" for name in stand_ins]
+    restore.warnings += replace_volumes(objects, stored, now, stand_ins)
+    for claim in objects.of(PERSISTENTVOLUMECLAIMS):
+        volume = objects.get(PERSISTENTVOLUMES, claim["spec"].get("volumeName", ""))
+        if awaits_backup(claim) and RESTORED in annotations_of(claim):
+            taken = annotations_of(claim)[RESTORED]
+            restore.notes.append(f"fill claim {restore.name_of(claim)} from its backup of {taken}")
+        elif volume and LOST in annotations_of(volume):
+            restore.notes.append(f"leave claim {restore.name_of(claim)} without data, because it is in no backup")
+    if restore.is_drill:
+        restore.warnings += detach_storage(objects)
 
 
 def _put_on_standby(objects: Objects, writer: Writer) -> None:

@@ -8,6 +8,7 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -23,6 +24,9 @@ from windlass_backups.restic.repository import Repository, Snapshot
 from windlass_backups.writers.home import read_writer
 from windlass_backups.writers.identity import DRILL, EXPLANATIONS, STANDBY
 
+if TYPE_CHECKING:
+    from windlass_backups.cluster.preparing import Prepared, Target
+
 STEP_SECONDS = 3600
 # Files in the data directory. The first allows --force. The second prevents another restore of the store, and has its kind.
 BEGUN = "restore-cluster.begun"
@@ -34,6 +38,7 @@ STORE_RESTORED = "restore-cluster.stored"
 @click.argument("up_options", nargs=-1, metavar="[-- OPTIONS_OF_UP]")
 @credential_options
 @click.option("--drill", is_flag=True, help="Rehearse beside the original. Fail unless everything comes back.")
+@click.option("--dry-run", is_flag=True, help="Print the plan, and change nothing.")
 @click.option("--take-over", is_flag=True, help="Then write backups in place of the original, which is gone for good.")
 @click.option("--ignore-unreadable", is_flag=True, help="Continue if the repository has snapshots that cannot be read.")
 @click.option("--snapshot", default="", metavar="ID", help="The cluster's backup.  [default: the latest]")
@@ -48,6 +53,7 @@ def restore_cluster(  # noqa: PLR0913 - one per option
     up_options: Sequence[str],
     credentials: Mapping[str, str],
     drill: bool,
+    dry_run: bool,
     take_over: bool,
     ignore_unreadable: bool,
     snapshot: str,
@@ -57,7 +63,8 @@ def restore_cluster(  # noqa: PLR0913 - one per option
 ) -> None:
     """After the loss of all machines, restore the cluster and its volumes on this one, and start it.
 
-    The cluster writes and deletes no backups until it takes over. Repeat the command if it is interrupted.
+    The command first prints its plan. The cluster writes and deletes no backups until it takes over.
+    Repeat the command if it is interrupted.
     """
     if drill and take_over:
         raise click.UsageError("--drill cannot be combined with --take-over")
@@ -72,7 +79,15 @@ def restore_cluster(  # noqa: PLR0913 - one per option
         raise BackupError(f"{data_dir.root} has a cluster, which was not changed. Use a new machine or --data-dir")
     else:
         snapshots = _list(repository, ignore_unreadable=ignore_unreadable)
-        _restore_store(repository, snapshots, snapshot, standby, store or "", data_dir)
+        from windlass_backups.cluster.preparing import Target  # noqa: PLC0415 - the other commands start faster
+
+        target = Target(data_dir.root, store or "", up_options)
+        prepared = _plan(repository, snapshots, snapshot, standby, target, dry_run=dry_run)
+        if not dry_run:
+            _restore_store(repository, prepared, standby, data_dir)
+    if dry_run:
+        click.echo("nothing was changed")
+        return
     _windlass(data_dir, "up", *(["--store", store] if store else []), *up_options)
     asyncio.run(_complete(repository, data_dir, timeout_seconds, is_drill=drill, takes_over=take_over))
 
@@ -120,25 +135,37 @@ async def _complete(
         raise BackupError("the drill has failed: not everything came back")
 
 
-def _restore_store(
-    repository: Repository, snapshots: Sequence[Snapshot], wanted_id: str, standby: str, store: str, data_dir: DataDir
-) -> None:
+def _plan(
+    repository: Repository,
+    snapshots: Sequence[Snapshot],
+    wanted_id: str,
+    standby: str,
+    target: "Target",
+    *,
+    dry_run: bool,
+) -> "Prepared":
     from windlass_backups.cluster.choosing import choose  # noqa: PLC0415 - as above
     from windlass_backups.cluster.preparing import download, prepare  # noqa: PLC0415
 
     now = datetime.now(UTC)
     choice = choose(snapshots, wanted_id, standby, now)
     chosen = choice.snapshot
-    click.echo(f"restoring the cluster's backup {chosen.id[:8]} of {chosen.time:%Y-%m-%d %H:%M:%S} UTC", err=True)
-    prepared = prepare(download(repository, chosen), repository, choice, store, now)
-    for warning in (*choice.warnings, *prepared.warnings):
-        click.echo(f"warning: {warning}", err=True)
+    verb = "would restore" if dry_run else "restoring"
+    click.echo(f"{verb} the cluster's backup {chosen.id[:8]} of {chosen.time:%Y-%m-%d %H:%M:%S} UTC", err=not dry_run)
+    prepared = prepare(download(repository, chosen), repository, choice, target, now)
+    for line in prepared.plan:
+        click.echo(line, err=not dry_run)
+    return prepared
+
+
+def _restore_store(repository: Repository, prepared: "Prepared", standby: str, data_dir: DataDir) -> None:
+    options = ("--force", "--store", prepared.store, "--planned", "drill" if standby == DRILL else "recovery")
     data_dir.prepare()
     write_atomically(data_dir.root / BEGUN, "", sync=True)
     with tempfile.NamedTemporaryFile(dir=data_dir.root) as file:
         Path(file.name).write_bytes(prepared.content)
         passphrase = {PASSPHRASE_VARIABLE: repository.secret[PASSWORD].strip()}
-        _windlass(data_dir, "restore", file.name, "--force", "--store", prepared.store, variables=passphrase)
+        _windlass(data_dir, "restore", file.name, *options, variables=passphrase)
     write_atomically(data_dir.root / STORE_RESTORED, standby, sync=True)
 
 

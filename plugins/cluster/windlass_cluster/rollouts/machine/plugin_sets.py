@@ -20,7 +20,7 @@ from windlass_cluster.resolving.environments import Environment, describe_enviro
 from windlass_cluster.rollouts.directory import RolloutDir
 from windlass_cluster.rollouts.machine.children import run_child
 from windlass_cluster.rollouts.machine.step import Host, Plan
-from windlass_cluster.rollouts.machine.wheels import install_wheel
+from windlass_cluster.rollouts.machine.wheels import install_wheel, unpack_wheel
 from windlass_cluster.rollouts.model import File, Plugin, Rollout, RolloutError, files_of
 
 AGENT = "hostagent"
@@ -78,6 +78,15 @@ class PluginSets:
         for path in RolloutDir(host.data_dir).wheels.glob("*"):
             if path.name not in needed:
                 shutil.rmtree(path)
+
+
+def unpack_plugins(host: Host, plugins: Sequence[Plugin]) -> None:
+    """Make plugins loadable from a new, temporary data directory, without checking them."""
+    directory = RolloutDir(host.data_dir)
+    entries, wheels = _wanted(host, plugins)
+    for wheel in wheels:
+        unpack_wheel(host.fetch(wheel), directory.wheels / wheel.sha256)
+    write_atomically(host.data_dir.cluster_plugins, json.dumps(entries))
 
 
 def own_environment(directory: RolloutDir) -> dict[str, Any]:

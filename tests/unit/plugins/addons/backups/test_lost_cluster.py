@@ -8,6 +8,8 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from tests.support.pods import build_pod
+from tests.support.restores import built_in_rules
+from tests.support.stored import RELEASE_0_3_0
 from windlass.apis.resources import (
     CRONJOBS,
     ENDPOINTS,
@@ -22,11 +24,11 @@ from windlass.apis.resources import (
     STORAGECLASSES,
 )
 from windlass.clock import parse_rfc3339
+from windlass.plugin.interfaces.restore import Restore
 from windlass.store.backup.format import DELETE, OBJECT, BackupWriter, Record
 from windlass_backups.cluster import drill
 from windlass_backups.cluster.claims import replace_volumes
-from windlass_backups.cluster.drill import isolate, localize_classes
-from windlass_backups.cluster.machines import forget_machines
+from windlass_backups.cluster.drill import avoid_original, detach_storage, localize_classes
 from windlass_backups.cluster.snapshots import REPOSITORY
 from windlass_backups.cluster.timing import is_due
 from windlass_backups.controllers.cluster_backups import expired_ids
@@ -42,7 +44,7 @@ from windlass_backups.names import (
 )
 from windlass_backups.restic.repository import Snapshot
 from windlass_backups.tags import CLUSTER, NAME, STATUS, backup_of, tags_of
-from windlass_cluster.backup_contents import Objects
+from windlass_cluster.backup_contents import Objects, plan_recovery
 from windlass_kinds.objects.volumes import GRANTED_TO, MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE, fits_node
 
 EARLIEST, EARLIER, MADE, LATER = (f"2026-01-01T0{hour}:00:00Z" for hour in range(4))
@@ -86,6 +88,10 @@ def backup(claim, taken=EARLIER, **status):
         "spec": {"claimName": claim},
         "status": status,
     }
+
+
+def forget_machines(objects):
+    built_in_rules().plan(Restore(objects=objects, backup=objects.unedited()), has_machines=False)
 
 
 def edit(objects, *stored):
@@ -241,9 +247,11 @@ def test_a_drill_shares_nothing_with_the_original(objects, routes):
         windlass-images.copies = 1"""
     inherited = {"windlass-network-loadbalancer": {"pools": ["192.0.2.0/28"]}}
     files = {"config.toml": config.encode(), "inherited.json": json.dumps(inherited).encode()}
-    options = {"config": "/etc/windlass/config.toml"}
+    options = json.loads((RELEASE_0_3_0 / "cluster.json").read_text())
+    files["cluster.json"] = json.dumps({**options, "config": "/etc/windlass/config.toml"}).encode()
     _, edited, _ = edit(objects)
-    (warning,) = isolate(edited, files, options)
+    (warning,) = detach_storage(edited)
+    plan_recovery(Restore(objects=edited, backup=edited.unedited(), is_drill=True), files, {})
 
     assert warning.startswith("claim shop/remote is not mounted")
     for volume in edited.of(PERSISTENTVOLUMES):
@@ -253,7 +261,8 @@ def test_a_drill_shares_nothing_with_the_original(objects, routes):
     assert [job["spec"].get("suspend") for job in (*edited.of(CRONJOBS), *edited.of(JOBS))] == [True, None, True]
     sections = tomllib.loads(files["config.toml"].decode())["plugins"]["config"]
     assert sections == {"windlass-stores": {}, "windlass-images": {"copies": 1}}
-    assert (files["inherited.json"], options) == (b"{}", {"config": ""})
+    assert files["inherited.json"] == b"{}"
+    assert json.loads(files["cluster.json"])["config"] == ""
 
 
 def add_remote_claim(objects, name, *, is_bound=True, **metadata):
@@ -306,7 +315,7 @@ def test_a_drill_restores_remote_claims_locally_and_cannot_reach_their_server(ob
     assert stand_ins == ["nas"]
     replace_volumes(objects, [remote_backup("data", EARLIER, "uid-data")], parse_rfc3339(LATER), stand_ins)
     forget_machines(objects)
-    isolate(objects, {}, {})
+    list(detach_storage(objects))
 
     (storage_class,) = objects.of(STORAGECLASSES)
     assert storage_class["provisioner"] == "windlass.dev/hostpath"
@@ -333,10 +342,10 @@ def test_a_drill_keeps_the_classes_that_are_known_to_be_local(objects):
 
 
 @pytest.mark.parametrize(("destination", "nodes"), [("0000F40A", 1), ("000200C0", 0)])
-def test_a_drill_on_the_originals_machine_gets_a_network_namespace(objects, routes, destination, nodes):
+def test_a_drill_on_the_originals_machine_gets_a_network_namespace(routes, destination, nodes):
     routes.write_text(f"Iface Destination\nbridge {destination}\nnodes 0000580A\n")
     options = {"nodes": 0, "port": 6443}
-    isolate(objects, {}, options)
+    assert len(list(avoid_original(options))) == nodes
     assert (options["nodes"], options["port"] != 6443) == (nodes, bool(nodes))
     assert options.get("underlay") == ("10.88.1.0/24" if nodes else None)
 

@@ -13,7 +13,7 @@ from windlass.store.backup import encryption
 from windlass.store.backup.format import BackupWriter
 from windlass_backups.cluster.choosing import Choice
 from windlass_backups.cluster.claims import LOST, RESTORED, SHARED
-from windlass_backups.cluster.preparing import download, prepare
+from windlass_backups.cluster.preparing import Target, download, prepare
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
 from windlass_backups.commands import restored_claims
 from windlass_backups.commands.restored_workloads import _wanted_pods
@@ -28,7 +28,7 @@ SNAPSHOT = Snapshot("a" * 64, NOW, {REPOSITORY: "main"})
 
 
 @pytest.mark.parametrize("standby", [STANDBY, DRILL])
-def test_the_cluster_is_on_standby_before_it_starts(monkeypatch, standby):
+def test_the_cluster_is_on_standby_before_it_starts(monkeypatch, tmp_path, standby):
     monkeypatch.setattr(encryption, "SCRYPT_COST", 2)
     file = io.BytesIO()
     BackupWriter(file, "2026-01-01T00:00:00Z").end(1)
@@ -40,7 +40,7 @@ def test_the_cluster_is_on_standby_before_it_starts(monkeypatch, standby):
     def prepared():
         content = encryption.encrypt(objects.to_backup(), files, "secret")
         repository = Repository("/moved", {"password": "secret"})
-        return prepare(content, repository, Choice(SNAPSHOT, writer, [], []), "", NOW).content
+        return prepare(content, repository, Choice(SNAPSHOT, writer, [], []), Target(tmp_path), NOW).content
 
     with pytest.raises(BackupError, match="lacks BackupRepository main"):
         prepared()
@@ -78,3 +78,11 @@ async def test_claims_are_reported_as_restored_waiting_or_lost(monkeypatch, caps
 
 def test_a_daemon_set_wants_a_pod_on_each_of_its_nodes():
     assert _wanted_pods({"spec": {}, "status": {"desiredNumberScheduled": 3}}, "DaemonSet") == 3
+
+
+@pytest.mark.parametrize(
+    ("arguments", "name"),
+    [("", "host"), ("--node-name a", "a"), ("--node-name a --node-name=b", "b"), ("--nodes 2", "node1")],
+)
+def test_the_plan_knows_the_name_that_up_gives_the_node(tmp_path, arguments, name):
+    assert Target(tmp_path, "", arguments.split()).node_name({"node_name": "host"}) == name

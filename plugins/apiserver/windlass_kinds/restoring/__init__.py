@@ -1,0 +1,1 @@
+"""The restore rules of the built-in kinds; see `windlass.plugin.interfaces.restore`. Pure."""

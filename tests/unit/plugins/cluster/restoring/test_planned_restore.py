@@ -1,0 +1,223 @@
+"""`windlass restore` with its plan, over SQLite."""
+
+import asyncio
+import io
+import shutil
+from contextlib import closing
+
+import pytest
+
+from tests.support.command_line import run_windlass
+from tests.support.repository import ROOT
+from tests.support.restores import item, restore_of, state
+from windlass.apis.resources import CONFIGMAPS, SECRETS
+from windlass.auth.pki import authority_hashes
+from windlass.auth.service_accounts.keys import load_or_create
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import BackupError
+from windlass.store.backup import encryption, transfer
+from windlass.store.backup.format import PART_BYTES
+from windlass.store.identity import IDENTITY, Identity
+from windlass.store.sqlite import SqliteStore
+from windlass_cluster.backup_contents import Objects, plan_recovery
+from windlass_cluster.cluster import Cluster, issue_identities
+from windlass_cluster.restoring.contents import encode_backup
+from windlass_cluster.store.keys import REPLACED_FILE
+from windlass_history.server.database import Database
+from windlass_history.server.recorder import FILE
+from windlass_history.server.tables import Entry, Kind, Tables
+
+USER = item(SECRETS, "kube-system/windlass-user-ann", type="windlass.dev/user", data={"digest": "YQ=="})
+SETTINGS = item(CONFIGMAPS, "shop/settings")
+CLUSTER = Cluster("sqlite", "hollow", 7443, "n1", "127.0.0.1", "", plugins_dirs="")
+EXAMPLES = ROOT / "examples/plugins/one-file"
+
+
+class Machine:
+    def __init__(self, root):
+        self.root = root
+        self.pki = root / "pki"
+
+    def run(self, command, *options):
+        return run_windlass([command, self.root.parent / "backup", *options, "--data-dir", self.root], raises=True)
+
+    def stored(self, replacement=None):
+        """Return the store's contents, after replacing them if others are given."""
+
+        async def work():
+            store = SqliteStore(self.root / "state.db")
+            await store.start()
+            try:
+                if replacement is not None:
+                    await transfer.restore(store, io.BytesIO(encode_backup(replacement, "", 1, {})), force=True)
+                return {one.key: one.value for one in (await store.list("")).items}
+            finally:
+                await store.close()
+
+        return asyncio.run(work())
+
+    def generate_keys(self):
+        """Return the store's record of the new keys."""
+        shutil.rmtree(self.pki, ignore_errors=True)
+        issue_identities(DataDir(self.root), CLUSTER)
+        return {IDENTITY: Identity(self.pki, self.authorities(), load_or_create(self.pki).key_id, ()).encode()}
+
+    def authorities(self):
+        return authority_hashes((self.pki / "ca.crt").read_bytes())
+
+    def history(self, work, *arguments):
+        with closing(Database(self.root / FILE, 1 << 30)) as database:
+            return asyncio.run(database.run(work, *arguments))
+
+
+@pytest.fixture
+def machine(tmp_path, monkeypatch):
+    """It has a backup with the keys, and has since deleted a user and a ConfigMap."""
+    monkeypatch.setattr(encryption, "SCRYPT_COST", 2)
+    monkeypatch.setenv("WINDLASS_BACKUP_PASSPHRASE", "secret")
+    machine = Machine(tmp_path / "data")
+    identity = machine.generate_keys()
+    CLUSTER.save(DataDir(machine.root))
+    (machine.root / "used-stores").write_text("sqlite\n")
+    machine.stored(state(USER, SETTINGS).encoded())
+    machine.run("backup", "--include-keys")
+    machine.stored(state().encoded() | identity)
+    return machine
+
+
+def test_a_dry_run_prints_the_plan_that_the_restore_follows(machine):
+    before = machine.stored()
+    *plan, last = machine.run("restore", "--dry-run").stdout.splitlines()
+    assert plan == [
+        "plan:",
+        "  bring back configmaps: shop/settings",
+        "  keep users removed or renewed (see --allow-revoked-access): ann",
+    ]
+    assert last.endswith("nothing was changed")
+    assert machine.stored() == before
+    result = machine.run("restore", "--force")
+    assert result.stderr.splitlines() == plan
+    assert result.stdout.startswith("restored the keys and 4 objects")
+    assert machine.stored() == state(SETTINGS).encoded()
+    assert not (machine.root / "before-restore").exists()
+
+
+def test_a_dry_run_on_a_new_machine_lists_the_access_and_creates_nothing(machine, tmp_path):
+    assert "after the backup:\n  user ann" in Machine(tmp_path / "new").run("restore", "--dry-run").stdout
+    assert not (tmp_path / "new").exists()
+
+
+@pytest.mark.parametrize("is_copy_lost", [False, True])
+def test_repeating_an_interrupted_restore_revives_nothing(machine, monkeypatch, is_copy_lost):
+    async def fail(*_):
+        raise BackupError("interrupted")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(transfer, "_apply", fail)
+        with pytest.raises(BackupError, match="interrupted"):
+            machine.run("restore", "--force")
+    if is_copy_lost:
+        (machine.root / "before-restore").unlink()
+        with pytest.raises(BackupError, match="repeat it there"):
+            machine.run("restore", "--force", "--allow-old-volumes")
+        assert "user ann" in machine.run("restore", "--force", "--allow-old-volumes", "--allow-revoked-access").stderr
+    else:
+        machine.run("restore", "--force")
+        assert machine.stored() == state(SETTINGS).encoded()
+
+
+def test_unreadable_objects_are_repaired(machine):
+    machine.stored(state().encoded() | {"core/secrets/kube-system/windlass-user-ann": b"{"})
+    assert "unreadable objects" in machine.run("restore", "--force").stderr
+    assert machine.stored() == state(USER, SETTINGS).encoded()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("store", ["intact", "just restored", "lost", "started empty"])
+def test_a_replaced_ca_returns_only_with_its_own_option(machine, store):
+    old = machine.authorities()
+    identity = machine.generate_keys()
+    new = machine.authorities()
+    contents = {"intact": state().encoded() | identity, "just restored": state().encoded(), "lost": {}}
+    machine.stored(contents.get(store, identity))
+    if store == "started empty":
+        (machine.root / REPLACED_FILE).write_text(min(old))
+    result = machine.run("restore", "--force")
+    assert "keep the present CA" in result.stderr
+    assert result.stdout.startswith("restored 4 objects")
+    assert machine.authorities() == new
+    machine.run("restore", "--force", "--allow-old-keys")
+    assert machine.authorities() == old
+
+
+def test_replaced_keys_are_not_installed_alone_or_in_place_of_lost_ones(machine):
+    machine.stored(state().encoded() | machine.generate_keys())
+    with pytest.raises(BackupError, match="--allow-old-keys"):
+        machine.run("restore", "--force", "--keys-only")
+    shutil.rmtree(machine.pki)
+    with pytest.raises(BackupError, match="--allow-old-keys"):
+        machine.run("restore", "--force")
+
+
+@pytest.mark.parametrize("has_other_cluster", [False, True])
+def test_force_replaces_keys_that_the_cluster_never_had(machine, has_other_cluster):
+    own = machine.authorities()
+    identity = machine.generate_keys()
+    if has_other_cluster:
+        machine.stored(identity)
+    assert ("another cluster" in machine.run("restore", "--force").stderr) is has_other_cluster
+    assert machine.authorities() == own
+
+
+def test_a_dropped_token_key_is_not_written_again(machine):
+    dropped = machine.pki / "service-account-old.pub"
+    dropped.touch()
+    machine.run("backup", "--include-keys")
+    dropped.unlink()
+    machine.run("restore", "--force")
+    assert not dropped.exists()
+
+
+def test_usage_records_reach_a_new_machine_and_do_not_go_back(machine, tmp_path):
+    entry = Entry(Kind.MEASUREMENT, "pod", "", 1, "shop", 1, {"cpu": 2})
+    machine.history(Tables.put, [entry])
+    assert "changes" not in machine.run("backup").stdout
+    machine.history(Tables.remove, Kind.MEASUREMENT, ["pod"])
+    for target, expected in ((machine, []), (Machine(tmp_path / "new"), [entry])):
+        target.run("restore", "--force")
+        assert target.history(Tables.of_kind, Kind.MEASUREMENT) == expected
+
+
+def test_a_damaged_history_does_not_prevent_a_backup(machine):
+    (machine.root / FILE).parent.mkdir()
+    (machine.root / FILE).write_bytes(b"damaged" * 100)
+    assert "lacks the files of windlass-history" in machine.run("backup").stderr
+
+
+def test_saved_files_of_any_size_are_no_objects():
+    saved = {"a/empty": b"", "a/größer": bytes(PART_BYTES) + b"end"}
+    objects = Objects(io.BytesIO(encode_backup({}, "", 1, saved)))
+    assert objects.saved == saved
+    assert objects.encoded() == {}
+
+
+@pytest.mark.long
+def test_a_drill_applies_third_parties_rules_and_names_those_without(tmp_path):
+    for name in ("invoices.py", "container_log.py"):
+        shutil.copyfile(EXAMPLES / name, tmp_path / name)
+    CLUSTER.save(DataDir(tmp_path))
+    files = {
+        "cluster.json": (tmp_path / "cluster.json").read_bytes(),
+        "config.toml": f"plugins.directories = ['{tmp_path}']".encode(),
+    }
+    restore = restore_of([item(SECRETS, "invoices/mail")], None, is_drill=True)
+    assert plan_recovery(restore, files, {"gone/file": b""}) == [
+        "plan:",
+        "  remove mail passwords: invoices/mail",
+        "warning: plugin container-log has no restore rules, so the drill does not silence it",
+        "warning: the files of gone are not restored, because its plugin is not loaded",
+    ]
+    source = (EXAMPLES / "invoices.py").read_text()
+    (tmp_path / "invoices.py").write_text(source.replace("silence=silence", "silence=lambda _: 1 / 0"))
+    with pytest.raises(BackupError, match="rules invoices failed, and nothing was changed: ZeroDivisionError"):
+        plan_recovery(restore, files, {})

@@ -12,7 +12,14 @@ from windlass.plugin.loading.manager import PluginManager
 
 def rules_of(plugins: PluginManager) -> list[RestoreRules]:
     """Return the rules in call order. Raises PluginError if two have the same name."""
-    return [owned.value for owned in plugins.drivers(hookspecs.register_restore_rules).values()]
+    found = []
+    for owned in plugins.drivers(hookspecs.register_restore_rules).values():
+        rules: object = owned.value
+        if isinstance(rules, RestoreRules):
+            found.append(rules)
+        else:
+            plugins.records[owned.owner].fail(f"register_restore_rules must return RestoreRules, got {rules!r:.100}")
+    return found
 
 
 def call_step(step: Callable[[Any], Any] | str, argument: object) -> Any:

@@ -109,6 +109,12 @@ differences:
     tests:
       e2e/test_guides_operations.py::test_a_lost_cluster_is_restored:
         "or restore with --take-over"
+  - class: corrected wrong result
+    reason: >-
+      `restore` did not report what it changes. It now prints its plan on standard error, which the transcript includes.
+    tests:
+      e2e/test_disasters.py::test_a_backup_undoes_a_mistake:
+        "bring back secrets: default/db"
   - class: the test uses a private name
     reason: >-
       It replaces `subprocess.run` to simulate the fixed deadline of a node's cleanup. `down` now waits while there is progress.

@@ -1,8 +1,11 @@
 """`windlass restore` with its plan, over SQLite."""
 
 import asyncio
+import base64
+import hashlib
 import io
 import shutil
+import sys
 from contextlib import closing
 
 import pytest
@@ -10,6 +13,7 @@ import pytest
 from tests.support.command_line import run_windlass
 from tests.support.repository import ROOT
 from tests.support.restores import item, restore_of, state
+from tests.support.small_wheels import write_wheel
 from windlass.apis.resources import CONFIGMAPS, SECRETS
 from windlass.auth.pki import authority_hashes
 from windlass.auth.service_accounts.keys import load_or_create
@@ -22,6 +26,8 @@ from windlass.store.sqlite import SqliteStore
 from windlass_cluster.backup_contents import Objects, plan_recovery
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.restoring.contents import encode_backup
+from windlass_cluster.rollouts import wire
+from windlass_cluster.rollouts.model import Plugin, Rollout
 from windlass_cluster.store.keys import REPLACED_FILE
 from windlass_history.server.database import Database
 from windlass_history.server.recorder import FILE
@@ -221,3 +227,24 @@ def test_a_drill_applies_third_parties_rules_and_names_those_without(tmp_path):
     (tmp_path / "invoices.py").write_text(source.replace("silence=silence", "silence=lambda _: 1 / 0"))
     with pytest.raises(BackupError, match="rules invoices failed, and nothing was changed: ZeroDivisionError"):
         plan_recovery(restore, files, {})
+
+
+@pytest.mark.long
+def test_a_drill_needs_the_rules_of_the_plugins_in_the_backup(tmp_path):
+    wheel = write_wheel(tmp_path, "invoices", "1", plugin=(EXAMPLES / "invoices.py").read_text())
+    content = wheel.read_bytes()
+    file = {"filename": wheel.name, "sha256": hashlib.sha256(content).hexdigest(), "size": len(content)}
+    plugin = Plugin(
+        "invoices", "1", entry_points=("invoices",), builds=({"files": [file]},), config={"windlass-audit": {}}
+    )
+    rollout = item(wire.ROLLOUTS, wire.NAME, spec=wire.encode(Rollout(plugins=(plugin,), accepts_new_machines=True)))
+    chunk = item(wire.CHUNKS, f"{file['sha256']}-0", data=base64.b64encode(content).decode())
+    CLUSTER.save(DataDir(tmp_path))
+    files = {"cluster.json": (tmp_path / "cluster.json").read_bytes()}
+    with pytest.raises(BackupError, match="cannot load the cluster's plugins to silence them"):
+        plan_recovery(restore_of([rollout], None, is_drill=True), files, {})
+    path = list(sys.path)
+    restore = restore_of([rollout, chunk, item(SECRETS, "invoices/mail")], None, is_drill=True)
+    plan_recovery(restore, files, {})
+    assert sorted(restore.notes) == ["remove mail passwords: invoices/mail", "turn off the audit log"]
+    assert sys.path == path

@@ -16,7 +16,7 @@ from cryptography import x509
 
 from windlass.apiserver.certificate_renewal import CertificateRenewal
 from windlass.auth.kubeconfig import write_kubeconfig
-from windlass.auth.pki import CertificateAuthority, CertificateRequest, _has_issued
+from windlass.auth.pki import CertificateAuthority, CertificateRequest, _has_issued, authority_hashes
 from windlass.certificates import LIFETIME_SECONDS, read_validity, write_private
 from windlass.cli.local.datadir import DataDir
 from windlass.clock import SystemClock
@@ -34,6 +34,7 @@ from windlass_cluster.rotation.orders import Order, RotationError, load_key, sig
 from windlass_cluster.rotation.own_ca import read_own_ca
 from windlass_cluster.rotation.staging import Staging, Step, generate_keys
 from windlass_cluster.rotation.steps import LocalMachine
+from windlass_cluster.store.keys import REPLACED_FILE
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.roster import Member
 
@@ -132,6 +133,7 @@ def hosts(tmp_path, monkeypatch):
 def test_every_key_is_replaced_and_the_machines_always_trust_each_other(hosts):
     old_keys, old_admin = set().union(*map(Host.keys, hosts.all)), (hosts.first.pki / "admin.crt").read_bytes()
     serving = (hosts.second.pki / "apiserver.crt").read_bytes()
+    (old_authority,) = authority_hashes((hosts.first.pki / "ca.crt").read_bytes())
     hosts.stage()
     for step in STEPS:
         hosts.advance(step)
@@ -144,6 +146,7 @@ def test_every_key_is_replaced_and_the_machines_always_trust_each_other(hosts):
     hosts.driver().complete()
     for host in hosts.all:
         assert not host.keys() & old_keys
+        assert (host.data_dir.root / REPLACED_FILE).read_text() == old_authority
         assert not describe_expiry(host.cluster, host.data_dir).advice
     assert len(hosts.worker.keys()) == 1
     for name in ("ca.crt", "ca.key", "front-proxy/ca.crt", "service-account.key"):

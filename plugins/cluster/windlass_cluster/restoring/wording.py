@@ -16,11 +16,17 @@ UNLISTED = ("core/events/", "coordination.k8s.io/leases/", "windlass.dev/")
 def describe_plan(restore: Restore) -> list[str]:
     """Return the lines of a plan. There are none if the restore only fills an empty store, or changes nothing."""
     changes = _changes(restore.present, restore.objects) if restore.present else ()
-    return [
+    lines = [
         *_block("plan:", [*changes, *restore.notes]),
         *_block("these have access again, even if it was revoked after the backup:", sorted(restore.access)),
         *(f"warning: {warning}" for warning in restore.warnings),
     ]
+    return list(map(_printable, lines))
+
+
+def _printable(line: str) -> str:
+    """Keep a tenant's text, such as a binding's subject, from forging or hiding lines."""
+    return "".join(character if character.isprintable() else repr(character)[1:-1] for character in line)
 
 
 def _block(heading: str, lines: list[str]) -> list[str]:

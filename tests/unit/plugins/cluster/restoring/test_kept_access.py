@@ -7,6 +7,7 @@ import pytest
 from tests.support.restores import has, item, planned
 from windlass.apis import resources as api
 from windlass_api.node_revocation.restoring import RECORDS
+from windlass_cluster.restoring.wording import describe_plan
 from windlass_queues.names import QUEUES
 
 ENFORCE = "pod-security.kubernetes.io/enforce"
@@ -162,3 +163,8 @@ def test_what_a_rotation_revokes_stays_revoked_without_the_store():
     restore = planned([*published("old"), JOIN_TOKEN, ACCOUNT_TOKEN, request], None, has_newer_keys=True)
     assert restore.objects.of(api.CONFIGMAPS) == restore.objects.of(request[0]) == restore.access == []
     assert [one["data"] for one in restore.objects.of(api.SECRETS)] == [{}]
+
+
+def test_a_name_cannot_add_lines_to_the_plan():
+    restore = planned([binding("edit", {"kind": "User", "name": "a\n\x1b[2J"})], None)
+    assert describe_plan(restore)[1:] == [r"  user a\n\x1b[2J, as edit in namespace shop"]

@@ -200,7 +200,7 @@ def test_the_backups_in_other_repositories_count_and_stale_objects_do_not(object
 
 def test_a_pod_that_has_ended_stays_for_its_job(objects):
     owned = named("done", ownerReferences=[{"controller": True}])
-    objects.put(PODS, build_pod(metadata=owned, status={"phase": "Succeeded"}))
+    objects.put(PODS, build_pod(metadata=owned, spec={"nodeName": "old"}, status={"phase": "Succeeded"}))
     assert len(edit(objects)[1].of(PODS)) == 1
 
 

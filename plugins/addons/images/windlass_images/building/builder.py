@@ -1,4 +1,4 @@
-"""Stacks the layers of a Python project: the base image, Debian packages, dependencies, results of commands, and code."""
+"""Stacks the layers of a Python project: the base image, Debian packages, dependencies, bytecode, results of commands, and code."""
 
 import asyncio
 import os
@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from windlass.errors import WindlassError
 from windlass_images.building.bases import Bases
+from windlass_images.building.bytecode.layering import bytecode_layers
 from windlass_images.building.cache import Entry
 from windlass_images.building.declarations import find_declaration, find_project, fingerprint
 from windlass_images.building.errors import BuildError, OtherPythonError
@@ -23,7 +24,7 @@ from windlass_images.building.settings import PLACES, Settings
 from windlass_images.building.sources import select_files
 from windlass_images.building.stack import WORKING_DIRECTORY, Stack, variables_of
 from windlass_images.building.startup import default_command
-from windlass_images.image import Image
+from windlass_images.image import Image, Layer
 from windlass_oci.content import parse_base_configuration
 
 if TYPE_CHECKING:
@@ -94,12 +95,22 @@ class _Build:
         packages = dict.fromkeys([*self._settings.debian_packages, *dependencies.facts["debian_packages"]])
         stack = await self._steps.add_packages(base, list(packages))
         stack = stack.with_layers(**dependencies.layers)
+        stack = stack.with_layers(**await self._bytecode(base, dependencies))
         if self._build.for_any_command:
             return (await self._steps.add_code(stack, code, self._settings, WORKING_DIRECTORY)).image(self._scratch)
         stack = await self._steps.add_code(stack, code, self._settings)
         shell = base.interpreter.shell
         command = default_command(self._project, project, shell, self._report, procfile=self._settings.procfile)
         return stack.image(self._scratch, command)
+
+    async def _bytecode(self, base: Stack, dependencies: Entry) -> dict[str, Layer]:
+        """Return the bytecode layers. A service has none by default, since a new digest would replace its containers."""
+        setting = self._settings.bytecode
+        is_wanted = self._build.for_any_command if setting is None else setting
+        if not is_wanted:
+            return {}
+        is_required = bool(setting) and not self._build.is_preview
+        return await bytecode_layers(base, dependencies.layers, self._steps, is_required=is_required)
 
     def _containers(self) -> "Containers":
         from windlass_images.building.running.containers import Containers  # noqa: PLC0415 - few builds run a step

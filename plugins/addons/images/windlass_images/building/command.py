@@ -44,6 +44,7 @@ class _Options:
     run_in: str | None
     backend: bool | None
     procfile: bool | None
+    bytecode: bool | None
 
     @property
     def name(self) -> str:
@@ -61,7 +62,7 @@ class _Options:
             "run-in": self.run_in,
         }
         values: dict[str, Any] = {key: value for key, value in given.items() if value}
-        switches = {"backend": self.backend, "procfile": self.procfile}
+        switches = {"backend": self.backend, "procfile": self.procfile, "bytecode": self.bytecode}
         values |= {key: value for key, value in switches.items() if value is not None}
         return values | ({"collectstatic": False} if self.no_collectstatic else {})
 
@@ -124,6 +125,7 @@ def _connecting_on_demand(command: Callable[..., None]) -> Callable[..., None]:
 @click.option("--no-collectstatic", is_flag=True, help="Do not collect a Django project's static files.")
 @click.option("--backend/--no-backend", default=None, help="Run the project's build backend.  [default: if needed]")
 @click.option("--procfile/--no-procfile", default=None, help="Take the command from a Procfile.  [default: if any]")
+@click.option("--bytecode/--no-bytecode", default=None, help="Compile the libraries' modules.  [default: no]")
 @click.option("--run-in", type=click.Choice(PLACES), help="Where commands run.  [default: the first that works]")
 @namespace_option
 @_connecting_on_demand

@@ -109,7 +109,7 @@ def _with_layer(lower: Mapping[str, _File], layer: Blob) -> dict[str, _File]:
     replaced = set()
     with layer.open() as file, as_archive_errors():
         for entry, read in layer_entries(file, layer.size):
-            path = _absolute(entry.name)
+            path = absolute_path(entry.name)
             parent, name = posixpath.split(path)
             if name == OPAQUE:
                 removed_trees.append(posixpath.join(parent, ""))
@@ -124,7 +124,8 @@ def _with_layer(lower: Mapping[str, _File], layer: Blob) -> dict[str, _File]:
     return kept | added
 
 
-def _absolute(name: bytes) -> str:
+def absolute_path(name: bytes) -> str:
+    """Return the path in the image of a name in a layer."""
     return posixpath.normpath("/" + os.fsdecode(name).lstrip("/"))
 
 
@@ -132,7 +133,7 @@ def _describe(entry: Entry, name: str, read: Callable[[int], bytes], earlier: Ma
     if entry.kind == tarfile.SYMTYPE:
         return _File(link=os.fsdecode(entry.link))
     if entry.kind == tarfile.LNKTYPE:
-        return earlier.get(_absolute(entry.link))
+        return earlier.get(absolute_path(entry.link))
     if entry.kind != tarfile.REGTYPE or entry.extents is not None:
         return None
     if PYTHON.fullmatch(name):

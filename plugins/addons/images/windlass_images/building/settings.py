@@ -22,6 +22,7 @@ KEYS = {
     "debian-packages": (lambda value: _is_list(value, DEBIAN_PACKAGE), "a list of package names"),
     "collectstatic": (lambda value: isinstance(value, bool), "true or false"),
     "backend": (lambda value: isinstance(value, bool), "true or false"),
+    "bytecode": (lambda value: isinstance(value, bool), "true or false"),
     "procfile": (lambda value: isinstance(value, bool), "true or false"),
     "dependencies": (lambda value: _is_list([value], r"[^\0]+"), "the path of a file"),
     "extras": (lambda value: _is_list(value, r"\w[\w.-]*"), "a list of names"),
@@ -44,6 +45,7 @@ class Settings:
     run_in: str = ""
     backend: bool | None = None
     procfile: bool | None = None
+    bytecode: bool | None = None
 
     @classmethod
     def read(cls, pyproject: Document, overrides: Mapping[str, Any]) -> Self:

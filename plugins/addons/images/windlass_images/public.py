@@ -3,12 +3,15 @@
 from windlass_images.building.bases import archive_path
 from windlass_images.building.builder import PythonBuild
 from windlass_images.building.session import Builder, image_name
+from windlass_images.building.sources import NEVER as NEVER_SENT
 from windlass_images.image import Image
+from windlass_images.programs.additions import with_files
 from windlass_images.programs.program import Program, is_shared
 from windlass_images.pushing import push_image
 from windlass_images.references import PushedReference
 
 __all__ = [
+    "NEVER_SENT",
     "Builder",
     "Image",
     "Program",
@@ -18,4 +21,5 @@ __all__ = [
     "image_name",
     "is_shared",
     "push_image",
+    "with_files",
 ]

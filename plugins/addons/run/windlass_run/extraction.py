@@ -15,14 +15,21 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
 
+from windlass_run.workdir.local_files import Target, are_equal, set_aside
+
 IN_THE_WAY = (errno.ELOOP, errno.ENOTDIR, errno.EISDIR, errno.ENOTEMPTY, errno.ENAMETOOLONG)
 
 
 @dataclass(slots=True)
 class Extraction:
-    """Writes below `directory`. `sizes` has the files by path, and `skipped` the paths that were left out, with the reason."""
+    """Writes below `directory`. `sizes` has the files by path, and `skipped` the paths that were left out, with the reason.
+
+    The run did not start with the local files, so one that differs is first moved below `aside`, and listed in `moved`.
+    """
 
     directory: Path
+    aside: Path | None = None
+    moved: list[Path] = field(default_factory=list)
     sizes: dict[str, int] = field(default_factory=dict)
     skipped: list[str] = field(default_factory=list)
 
@@ -42,23 +49,35 @@ class Extraction:
     def _add(self, archive: tarfile.TarFile, member: tarfile.TarInfo, prefix: Sequence[str]) -> None:
         if not (own := _parts(member.name)) or own == ["lost+found"]:
             return
-        *parents, name = parts = [*prefix, *own]
+        parts = [*prefix, *own]
         if member.isdir():
             with self._opened(parts):
                 return
-        with self._opened(parents) as parent:
+        with self._opened(parts[:-1]) as parent:
             if member.isreg():
-                _replace(parent, name, lambda new: _copy(archive, member, parent, new))
+                self._replace(parent, parts, lambda new: _copy(archive, member, parent, new))
             elif member.issym():
                 _parts(member.linkname)
-                _replace(parent, name, lambda new: os.symlink(member.linkname, new, dir_fd=parent))
+                self._replace(parent, parts, lambda new: os.symlink(member.linkname, new, dir_fd=parent))
             elif member.islnk() and "/".join(source := [*prefix, *_parts(member.linkname)]) in self.sizes:
                 with self._opened(source[:-1]) as other:
                     places = {"src_dir_fd": other, "dst_dir_fd": parent}
-                    _replace(parent, name, lambda new: os.link(source[-1], new, follow_symlinks=False, **places))
+                    self._replace(parent, parts, lambda new: os.link(source[-1], new, follow_symlinks=False, **places))
             else:
                 raise ValueError("it is not a regular file")
         self.sizes["/".join(parts)] = member.size
+
+    def _replace(self, parent: int, parts: Sequence[str], create: Callable[[str], None]) -> None:
+        new = f".windlass-{secrets.token_hex(8)}"
+        old = self.directory.joinpath(*parts)
+        try:
+            create(new)
+            if self.aside and old.is_file() and not are_equal(old, old.with_name(new)):
+                self.moved.append(set_aside(old, Target(self.aside, ("replaced", *parts))))
+            os.replace(new, parts[-1], src_dir_fd=parent, dst_dir_fd=parent)
+        finally:
+            with suppress(FileNotFoundError):
+                os.unlink(new, dir_fd=parent)
 
     @contextmanager
     def _opened(self, parts: Sequence[str]) -> Iterator[int]:
@@ -81,16 +100,6 @@ def _parts(name: str) -> list[str]:
     if name.startswith("/") or ".." in parts:
         raise ValueError("it may lead outside the directory")
     return parts
-
-
-def _replace(parent: int, name: str, create: Callable[[str], None]) -> None:
-    new = f".windlass-{secrets.token_hex(8)}"
-    try:
-        create(new)
-        os.replace(new, name, src_dir_fd=parent, dst_dir_fd=parent)
-    finally:
-        with suppress(FileNotFoundError):
-            os.unlink(new, dir_fd=parent)
 
 
 def _copy(archive: tarfile.TarFile, member: tarfile.TarInfo, parent: int, name: str) -> None:

@@ -17,8 +17,8 @@ from windlass_kinds.objects.devices import SHARE_ANNOTATION, WHOLE_DEVICE
 from windlass_run import names
 from windlass_run.options import Options, Volume
 from windlass_run.programs import CODE, Package
+from windlass_run.retention import DAY_SECONDS
 
-DAY_SECONDS = 24 * 3600
 KEEP_OUTPUT_SECONDS = 14 * DAY_SECONDS
 MAX_RESTARTS = 6
 """A pod that is evicted for using too much of its node would otherwise restart forever."""
@@ -252,7 +252,7 @@ def _mounts(name: str, package: Package, options: Options, *, has_own_claims: bo
         template = {"metadata": {"labels": {names.LABEL: name}}, "spec": _claim(options)}
         source: Obj = {"persistentVolumeClaim": {"claimName": f"{name}-{names.VOLUME}"}}
         source = {"ephemeral": {"volumeClaimTemplate": template}} if has_own_claims else source
-        yield {"name": names.VOLUME, **source}, options.output.rpartition(":")[2], False
+        yield {"name": names.VOLUME, **source}, options.outputs[0].rpartition(":")[2], False
 
 
 def _source(volume: Volume) -> Obj:

@@ -123,7 +123,7 @@ KEYS: dict[str, tuple[Callable[[Any], Any], str]] = {
     "extras": (_texts, "a list of names"),
     "groups": (_texts, "a list of names"),
     "include": (_texts, "a list of paths"),
-    "output": (_text, "a directory"),
+    "output": (lambda value: tuple(_texts(value)), "a directory, or a list of them"),
     "output_size": (_size, "a size with its unit, such as 512M or 16G"),
     "user": (_user, "a user ID"),
 }
@@ -152,9 +152,14 @@ class Options:
     extras: Sequence[str] = ()
     groups: Sequence[str] = ()
     include: Sequence[str] = ()
-    output: str = ""
+    output: str | tuple[str, ...] = ""
     output_size: str = "1Gi"
     user: int = field(default_factory=lambda: os.getuid() or 1000)
+
+    @property
+    def outputs(self) -> tuple[str, ...]:
+        """Each output as DIR or DIR:PATH. Those of a command line replace the project's."""
+        return (self.output,) if self.output and isinstance(self.output, str) else tuple(self.output)
 
     @classmethod
     def read(cls, directory: Path, given: Mapping[str, Any], connection: Connection | None = None) -> Self:

@@ -1,11 +1,13 @@
 """Gets a program's code to the cluster."""
 
-from collections.abc import Callable, Mapping, Sequence
+import asyncio
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import Protocol
 
 from windlass import ConfigError
 from windlass.client import Client
-from windlass_images.public import Builder, Program, archive_path, image_name, push_image
+from windlass_images.public import Builder, Image, Program, archive_path, image_name, push_image
 from windlass_run.options import Options
 
 APP, CODE = "/app", "/windlass/code"
@@ -26,19 +28,48 @@ class Package:
     files: Mapping[str, bytes] = field(default_factory=dict)
 
 
-async def package(
-    client: Client, namespace: str, program: Program, options: Options, report: Report, python: str = ""
+class Additions(Protocol):
+    """What a run with a working directory adds to its build. The calls may block."""
+
+    def left_out(self) -> list[str]:
+        """Return the local paths that the code must not have."""
+
+    def note_code(self, names: Collection[str]) -> Collection[str]:
+        """Take note of the paths below /app that the image gets, and return all that the program will have."""
+
+    def complete(self, image: Image) -> Image:
+        """Return the image to push."""
+
+
+async def package(  # noqa: PLR0913 - only a run has additions
+    client: Client,
+    namespace: str,
+    program: Program,
+    options: Options,
+    report: Report,
+    python: str = "",
+    *,
+    additions: Additions | None = None,
 ) -> Package:
     """Build and push a program's image, unless the options name one. Raises WindlassError."""
     if options.image:
         return _with_existing_image(program, options)
     report(f"building {program.script if program.is_alone else program.root or 'an image without code'}")
-    mounted = [*(volume.path for volume in options.volumes), *filter(None, [options.output.partition(":")[0]])]
+    mounted = [volume.path for volume in options.volumes]
+    mounted += additions.left_out() if additions else [text.partition(":")[0] for text in options.outputs]
     settings = {key: list(names) for key, names in (("extras", options.extras), ("groups", options.groups)) if names}
     base = archive_path(options.base, program.cwd) or options.base
     with program.build(report, options.include, mounted) as plain, Builder.opened(client, report) as builder:
-        build = replace(plain, base=base, settings={"collectstatic": False, **settings})
+
+        def on_code(names: Collection[str]) -> None:
+            sent = additions.note_code(names) if additions else names
+            if plain.on_code:
+                plain.on_code(sent)
+
+        build = replace(plain, base=base, on_code=on_code, settings={"collectstatic": False, **settings})
         image = await builder.from_python(replace(build, namespace=namespace, python=python))
+        if additions:
+            image = await asyncio.to_thread(additions.complete, image)
         pushed = await push_image(client, namespace, image_name(program.home.name), image)
     if pushed.sent_bytes > 1e6:
         report(f"sent {pushed.sent_bytes / 1e6:.0f} MB")

@@ -6,8 +6,8 @@ from itertools import groupby
 from typing import NamedTuple
 
 from windlass import Obj
-from windlass.objects import is_being_deleted
-from windlass_run import states
+from windlass.objects import annotations_of, is_being_deleted
+from windlass_run import names, states
 from windlass_run.arrays import trial_number
 from windlass_run.states import Outcome
 
@@ -31,6 +31,10 @@ def result_of(job: Obj, pods: Sequence[Obj]) -> Result:
     failure = states.failure_of(job)
     if states.is_cancelled(job):
         return Result(states.CANCELLED, "was cancelled")
+    if not failure and names.LAUNCHER not in annotations_of(job):  # nothing has turned the 0 into a failure
+        for pod in latest_pods(pods).values():
+            if pod.get("status", {}).get("phase") == "Succeeded" and states.outcome(pod).is_disruption:
+                return Result(states.NOT_RUN, f"exited with 0, but may be unfinished: it {states.outcome(pod)}")
     if states.is_array(job):
         return _result_of_trials(job, latest_pods(pods))
     if not failure:

@@ -2,20 +2,20 @@
 
 import shlex
 from dataclasses import dataclass, fields, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import click
 
-from windlass import ConfigError, Obj
-from windlass.client import Client
+from windlass import Obj
 from windlass.commands import Scope, ScopedCommand, is_interactive, scoped_command
 from windlass_images.public import Program
-from windlass_run import arrays, manifests, names, output, preflight, slurm, states
+from windlass_run import arrays, manifests, names, preflight, slurm, states
 from windlass_run.options import Options
-from windlass_run.programs import Package, package
-from windlass_run.sessions import Session, report
-from windlass_run.submission import submit
+from windlass_run.programs import Package
+from windlass_run.sessions import report, report_problems
+from windlass_run.starting import NewRun
 
 MAX_PARALLEL = 100
 SHELL = ("/bin/sh", "-c", "command -v bash >/dev/null && exec bash --norc; exec sh")
@@ -56,6 +56,8 @@ class _Shape:
     shell: bool
     detach: bool
     dry_run: bool
+    no_launcher: bool
+    quiet: bool
 
     def check(self, words: tuple[str, ...], options: Options) -> None:
         if (self.nodes > 1) + bool(self.array) + self.shell > 1:
@@ -129,8 +131,13 @@ def _report_pitfalls(scope: Scope, words: tuple[str, ...], time: str | None, opt
     "-v", "--volume", "volumes", multiple=True, metavar="SOURCE:PATH[:ro]", help="Mount a claim or a shared directory."
 )
 @click.option("--include", multiple=True, metavar="PATH", help="Send a file or directory that is left out. Repeatable.")
-@click.option("--output", metavar="DIR[:PATH]", help="Bring back what the run writes to DIR, or to PATH.")
-@click.option("--output-size", metavar="SIZE", help="Size of the output's claim.  [default: 1G]")
+@click.option(
+    "--output",
+    multiple=True,
+    metavar="DIR[:PATH]",
+    help="Send and bring back DIR, which the run has at PATH. Repeatable.",
+)
+@click.option("--output-size", metavar="SIZE", help="Space for what the run writes.  [default: 1G]")
 @click.option(
     "--keep", metavar="DURATION", help="How long a finished run stays.  [default: 1d; 14d until its output is fetched]"
 )
@@ -139,12 +146,14 @@ def _report_pitfalls(scope: Scope, words: tuple[str, ...], time: str | None, opt
 @click.option("--extra", "extras", multiple=True, metavar="NAME", help="Install an extra. Repeatable.")
 @click.option("--group", "groups", multiple=True, metavar="NAME", help="Install a dependency group. Repeatable.")
 @click.option("--user", metavar="UID", help="User ID in the pod.  [default: yours, or 1000 for root]")
+@click.option("-q", "--quiet", is_flag=True, help="Print only the program's output, warnings and errors.")
+@click.option("--no-launcher", is_flag=True, help="Start the command directly, in an image without a shell.")
 @click.option("--dry-run", is_flag=True, help="Push the image, and print the manifests instead of submitting them.")
 def run(scope: Scope, words: tuple[str, ...], **given: Any) -> None:
     """Run a script, a module or a command on the cluster.
 
-    Builds the image of the project or the script, shows the program's output, and exits with its exit code. Ctrl-C cancels
-    the run. It goes on if the connection is lost; see `windlass runs`.
+    Builds the image of the project or the script, connects the program's standard streams, brings back the files that it has
+    changed, and exits with its exit code. Ctrl-C cancels the run. It goes on if the connection is lost; see `windlass runs`.
 
     Options come before the script. Their defaults can stand in [tool.windlass.run] in pyproject.toml.
     """
@@ -152,48 +161,20 @@ def run(scope: Scope, words: tuple[str, ...], **given: Any) -> None:
     options = shape.completed(Options.read(Path.cwd(), given, scope.connection))
     shape.check(words, options)
     _report_pitfalls(scope, words, given["time"], options)
-    directory = _output_directory(options)
     program = Program.of_command(Path.cwd(), words, has_image=bool(options.image))
-
-    async def start(client: Client) -> Session | None:
-        objects = _objects(
-            scope, program, await package(client, scope.namespace, program, options, report), options, shape
-        )
-        if shape.dry_run:
-            from windlass.documents import to_yaml  # noqa: PLC0415 - PyYAML is slow to import
-
-            click.echo("---\n".join(map(to_yaml, objects)), nl=False)
-            return None
-        job = await submit(client, objects)
-        session = Session(scope, job, directory)
-        if directory:
-            output.remember_directory(job, directory)
-        if shape.detach:
-            click.echo(job["metadata"]["name"])
-            report(f"hint: follow it with `{session.command('attach')}`")
-            return None
-        report(f"submitted {job['metadata']['name']}")
-        try:
-            await session.follow(client, cancels=True)
-        except Exception:  # as when the token is revoked, or the output's reader has exited
-            report(f"hint: unless it was deleted, the run goes on; see `{session.command('attach')}`")
-            raise
-        return session
-
-    if session := scope.run(start):
-        click.get_current_context().exit(session.finish())
-
-
-def _output_directory(options: Options) -> Path | None:
-    """Return where the output goes. It is checked now, not after hours of work."""
-    if not options.output:
-        return None
-    local, colon, path = options.output.partition(":")
-    if not local or (colon and not path):
-        raise ConfigError(f"output must be DIR or DIR:PATH, not {options.output!r}")
-    directory = Path(local).expanduser().absolute()
-    output.check_directory(directory)
-    return directory
+    new = NewRun(
+        scope=scope,
+        program=program,
+        options=options,
+        objects=partial(_objects, scope, program, shape=shape),
+        trials=shape.array.numbers if shape.array else (),
+        is_shell=shape.shell,
+        is_detached=shape.detach,
+        is_dry_run=shape.dry_run,
+        wants_launcher=not shape.no_launcher,
+        report=report_problems if shape.quiet else report,
+    )
+    click.get_current_context().exit(new.run())
 
 
 def _objects(scope: Scope, program: Program, packaged: Package, options: Options, shape: _Shape) -> list[Obj]:

@@ -11,10 +11,12 @@ from windlass.apis.resources import JOBS, PODS
 from windlass.clock import parse_rfc3339
 from windlass.commands import Columns, Scope, all_namespaces_option, scoped_command
 from windlass.objects import annotations_of, labels_of
-from windlass_run import names, output, results, states
+from windlass_run import names, results, retention, states
+from windlass_run.launched_sessions import session_of
 from windlass_run.run_command import AttachingCommand
-from windlass_run.sessions import Session, report
+from windlass_run.sessions import report
 from windlass_run.submission import cancel
+from windlass_run.workdir.places import check_directory
 
 output_option = click.option(
     "--output",
@@ -59,6 +61,9 @@ def list_runs(scope: Scope) -> None:
     for job in sorted(scope.items(JOBS, names.LABEL), key=lambda job: job["metadata"]["creationTimestamp"]):
         namespace, name, created = (job["metadata"][key] for key in ("namespace", "name", "creationTimestamp"))
         state, details = results.state_of(job, pods[namespace, name])
+        expiry = retention.expiry_of(job)
+        if expiry and retention.is_unfetched(job):
+            details = "; ".join(filter(None, [details, f"not fetched, kept until {expiry:%Y-%m-%d %H:%M}"]))
         command = shorten(annotations_of(job).get(names.COMMAND, ""), 40, placeholder=" ...")
         rows.append([namespace, name, state, f"{parse_rfc3339(created).astimezone():%Y-%m-%d %H:%M}", command, details])
     if len(rows) == 1:
@@ -77,7 +82,9 @@ def attach(scope: Scope, name: str, directory: Path | None) -> None:
     Ctrl-C only detaches.
     """
     job = _job(scope, name)
-    session = Session(scope, job, _checked(job, directory))
+    if directory:
+        _check(job, directory)
+    session = session_of(scope, job, directory)
     try:
         session.print_earlier_output()
         scope.run(lambda client: session.follow(client, cancels=False))
@@ -93,19 +100,17 @@ def attach(scope: Scope, name: str, directory: Path | None) -> None:
 def fetch(scope: Scope, name: str, directory: Path | None) -> None:
     """Copy the files that a run has written so far."""
     job = _job(scope, name)
-    session = Session(scope, job, _checked(job, directory or output.remembered_directory(job) or Path(name).name))
-    session.fetch()
+    _check(job, directory)
+    session_of(scope, job, directory).fetch()
     if not states.is_finished(job):
         report("warning: the run has not finished, so a file may be incomplete")
 
 
-def _checked(job: Obj, directory: Path | str | None) -> Path | None:
-    if directory is None:
-        return None
-    if names.OUTPUT not in annotations_of(job):
+def _check(job: Obj, directory: Path | None) -> None:
+    if not annotations_of(job).keys() & {names.OUTPUT, names.LAUNCHER}:
         raise WindlassError(f"{job['metadata']['name']} was submitted without --output, so it has no files")
-    output.check_directory(Path(directory))
-    return Path(directory)
+    if directory:
+        check_directory(directory)
 
 
 @scoped_command("cancel")

@@ -1,7 +1,9 @@
 """What `run` and `runs attach` do with a submitted run: show its output, fetch its files, and return its exit code."""
 
 import asyncio
+import json
 import sys
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
@@ -12,11 +14,16 @@ from windlass.client import Client
 from windlass.commands import Scope, echo_styled, is_interactive
 from windlass.objects import annotations_of, is_being_deleted
 from windlass_cli.public import LogReader, run_in_container
-from windlass_run import names, output, results, states
-from windlass_run.manifests import DAY_SECONDS, KEEP_OUTPUT_SECONDS
+from windlass_run import names, output, results, retention, states
+from windlass_run.arrays import trial_number
+from windlass_run.extraction import Extraction
+from windlass_run.manifests import KEEP_OUTPUT_SECONDS
+from windlass_run.programs import Report
 from windlass_run.submission import cancel
 from windlass_run.watching import Watcher
+from windlass_run.workdir.places import counted_files, shown
 
+LISTED_FILES = 20
 SHELL_EXIT_SECONDS = 10
 """A shell that still runs this long after its terminal has closed was only disconnected."""
 
@@ -29,10 +36,18 @@ def report(message: str) -> None:
         echo_styled(*(((label + colon, "yellow"), rest) if is_labelled else [(line, "dim")]), err=True)
 
 
+def report_problems(message: str) -> None:
+    """Print only warnings and hints."""
+    if message.startswith(("warning:", "hint:")):
+        report(message)
+
+
 class Session:
     """One user's view of a run. Without a `directory`, output goes where it was to go when the run was submitted here."""
 
-    def __init__(self, scope: Scope, job: Obj, directory: Path | None = None) -> None:
+    def __init__(self, scope: Scope, job: Obj, directory: Path | None = None, reporter: Report = report) -> None:
+        self._report = reporter
+        self._has_gaps = False
         self._scope, self._job, self._directory = scope, job, directory
         self._name: str = job["metadata"]["name"]
         self._pods: dict[str, Obj] = {}
@@ -52,24 +67,27 @@ class Session:
         has_prefix = states.is_array(self._job) or states.size_of(self._job) > 1
 
         def prefixes(pod: Obj) -> dict[str, str]:
-            return {names.CONTAINER: f"[{states.index_of(pod)}] " if has_prefix else ""}
+            return {names.CONTAINER: f"[{trial_number(self._job, states.index_of(pod))}] " if has_prefix else ""}
 
         return LogReader(self._scope, f"{names.LABEL}={self._name}", prefixes, {}, redraws=True)
 
     def print_earlier_output(self) -> None:
         """Print what the run has written so far, also in pods that were deleted."""
+        self._find_pods()
+        if not self.is_shell:
+            self._logs.print(list(self._pods.values()))
+
+    def _find_pods(self) -> None:
         pods = {pod["metadata"]["uid"]: pod for pod in reversed(self._logs.recorded())}
         for pod in self._scope.items(PODS, f"{names.LABEL}={self._name}"):
             pods[pod["metadata"]["uid"]] = pods.get(pod["metadata"]["uid"], {}) | pod
         self._pods = pods
-        if not self.is_shell:
-            self._logs.print(list(pods.values()))
 
     async def follow(self, client: Client, *, cancels: bool) -> None:
         """Print the output until the run has finished, or its shell is ready. With `cancels`, Ctrl-C cancels the run."""
-        watcher = Watcher(client, self._job, report)
+        watcher = Watcher(client, self._job, self._report)
         async with asyncio.TaskGroup() as tasks:
-            following = tasks.create_task(self._follow(client, watcher))
+            following = tasks.create_task(self._follow(client, watcher, cancels=cancels))
             try:
                 await asyncio.shield(following)
             except asyncio.CancelledError:
@@ -80,8 +98,9 @@ class Session:
                 report(f"cancelling {self._name}; press Ctrl-C again not to wait for it")
                 await cancel(client, self._job)
         self._job, self._pods = watcher.job, _in_order(self._pods, watcher.pods)
+        self._has_gaps = watcher.has_gaps
 
-    async def _follow(self, client: Client, watcher: Watcher) -> None:
+    async def _follow(self, client: Client, watcher: Watcher, *, cancels: bool) -> None:  # noqa: ARG002 - for subclasses
         if self.is_shell:
             await watcher.until(lambda: any(map(_is_attachable, watcher.pods.values())))
         elif states.is_finished(self._job) and self._pods:  # all lines are printed, and a node may be off
@@ -96,10 +115,19 @@ class Session:
         while not states.is_finished(self._job):
             self._use_shell()
         result = results.result_of(self._job, list(self._pods.values()))
-        report("\n".join([f"{self._name} {result.summary}", *(f"  {line}" for line in result.details)]))
+        return self._conclude(result)
+
+    def _conclude(self, result: results.Result) -> int:
+        self._report_result(result)
         if names.OUTPUT in annotations_of(self._job):
             self.fetch()
         return result.code
+
+    def _report_result(self, result: results.Result) -> None:
+        """Report it in spite of `--quiet`, unless the exit code says everything."""
+        is_obvious = not result.code or result.summary.startswith(f"exited with {result.code}")
+        text = "\n".join([f"{self._name} {result.summary}", *(f"  {line}" for line in result.details)])
+        (self._report if is_obvious else report)(text)
 
     def _use_shell(self) -> None:
         pod = next(filter(_is_attachable, self._pods.values()))
@@ -124,23 +152,38 @@ class Session:
         """Copy the output to this machine. Raises WindlassError."""
         remembered = output.remembered_directory(self._job)
         directory = self._directory or remembered or Path(Path(self._name).name)
+        files = Extraction(directory, Path(Path(self._name).name))
         try:
-            files = output.fetch(self._scope, self._job, directory, report)
+            output.fetch(self._scope, self._job, files, self._report)
         except WindlassError as error:
-            raise WindlassError(f"{error}. The files stay in the cluster; try `{self.command('fetch')}`") from error
+            raise self._explained(error) from error
+        finally:
+            if files.moved:
+                report(f"warning: the files that were replaced are now {shown(*files.moved)}")
         for text in dict.fromkeys(files.skipped):
             report(f"warning: left out of the output: {text}")
-        shown = directory.relative_to(Path.cwd()) if directory.is_relative_to(Path.cwd()) else directory
-        count, size = len(files.sizes), sum(files.sizes.values())
-        if count:
-            report(f"fetched {count} file{'s' * (count > 1)} into {shown}" + f" ({size / 1e6:.0f} MB)" * (size > 1e6))
+        total = sum(files.sizes.values())
+        size = f" ({total / 1e6:.0f} MB)" if total > 1e6 else ""
+        if files.sizes:
+            self._report(f"fetched {counted_files(len(files.sizes))} into {shown(directory)}{size}")
         else:
-            report(f"warning: the run has written no files to {shown}")
-        is_kept_for_this = self._job["spec"].get("ttlSecondsAfterFinished") == KEEP_OUTPUT_SECONDS
-        if remembered and is_kept_for_this and states.is_finished(self._job) and not files.skipped:
-            patch = {"spec": {"ttlSecondsAfterFinished": DAY_SECONDS}}
-            with suppress(ApiError):
-                self._scope.run(lambda client: client.patch(JOBS, self._name, patch, self._scope.namespace))
+            report(f"warning: the run has written no files to {shown(directory)}")
+        if remembered and states.is_finished(self._job) and not files.skipped:
+            self._mark_fetched([directory / name for name in files.sizes])
+
+    def _explained(self, error: WindlassError) -> WindlassError:
+        expiry = retention.expiry_of(self._job)
+        until = f" until {expiry:%Y-%m-%d %H:%M}" if expiry else ""
+        return WindlassError(f"{error}. The files stay in the cluster{until}; try `{self.command('fetch')}`")
+
+    def _mark_fetched(self, paths: Sequence[Path]) -> None:
+        fetched = {"count": len(paths), "names": [shown(path) for path in paths[:LISTED_FILES]]}
+        patch: Obj = {"metadata": {"annotations": {names.FETCHED: json.dumps(fetched)}}}
+        is_default = self._job["spec"].get("ttlSecondsAfterFinished") == KEEP_OUTPUT_SECONDS
+        if is_default and names.KEEP not in annotations_of(self._job):
+            patch["spec"] = {"ttlSecondsAfterFinished": retention.DAY_SECONDS}
+        with suppress(ApiError):
+            self._scope.run(lambda client: client.patch(JOBS, self._name, patch, self._scope.namespace))
 
 
 def _is_attachable(pod: Obj) -> bool:

@@ -14,6 +14,10 @@ TIMED_OUT, NOT_RUN, NOT_FOUND, CANCELLED = 124, 125, 127, KILLED_BY + signal.SIG
 """Exit codes, as those of `timeout`, `docker run` and a shell."""
 START_ERRORS = ("StartError", "ContainerCannotRun")
 STARTING = ("ContainerCreating", "PodInitializing")
+NOTE = "windlass: "
+"""The start of the launcher's termination message, whose rest continues the run's name."""
+INTERRUPTED = "was interrupted, and exited with "
+NO_LAUNCHER = "cannot use the launcher: "
 
 
 class Outcome(NamedTuple):
@@ -31,9 +35,37 @@ def _conditions(obj: Obj) -> Sequence[Obj]:
     return (obj.get("status") or {}).get("conditions") or ()
 
 
+def _state_of(pod: Obj, key: str, name: str) -> Obj:
+    statuses = (pod.get("status") or {}).get(key) or ()
+    return next((one.get("state") or {} for one in statuses if one["name"] == name), {})
+
+
 def _container_state(pod: Obj) -> Obj:
-    statuses = (pod.get("status") or {}).get("containerStatuses") or ()
-    return next((one.get("state") or {} for one in statuses if one["name"] == names.CONTAINER), {})
+    """Return the state of the program's container, or that of the one before it if that keeps it from starting."""
+    before = _state_of(pod, "initContainerStatuses", names.PREPARER)
+    if "waiting" in before or before.get("terminated", {}).get("exitCode"):
+        return before
+    return _state_of(pod, "containerStatuses", names.CONTAINER)
+
+
+def _note_of(pod: Obj) -> str:
+    message = str(_container_state(pod).get("terminated", {}).get("message") or "")
+    return message.removeprefix(NOTE).strip() if message.startswith(NOTE) else ""
+
+
+def launcher_failure(pod: Obj) -> str:
+    """Return why the launcher cannot work in a pod, or ''."""
+    terminated = _container_state(pod).get("terminated", {})
+    if terminated.get("reason") in START_ERRORS and "/bin/sh" in terminated.get("message", ""):
+        has_launcher = names.DEFAULT_CONTAINER in annotations_of(pod)
+        return "its image has no /bin/sh" if has_launcher else ""
+    return _note_of(pod).partition(NO_LAUNCHER)[2]
+
+
+def claim_of(pod: Obj) -> str:
+    """Return the name of the claim with a pod's working directory. Without a claim, the name is still unique."""
+    volume: Obj = next((one for one in pod["spec"].get("volumes") or () if one["name"] == names.VOLUME), {})
+    return str(volume.get("persistentVolumeClaim", {}).get("claimName") or f"{pod['metadata']['name']}-{names.VOLUME}")
 
 
 def is_finished(job: Obj) -> bool:
@@ -84,6 +116,14 @@ def has_started(pod: Obj) -> bool:
     return is_running(pod) or "terminated" in _container_state(pod)
 
 
+def has_run(pod: Obj) -> bool:
+    """Return whether a container of a pod may have written something. One that is deleted early only counts as terminated."""
+    terminated = _container_state(pod).get("terminated")
+    if terminated:
+        return bool(terminated.get("startedAt")) and terminated.get("reason") not in START_ERRORS
+    return is_running(pod)
+
+
 def has_ended(pod: Obj) -> bool:
     """Return whether a pod's phase is final."""
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
@@ -102,9 +142,10 @@ def outcome(pod: Obj) -> Outcome:
         return Outcome(record["exitCode"] or NOT_RUN, f"was stopped: {record['reason']}", is_disruption)
     status, terminated = pod.get("status") or {}, _container_state(pod).get("terminated") or {}
     code = terminated.get("exitCode", KILLED_BY + signal.SIGKILL)
+    note = _note_of(pod)
     disruption = find_condition(_conditions(pod), "DisruptionTarget") or {}
     if status.get("reason") == "DeadlineExceeded":
-        return out_of_time(code)
+        return out_of_time(0 if note == f"{INTERRUPTED}0" else code)
     if disruption.get("status") == "True" and (code or is_being_deleted(pod) or status.get("phase") == "Failed"):
         message = status.get("message") or disruption.get("message") or disruption.get("reason", "")
         verb = "preempted" if disruption.get("reason") == "PreemptionByScheduler" else "evicted"
@@ -117,12 +158,17 @@ def outcome(pod: Obj) -> Outcome:
             f"it needed more than {limit}; raise --memory" if limit else "its node ran out; reserve some with --memory"
         )
         return Outcome(code, f"was killed for lack of memory: {cause}")
+    if launcher_failure(pod):
+        return Outcome(NOT_RUN, f"{NO_LAUNCHER}{launcher_failure(pod)}; pass --no-launcher")
     if terminated.get("reason") in START_ERRORS:
         return Outcome(NOT_FOUND, f"could not start: {terminated.get('message', '').rpartition('exec: ')[2].strip()}")
     if is_being_deleted(pod):
         return Outcome(code, "was deleted")
     if not terminated:
         return Outcome(NOT_RUN, f"did not run: {status.get('message') or status.get('reason') or 'its pod is lost'}")
+    if note and code:
+        has_program_run = "terminated" in _state_of(pod, "containerStatuses", names.CONTAINER)
+        return Outcome(code if has_program_run else NOT_RUN, note)
     with suppress(ValueError):
         return Outcome(code, f"exited with {code}, as after {signal.Signals(code - KILLED_BY).name}")
     return Outcome(code)

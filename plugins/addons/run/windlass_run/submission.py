@@ -20,6 +20,7 @@ PREVIEW = "quota.windlass.dev/preview"
 """With it, a dry run passes a quota that is used up. Importing the constant would take a twentieth of a run's start."""
 START_SECONDS = 300
 """What a Job's deadline allows beyond its pods', for the time until their nodes have accepted them."""
+QUOTA_ADVICE = "finished runs count until they expire; after `windlass runs fetch NAME`, you can delete a run's Job"
 ADVICE = {
     "must specify": "this namespace has a quota, so state what the run needs with --cpus and --memory",
     "restricted volume types|hostPath volumes": "ask an administrator for a claim with this data, and mount it with --volume",
@@ -45,7 +46,7 @@ async def submit(client: Client, objects: Sequence[Obj]) -> Obj:
             await client.create(RESOURCES[obj["kind"]], owned_by(job, obj))
     except BaseException as error:
         if isinstance(error, ForbiddenError) and "exceeded quota" in error.message:
-            error.hint = "finished runs count until they expire; `windlass delete job/NAME` removes one with its files"
+            error.hint = QUOTA_ADVICE
         with suppress(ApiError):
             await client.delete(JOBS, job["metadata"]["name"], namespace, propagation_policy="Background")
         raise

@@ -22,11 +22,16 @@ PROGRESS_REPORTS = 40
 
 
 class Watcher:
-    """`job` and `pods` are the latest known states. Deleted pods stay, and a pod moves to the end when it ends."""
+    """`job` and `pods` are the latest known states. Deleted pods stay, and a pod moves to the end when it ends.
+
+    `on_pod` gets every state of a pod, and `is_deleted`. With `has_gaps`, a pod may have come and gone unseen.
+    """
 
     def __init__(self, client: Client, job: Obj, report: Report) -> None:
         self.job = job
         self.pods: dict[str, Obj] = {}
+        self.on_pod: Callable[..., None] | None = None
+        self.has_gaps = False
         self._client, self._report = client, report
         self._name, self._namespace = job["metadata"]["name"], job["metadata"]["namespace"]
         self._changed = asyncio.Event()
@@ -73,12 +78,15 @@ class Watcher:
             except ApiError as error:  # the reader of the logs warns of an outage
                 if error.code in DENIED:
                     raise
+            self.has_gaps = True
             await asyncio.sleep(RETRY_SECONDS)
 
     def _observe(self, resource: Resource, obj: Obj, *, is_deleted: bool) -> None:
         if resource is PODS:
             marks = {"deletionTimestamp": "unknown"} if is_deleted and not states.has_ended(obj) else {}
             self._observe_pod(obj | {"metadata": marks | obj["metadata"]})
+            if self.on_pod:
+                self.on_pod(obj, is_deleted=is_deleted)
         elif obj["metadata"]["uid"] == self.job["metadata"]["uid"]:
             self.job, self._is_deleted = obj, is_deleted
             self._report_progress()
@@ -126,7 +134,13 @@ class Watcher:
         reason = states.waiting_reason(self.job, waiting) or await self._event(waiting)
         # The Job owns the claim and is created first, so the scheduler's first attempt can fail.
         is_early = f'"{self._name}-{names.VOLUME}" not found' in reason
-        return "its output volume does not exist yet" if is_early else reason
+        if is_early:
+            return "its output volume does not exist yet"
+        nodes = {states.claim_of(pod): pod["spec"]["nodeName"] for pod in self.pods.values() if states.has_run(pod)}
+        node = next(filter(None, (nodes.get(states.claim_of(pod)) for pod in waiting)), "")
+        if node and re.search("volume.* node affinity", reason, re.IGNORECASE):
+            return f"its directory is on {node}. To continue elsewhere, cancel the run and repeat the command"
+        return reason
 
     async def _event(self, waiting: list[Obj]) -> str:
         """Return what only an Event shows: a pull, a volume that cannot be mounted, or a quota that is used up."""

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from windlass import Obj, ObjView
 from windlass.clock import chronological
-from windlass.objects import is_condition_true
+from windlass.objects import annotations_of, is_condition_true, labels_of
 from windlass_diagnosis.checks.deleted import last_crash
 from windlass_diagnosis.checks.exits import explain_failed_pod
 from windlass_diagnosis.owners import jobs_of, owners_of, pods_of, template_of
@@ -14,6 +14,10 @@ from windlass_diagnosis.problem import Problem
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
 from windlass_diagnosis.wording import clause, command, counted
 from windlass_kinds.objects.workloads import comparable_template
+
+RUN = "windlass.dev/run"
+RUN_WITH_FILES = {"windlass.dev/run-directory", "windlass.dev/run-output"}
+RUN_FETCHED = "windlass.dev/run-fetched"
 
 
 async def examine(job: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
@@ -35,10 +39,11 @@ async def examine(job: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
 def _failed(job: Obj, failure: ObjView, attempt: Problem | None, *, is_scheduled: bool) -> Problem:
     subject = "Its last run" if is_scheduled else "The Job"
     evidence = [f"Job {job['metadata']['name']}: {failure.get('reason', '')}: {failure.get('message', '')}"]
-    again = "" if is_scheduled else f" Then run {command('delete', job)}, and apply the Job again."
+    again = "" if is_scheduled else _how_to_repeat(job)
     if failure.get("reason") == "DeadlineExceeded":
         cause = f"{subject} did not finish within its deadline of {job['spec'].get('activeDeadlineSeconds')} s."
-        fix = "Raise `activeDeadlineSeconds`, or make the work faster."
+        limit = "--time" if RUN in labels_of(job) else "activeDeadlineSeconds"
+        fix = f"Raise `{limit}`, or make the work faster."
     elif attempt:
         cause, fix = f"{subject} failed: {clause(attempt.cause)}", attempt.fix
         evidence += attempt.evidence
@@ -46,6 +51,16 @@ def _failed(job: Obj, failure: ObjView, attempt: Problem | None, *, is_scheduled
         cause = f"{subject} failed, and its pods have been deleted."
         fix = f"Read {command('logs', job)} and {command('describe', job)}. With `restartPolicy: Never`, failed pods are kept."
     return Problem("CronJobFailed" if is_scheduled else "JobFailed", cause, fix + again, evidence)
+
+
+def _how_to_repeat(job: Obj) -> str:
+    """Return the last step of a fix. Deleting the Job of a run would delete its files."""
+    if RUN not in labels_of(job):
+        return f" Then run {command('delete', job)}, and apply the Job again."
+    if RUN_FETCHED in annotations_of(job) or RUN_WITH_FILES.isdisjoint(annotations_of(job)):
+        return " Then repeat `windlass run`."
+    fetch = f"windlass runs fetch {job['metadata']['name']} -n {job['metadata']['namespace']}"
+    return f" Then fetch its files with `{fetch}`, and repeat `windlass run`."
 
 
 async def _last_attempt(job: Obj, cluster: ClusterReader) -> Problem | None:

@@ -128,6 +128,16 @@ def test_a_pod_without_a_known_cause_is_not_passed_over(case, monkeypatch):
     assert (only(case)["reason"], only(case)["severity"]) == ("NotReady", "warning")
 
 
+def test_a_failed_run_is_to_be_fetched_and_not_deleted(case):
+    job = workload("Job", hollow=CRASH)
+    job["spec"]["backoffLimit"] = 0
+    job["metadata"] |= {"labels": {"windlass.dev/run": "web"}, "annotations": {"windlass.dev/run-directory": "/app"}}
+    case.apply(job)
+    case.cluster.advance(30)
+    fix = only(case, kind="Job", name="web")["fix"]
+    assert ("`windlass runs fetch web -n " in fix, "delete" in fix) == (True, False)
+
+
 def test_a_cron_job_is_reported_until_it_is_changed(case):
     case.apply(workload("CronJob", hollow=CRASH))
     case.cluster.advance(130)

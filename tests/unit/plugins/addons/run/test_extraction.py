@@ -94,3 +94,10 @@ def test_a_full_disk_is_an_error(tmp_path, monkeypatch):
     with pytest.raises(OSError, match="No space"):
         unpack(tmp_path, entry("model", b"new"))
     assert names_in(tmp_path) == []
+
+
+def test_a_local_file_that_differs_is_kept_elsewhere(tmp_path):
+    unpack(tmp_path, entry("step", b"900"), entry("same", b"x"))
+    extraction = Extraction(tmp_path / "out", tmp_path / "run")
+    extraction.unpack(io.BytesIO(layer(entry("step", b"1"), entry("same", b"x"))))
+    assert ([path.read_text() for path in extraction.moved], (tmp_path / "out/step").read_text()) == (["900"], "1")

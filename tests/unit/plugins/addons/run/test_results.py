@@ -91,3 +91,23 @@ def test_the_list_shows_progress_and_reasons():
     assert state_of(job(end=""), [running]) == ("Running", "on n")
     assert state_of(job(end=""), [pulling]) == ("Waiting", "ErrImagePull")
     assert state_of(job(), [pod(code=3)]) == ("Failed", "exited with 3")
+
+
+@pytest.mark.parametrize(
+    ("note", "status", "code", "summary"),
+    [
+        ("was interrupted, and exited with 0", {"reason": "DeadlineExceeded"}, 124, "was stopped at its time limit"),
+        ("was interrupted, and exited with 0", {}, 143, "was interrupted"),
+        ("cannot use the launcher: its image has no tar", {}, 125, "has no tar; pass --no-launcher"),
+    ],
+)
+def test_the_launcher_explains_its_exit_code(note, status, code, summary):
+    ended = pod(code=143, **status)
+    ended["status"]["containerStatuses"][0]["state"]["terminated"]["message"] = f"windlass: {note}"
+    result = result_of(job(), [ended])
+    assert (result.code, summary in result.summary) == (code, True)
+
+
+def test_without_a_launcher_an_evicted_program_that_exits_with_0_is_no_success():
+    evicted = pod(code=0, disruption="EvictionByEvictionAPI", marks=DELETED)
+    assert result_of(job(end="Complete"), [evicted]).code == 125

@@ -1,0 +1,214 @@
+"""Puts a run's command under the launcher, and its working directory on a volume. `inside` describes both."""
+
+import base64
+import copy
+import json
+import posixpath
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from pathlib import Path
+from typing import NamedTuple
+
+from windlass import Obj, WindlassError
+from windlass.objects import annotations_of
+from windlass_run import names
+from windlass_run.manifests import KEEP_OUTPUT_SECONDS, SCRATCH, shared_claims
+from windlass_run.options import Options
+from windlass_run.workdir.places import Place, is_below
+
+VOLUME_PATH = "/windlass/run"
+PROGRAMS_PATH = "/windlass/launcher"
+SEEDS_PATH = "/windlass/seeds"
+STATE_PATH = "/dev/shm/.windlass"  # noqa: S108 - the pod's own
+PROGRAMS_VOLUME = "launcher"
+INTERPRETERS = {"py": ["/venv/bin/python", "-I", "-S"], "sh": ["/bin/sh"]}
+EXPECT_SECONDS = 3
+LINGER_SECONDS = 5
+"""A finished pod holds its GPUs for at most this long. Whatever takes longer is fetched through a small pod."""
+EXPECT_WITHOUT_CLAIM_SECONDS = 20
+LINGER_WITHOUT_CLAIM_SECONDS = 3600
+SHORT_LIMIT_SECONDS = 30
+"""Waiting for a client could take a finished program past a time limit that is shorter than this."""
+SENDER_SECONDS = 60
+
+
+class Storage(Enum):
+    """Where a working directory is."""
+
+    CLAIM = auto()
+    CLAIM_FOR_EACH_POD = auto()
+    POD = auto()
+
+
+class Layout(NamedTuple):
+    """What a client must know of a run that it has not submitted. `language` is a key of INTERPRETERS."""
+
+    language: str
+    root: str
+    outputs: Sequence[str]
+    streams: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Launch:
+    """`streams` and `input` are the launcher's settings. With `has_large_seeds`, the image or the client has the archives."""
+
+    places: Sequence[Place]
+    storage: Storage
+    size: str
+    streams: str = "separate"
+    input: str = "none"
+    is_followed: bool = False
+    seeds: Mapping[str, bytes] = field(default_factory=dict)
+    has_large_seeds: bool = False
+
+
+def layout_of(job: Obj) -> Layout | None:
+    """Return a run's layout, or None if it has no launcher. Raises WindlassError."""
+    text = annotations_of(job).get(names.LAUNCHER)
+    if text is None:
+        return None
+    try:
+        values = json.loads(text)
+        layout = Layout(*(values[name] for name in Layout._fields))
+        if layout.language in INTERPRETERS and all(map(posixpath.isabs, [layout.root, *layout.outputs])):
+            return layout
+    except (ValueError, TypeError, KeyError):
+        pass
+    raise WindlassError(f"the annotation {names.LAUNCHER} of the Job is damaged, or from a later version of Windlass")
+
+
+def command_of(language: str, program: str, *arguments: str) -> list[str]:
+    """Return the command line of a program in `inside`."""
+    return [*INTERPRETERS[language], f"{PROGRAMS_PATH}/{program}.{language}", *arguments]
+
+
+def claim_spec(size: str) -> Obj:
+    """Return the spec of a working directory's claim."""
+    return {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
+
+
+def with_launcher(objects: Sequence[Obj], launch: Launch, options: Options) -> list[Obj]:
+    """Return the objects of a run, given those that it would have with neither a launcher nor an output."""
+    job = copy.deepcopy(objects[0])
+    language = "sh" if options.image else "py"
+    root, *outputs = (place.remote for place in launch.places)
+    template = job["spec"]["template"]
+    spec = template["spec"]
+    container = spec["containers"][0]
+    added = _add_volumes(job, launch, language)
+    if not all(text.rpartition(":")[2].startswith("/") for text in options.outputs):
+        container.setdefault("workingDir", SCRATCH)
+    own_mounts = [
+        {"name": names.VOLUME, "mountPath": VOLUME_PATH},
+        {"name": PROGRAMS_VOLUME, "mountPath": PROGRAMS_PATH, "readOnly": True},
+    ]
+    container["volumeMounts"] = [*own_mounts, *_with_places(container["volumeMounts"], launch.places, language)]
+    settings = [f"{name}={value}" for name, value in _settings(launch, options).items()]
+    container["command"] = command_of(language, "launcher", *settings, "--", *container["command"])
+    if language == "py":
+        spec["initContainers"] = [_preparer(container, launch) | {"volumeMounts": copy.deepcopy(own_mounts)}]
+    template["metadata"]["annotations"] |= shared_claims(spec) | {names.DEFAULT_CONTAINER: names.CONTAINER}
+    job["metadata"]["annotations"][names.LAUNCHER] = json.dumps(
+        Layout(language, root, outputs, launch.streams)._asdict()
+    )
+    job["spec"]["podReplacementPolicy"] = "Failed"  # two attempts must not share a directory
+    if launch.storage is not Storage.POD:
+        job["metadata"]["annotations"][names.DIRECTORY] = root
+        job["spec"]["ttlSecondsAfterFinished"] = options.keep or KEEP_OUTPUT_SECONDS
+        if outputs and launch.storage is Storage.CLAIM:
+            job["metadata"]["annotations"][names.WAITS] = "true"
+        if options.keep:
+            job["metadata"]["annotations"][names.KEEP] = "true"
+        if options.user and not options.volumes:  # a node would also give the files of the user's claims to the group
+            spec["securityContext"] |= {"fsGroup": options.user, "fsGroupChangePolicy": "OnRootMismatch"}
+    return [job, *added, *objects[1:]]
+
+
+def _add_volumes(job: Obj, launch: Launch, language: str) -> list[Obj]:
+    """Add the two volumes, and return the objects that they need."""
+    name = job["metadata"]["name"]
+
+    def new(kind: str, suffix: str) -> Obj:
+        metadata = {
+            "name": f"{name}-{suffix}",
+            "namespace": job["metadata"]["namespace"],
+            "labels": {names.LABEL: name},
+        }
+        return {"apiVersion": "v1", "kind": kind, "metadata": metadata}
+
+    programs = [Path(__file__).with_name("inside") / f"{stem}.{language}" for stem in ("launcher", "volume")]
+    config = new("ConfigMap", PROGRAMS_VOLUME)
+    config["data"] = {path.name: path.read_text() for path in programs}
+    config["binaryData"] = {key: base64.b64encode(data).decode() for key, data in launch.seeds.items()}
+    objects = [config]
+    source: Obj = {"emptyDir": {}}
+    if launch.storage is Storage.CLAIM:
+        objects.insert(0, new("PersistentVolumeClaim", names.VOLUME) | {"spec": claim_spec(launch.size)})
+        source = {"persistentVolumeClaim": {"claimName": f"{name}-{names.VOLUME}"}}
+    elif launch.storage is Storage.CLAIM_FOR_EACH_POD:
+        template = {"metadata": {"labels": {names.LABEL: name}}, "spec": claim_spec(launch.size)}
+        source = {"ephemeral": {"volumeClaimTemplate": template}}
+    spec = job["spec"]["template"]["spec"]
+    spec["volumes"] = [
+        *(volume for volume in spec["volumes"] if volume["name"] != "work"),
+        {"name": names.VOLUME, **source},
+        {"name": PROGRAMS_VOLUME, "configMap": {"name": config["metadata"]["name"]}},
+    ]
+    return objects
+
+
+def _with_places(mounts: Sequence[Obj], places: Sequence[Place], language: str) -> list[Obj]:
+    """Mount as few places as possible, since no file can be renamed across a mount point."""
+    result = [mount for mount in mounts if mount["name"] != "work"]
+    foreign = [mount["mountPath"] for mount in result]
+    for path in sorted({place.remote for place in places}):
+        around = [mount for mount in result if is_below(path, mount["mountPath"])]
+        outer = max(around, key=lambda mount: len(mount["mountPath"]), default=None)
+        is_covered = False
+        if outer and outer["name"] == names.VOLUME:
+            # Without an init container, the runtime creates the parents of a mount point, and only root can write there.
+            top = posixpath.join(outer["mountPath"], posixpath.relpath(path, outer["mountPath"]).partition("/")[0])
+            is_covered = language == "py" or not any(is_below(other, top) for other in foreign)
+        is_users_own = path == places[0].remote and path in foreign
+        if not (is_covered or is_users_own):
+            result.append({"name": names.VOLUME, "mountPath": path, "subPath": f"files{path}"})
+    return sorted(result, key=lambda mount: mount["mountPath"])
+
+
+def _settings(launch: Launch, options: Options) -> dict[str, object]:
+    settings: dict[str, object] = {
+        "volume": VOLUME_PATH,
+        "state": STATE_PATH,
+        "message": "/dev/termination-log",
+        "streams": launch.streams,
+        "input": launch.input,
+        "expect": EXPECT_SECONDS,
+        "linger": LINGER_SECONDS,
+        "timeout": SENDER_SECONDS,
+    }
+    if launch.storage is Storage.POD:
+        settings |= {"expect": EXPECT_WITHOUT_CLAIM_SECONDS, "linger": LINGER_WITHOUT_CLAIM_SECONDS}
+    elif 0 < options.time < SHORT_LIMIT_SECONDS:
+        settings |= {"expect": 0, "linger": 0}
+    if not launch.is_followed:
+        settings["expect"] = 0
+    if options.image:
+        settings |= {"seeds": PROGRAMS_PATH, "upload": "yes" if launch.has_large_seeds else "no", "work": SCRATCH}
+    return settings
+
+
+def _preparer(container: Obj, launch: Launch) -> Obj:
+    """Return the container that copies the code. The program's own container has the copy mounted over it."""
+    seeds = SEEDS_PATH if launch.has_large_seeds else PROGRAMS_PATH
+    preparer = {key: copy.deepcopy(container[key]) for key in ("image", "securityContext") if key in container}
+    preparer["resources"] = {
+        side: {key: amounts[key] for key in ("cpu", "memory") if key in amounts}
+        for side, amounts in container.get("resources", {}).items()
+    }
+    return preparer | {
+        "name": names.PREPARER,
+        "command": command_of("py", "volume", "prepare", VOLUME_PATH, launch.places[0].remote, seeds),
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+    }

@@ -16,6 +16,7 @@ from windlass.errors import ConfigError, StoreUnavailableError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper import jvm
+from windlass_cluster.zookeeper.catching_up import Stage, stage_of
 from windlass_cluster.zookeeper.member_dir import MemberDir
 from windlass_cluster.zookeeper.membership import PORTS_PER_MEMBER, free_port, member_address, publish_roster
 from windlass_cluster.zookeeper.observation import NoQuorumError, locked, observe, probe, why_removed
@@ -121,6 +122,11 @@ def _goal(member_dir: MemberDir) -> str:
     own = member_dir.member
     if not member_dir.peers or probe(member_dir, [own])[own.id] is Mode.UNREACHABLE:
         return "start"
+    stage = stage_of(member_dir.roster.members)
+    if stage is Stage.COPYING:
+        return "copy the data after its election (the members are connected; on busy machines this takes minutes)"
+    if stage is Stage.ELECTING:
+        return f"elect a leader (it reaches another member; a majority must be up, and reach port {own.port + 1})"
     return (
         f"reach a quorum with {', '.join(peer.name for peer in member_dir.peers)} (they must be up, and TCP ports {own.port} to "
         f"{own.port + PORTS_PER_MEMBER - 1} open in both directions)"

@@ -15,6 +15,7 @@ from pathlib import Path
 from windlass.errors import ConfigError
 from windlass.plugin.hostfs.packages import install_hint, package_manager
 from windlass_cluster.hosts.host_network import find_program
+from windlass_cluster.zookeeper.catching_up import MIN_SECONDS
 from windlass_cluster.zookeeper.member_dir import (
     COMMON_NAME,
     KEY_STORE,
@@ -61,10 +62,11 @@ JVM_OPTIONS = (
     "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.quorum.QuorumCnxManager=error",
 )
 SETTINGS = {
-    # A silent leader is replaced after tickTime * syncLimit. A new member has tickTime * initLimit to copy the data.
+    # A silent leader is replaced after tickTime * syncLimit.
     "tickTime": 1000,
     "syncLimit": 5,
-    "initLimit": 60,
+    # It would default to initLimit, which grows with the data.
+    "connectToLearnerMasterLimit": MIN_SECONDS,
     # Closing a TLS socket blocks while its peer is powered off, which would delay the election by minutes.
     "leader.closeSocketAsync": "true",
     "learner.closeSocketAsync": "true",
@@ -146,7 +148,7 @@ def command() -> list[str]:
     return [find_program("java") or "java", *options, "-cp", class_path, MAIN, f"./{STATIC_CONFIG}"]
 
 
-def configure(member_dir: MemberDir) -> None:
+def configure(member_dir: MemberDir, copy_seconds: int = MIN_SECONDS) -> None:
     """Write the files that the JVM reads when it starts."""
     own = member_dir.member
     if own.id not in member_dir.roles:
@@ -157,12 +159,14 @@ def configure(member_dir: MemberDir) -> None:
     for path, content in member_dir.key_stores().items():
         write_if_changed(path, content)
     write_if_changed(member_dir.directory / "data/myid", f"{own.id}\n".encode())
-    write_if_changed(member_dir.directory / STATIC_CONFIG, static_config(own, member_dir.dynamic_config.name).encode())
+    config = static_config(own, member_dir.dynamic_config.name, copy_seconds)
+    write_if_changed(member_dir.directory / STATIC_CONFIG, config.encode())
 
 
-def static_config(own: Member, dynamic_name: str) -> str:
+def static_config(own: Member, dynamic_name: str, copy_seconds: int) -> str:
     """Return zoo.cfg. Its paths are relative, because ZooKeeper rewrites the file without escaping them. Pure."""
     settings = {**SETTINGS, "secureClientPortAddress": own.address, "secureClientPort": own.port}
+    settings["initLimit"] = copy_seconds
     for prefix in ("ssl", "ssl.quorum"):
         settings |= {
             f"{prefix}.keyStore.location": f"./{KEY_STORE}",

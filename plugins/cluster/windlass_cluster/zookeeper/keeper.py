@@ -7,6 +7,7 @@ import json
 import signal
 import subprocess
 import sys
+import time
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -23,6 +24,7 @@ from windlass.serving import handover
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.zookeeper import jvm
+from windlass_cluster.zookeeper.catching_up import CopyLimit
 from windlass_cluster.zookeeper.member_dir import KEY_STORE, MemberDir
 from windlass_cluster.zookeeper.membership import reconcile
 from windlass_cluster.zookeeper.observation import locked, observe, why_removed
@@ -41,6 +43,7 @@ class Keeper:
         self._member_dir = member_dir
         self._jvm: subprocess.Popen[bytes] | None = None
         self._silence = Silence()
+        self._copy_limit = CopyLimit()
         self._responses = 0
         self._modes: dict[str, str] = {}
 
@@ -63,7 +66,7 @@ class Keeper:
             self._stop()
 
     def _start(self) -> "subprocess.Popen[bytes]":
-        jvm.configure(self._member_dir)
+        jvm.configure(self._member_dir, self._copy_limit.start(self._member_dir.directory))
         self._responses = 0  # loading a large snapshot is not a hang
         log.info("member_starting", id=self._member_dir.member.id, server=self._member_dir.member.server)
         return subprocess.Popen(jvm.command(), cwd=self._member_dir.directory, preexec_fn=die_with_parent)  # noqa: S603, PLW1509
@@ -86,6 +89,10 @@ class Keeper:
             return
         if reason := why_removed(member_dir, view, cluster.port):
             write_private(member_dir.removed, reason.encode())
+            return
+        if self._copy_limit.raise_if_missed(view, time.monotonic()):
+            log.warning("election_timed_out", next_limit_seconds=self._copy_limit.seconds)
+            self._stop()
             return
         is_stopped = False
         if not member_dir.has_current_certificates:

@@ -1,0 +1,89 @@
+"""The time that members get to copy the data after an election, and how far they have come.
+
+ZooKeeper repeats an election whose copy misses `initLimit`, and reads that limit only when it starts. A high limit has
+a cost too: the others wait that long for a member that loses power during the copy. So the limit follows the size of
+the data, and grows when it has proved too short.
+"""
+
+from collections.abc import Iterable
+from contextlib import suppress
+from enum import Enum, auto
+from pathlib import Path
+
+from windlass.plugin.hostfs.files import read_or_empty
+from windlass_cluster.zookeeper.plan import Mode, View
+from windlass_cluster.zookeeper.roster import Member
+
+MIN_SECONDS = 60
+MAX_SECONDS = 900
+BYTES_PER_SECOND = 100_000
+"""Less than half of the rate that cold JVMs have missed on overloaded machines."""
+MAX_LOGGED_BYTES = 16_000_000
+"""The transaction logs have data that no snapshot has yet, but most of a long one is heartbeats."""
+ELECTION_SECONDS = 30
+SOCKET_TABLES = ("/proc/net/tcp", "/proc/net/tcp6")
+ESTABLISHED = "01"
+
+
+def limit_for(directory: Path) -> int:
+    """Return the seconds for the data in a member's directory."""
+    snapshot_bytes = 0
+    logged_bytes = 0
+    for path in directory.glob("data/version-2/*"):
+        with suppress(FileNotFoundError):
+            if path.name.startswith("snapshot."):
+                snapshot_bytes = max(snapshot_bytes, path.stat().st_size)
+            elif path.name.startswith("log."):
+                logged_bytes += path.stat().st_blocks * 512  # a log is padded with a hole
+    size = snapshot_bytes + min(logged_bytes, MAX_LOGGED_BYTES)
+    return min(MIN_SECONDS + size // BYTES_PER_SECOND, MAX_SECONDS)
+
+
+class CopyLimit:
+    """The limit of the running JVM, in `seconds`."""
+
+    def __init__(self) -> None:
+        self.seconds = MIN_SECONDS
+        self._stalled_since: float | None = None
+
+    def start(self, directory: Path) -> int:
+        """Return the limit for a new JVM."""
+        self._stalled_since = None
+        self.seconds = max(self.seconds, limit_for(directory))
+        return self.seconds
+
+    def raise_if_missed(self, view: View, now: float) -> bool:
+        """Double the limit if a majority has run for that long without serving. Return whether the JVM must restart."""
+        waiting = [voter for voter in view.voters if view.modes.get(voter) is Mode.NO_QUORUM]
+        has_majority = len(waiting) > max(len(view.voters) // 2, 1)  # a single voter copies nothing
+        if view.serving or not has_majority:
+            self._stalled_since = None
+            return False
+        if self._stalled_since is None:
+            self._stalled_since = now
+        if self.seconds == MAX_SECONDS or now - self._stalled_since < self.seconds + ELECTION_SECONDS:
+            return False
+        self.seconds = min(2 * self.seconds, MAX_SECONDS)
+        return True
+
+
+class Stage(Enum):
+    """What a member that does not serve yet is doing."""
+
+    ALONE = auto()
+    ELECTING = auto()
+    COPYING = auto()
+
+
+def stage_of(members: Iterable[Member]) -> Stage:
+    """Return the stage of this machine's member, by its connections. ZooKeeper reports none until it serves."""
+    connected: set[int] = set()
+    for table in SOCKET_TABLES:
+        for line in read_or_empty(table).splitlines()[1:]:
+            _, local, remote, state, *_ = line.split()
+            if state == ESTABLISHED:
+                connected.update(int(end.rpartition(":")[2], 16) for end in (local, remote))
+    ports = {member.port for member in members}
+    if any(port + 1 in connected for port in ports):
+        return Stage.COPYING
+    return Stage.ELECTING if any(port + 2 in connected for port in ports) else Stage.ALONE

@@ -48,6 +48,7 @@ class Health:
             lines.append(f"[-]{name} failed: {shown}" if reason else f"[+]{name} ok")
         if is_admin and "store" in checks and not only:
             lines += [f"[!]{warning}" for warning in self._store.warnings()]
+            lines += [f"[i]{note}" for note in self._store.notes()]
         summary = f"{root} check {'failed' if failed else 'passed'}"
         resp.text = "\n".join([*lines, summary, ""]) if failed or req.values("verbose") else "ok"
         resp.status, resp.content_type = 500 if failed else 200, falcon.MEDIA_TEXT

@@ -48,6 +48,11 @@ class StoreStatus(Collector):
         if self._backups is not None:
             yield from self._backups.omissions
 
+    def notes(self) -> Iterator[str]:
+        """Yield whether a scheduled backup has succeeded. After a restart, the lack of a warning does not show that."""
+        if self._backups is not None:
+            yield f"the scheduled backup is {'current' if self._backups.is_current else 'due'}"
+
     def collect(self) -> Iterator[Metric]:
         """Yield the metrics for the registry."""
         unreadable = GaugeMetricFamily(

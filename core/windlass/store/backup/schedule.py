@@ -30,6 +30,8 @@ from windlass.store.interface import Store
 NAME = "windlass-%Y%m%dT%H%M%SZ.backup"
 CHECK_SECONDS = 60
 """The longest pause between checks, and so the delay before a failed backup is retried."""
+HUNG_SECONDS = 600
+"""A backup that takes longer is reported. It is not cancelled, since a blocked thread cannot be."""
 WRITER = "core/configmaps/kube-system/backup-writer"
 """A restored cluster has this ConfigMap. While it is on standby, the directory may belong to the original."""
 log = get_logger(__name__)
@@ -71,8 +73,17 @@ class ScheduledBackups:
         """When the newest backup was started, in Unix seconds. 0 if there is none."""
         self.from_future: list[Path] = []
         """The backups that are dated after now. They do not count for the schedule or the retention, and are kept."""
-        self.error = ""
-        """Why the latest attempt failed, or ''."""
+        self.is_current = False
+        """Whether the directory is known to have a recent enough backup."""
+        self._failure = ""
+        self._waiting_since: float | None = None
+
+    @property
+    def error(self) -> str:
+        """Why the latest attempt failed, or ''. Only a recent backup in the directory ends a failure."""
+        if self._waiting_since is not None and self._clock.monotonic() - self._waiting_since >= HUNG_SECONDS:
+            return f"it has not finished in {HUNG_SECONDS // 60} minutes; check the storage of {self._directory}"
+        return self._failure
 
     async def run(self) -> None:
         """Keep the schedule until cancelled."""
@@ -84,25 +95,39 @@ class ScheduledBackups:
 
     async def sync(self) -> None:
         """Take a backup if one is due and no other process is taking it, then delete the oldest ones."""
+        if self._waiting_since is None:
+            self._waiting_since = self._clock.monotonic()
         try:
             lock = await asyncio.to_thread(self._lock)
-            if lock is not None:
+            if lock is None:
+                await self._survey(self._clock.now())
+                if not self.is_current:
+                    return  # the other process may fail or hang
+            else:
                 try:
                     await self._back_up_if_due()
                 finally:
                     os.close(lock)
-            self.error = ""
+            self._failure = ""
         except (WindlassError, OSError) as error:
-            self.error = str(error)
-            log.warning("scheduled_backup_failed", error=self.error)
+            self._failure = str(error) or type(error).__name__
+            log.warning("scheduled_backup_failed", error=self._failure)
+        self.is_current = not self._failure
+        self._waiting_since = None
 
-    async def _back_up_if_due(self) -> None:
-        now = self._clock.now()
+    async def _survey(self, now: datetime) -> list[tuple[datetime, Path]]:
+        """Note what the directory has, and return the backups that count."""
         found = await asyncio.to_thread(self._existing)
         existing = [(started, path) for started, path in found if started <= now]
         self.from_future = [path for started, path in found if is_future(started, now)]
         self.newest_timestamp = existing[-1][0].timestamp() if existing else 0.0
-        if existing and now.timestamp() < self.newest_timestamp + self._schedule.interval_seconds:
+        self.is_current = bool(existing) and now.timestamp() < self.newest_timestamp + self._schedule.interval_seconds
+        return existing
+
+    async def _back_up_if_due(self) -> None:
+        now = self._clock.now()
+        existing = await self._survey(now)
+        if self.is_current:
             return
         writer = await self._store.get(WRITER)
         if writer is not None and orjson.loads(writer.value).get("data", {}).get("standby"):

@@ -20,8 +20,9 @@ from windlass import (
     UserInfo,
     hookimpl,
 )
+from windlass.plugin.apiserver import ServerContext, ServerRegistration
 from windlass.plugin.interfaces.authn import Rules
-from windlass_diagnosis import hooks
+from windlass_diagnosis import hooks, scheduled_backups
 from windlass_diagnosis.command_table import COMMANDS, PATH
 
 windlass_hookspec_versions = (1,)
@@ -84,14 +85,20 @@ def register_diagnosis_checks() -> Sequence[hooks.Check]:
 
 
 @hookimpl
-def register_routes() -> Sequence[DriverRegistration]:
-    """Register the route."""
+def register_routes() -> Sequence[DriverRegistration | ServerRegistration[Any]]:
+    """Register the routes."""
     relay = _Hooks.relay
 
     def build(context: HttpContext) -> Mapping[str, DiagnosisRoute]:
         return {PATH: DiagnosisRoute(relay, context.clock)}
 
-    return [DriverRegistration("diagnosis", build, "explains why objects do not work")]
+    def build_backups(server: ServerContext) -> Mapping[str, object]:
+        return {scheduled_backups.PATH: scheduled_backups.ScheduledBackupsRoute(server)}
+
+    return [
+        DriverRegistration("diagnosis", build, "explains why objects do not work"),
+        ServerRegistration("windlass-scheduled-backups", build_backups, "reports the backups of all API servers"),
+    ]
 
 
 @hookimpl(trylast=True)

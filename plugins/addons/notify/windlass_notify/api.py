@@ -10,6 +10,7 @@ from windlass.errors import BadRequestError
 from windlass_notify.names import TARGETS
 
 DIAGNOSIS = "/windlass.dev/diagnosis"
+SCHEDULED_BACKUPS = "/windlass.dev/scheduled-backups"
 Change = Callable[[Obj], Obj]
 """Returns a target's next status. It may be called again with its own result, if the outcome of a write is unknown."""
 
@@ -25,6 +26,11 @@ async def diagnose_object(client: Client, kind: str, namespace: str, name: str) 
         return await diagnose(client, kind=kind, namespace=namespace, name=name)
     except (NotFoundError, BadRequestError):
         return None
+
+
+async def backup_states(client: Client) -> set[str]:
+    """Return the states of the scheduled backup on the API servers that run. Raises ApiError."""
+    return {server["state"] for server in json.loads((await client.raw("GET", SCHEDULED_BACKUPS)).body)["items"]}
 
 
 async def change_status(client: Client, name: str, change: Change) -> None:

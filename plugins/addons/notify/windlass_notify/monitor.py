@@ -12,9 +12,9 @@ from windlass.apis.resources import PODS
 from windlass.client import Informer
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
-from windlass_notify.api import change_status, diagnose, diagnose_object, recipients
+from windlass_notify.api import backup_states, change_status, diagnose, diagnose_object, recipients
 from windlass_notify.consequences import Consequences, attributed
-from windlass_notify.incidents import Key, announce, is_alarming, ongoing, open_keys, problems_by_key
+from windlass_notify.incidents import Key, announce, is_alarming, lost_nodes, ongoing, open_keys, problems_by_key
 
 POLL_SECONDS, POLL_TIMEOUT_SECONDS = 15.0, 120.0
 SIGHTINGS = 3
@@ -25,6 +25,7 @@ RELAPSE_SECONDS = 3600.0
 """An incident that returns within this time must then be gone for as long."""
 MAX_VERIFIED = 50
 """In one poll."""
+CLUSTER_BACKUP = Key("Namespace", "", "kube-system", "backup")
 log = get_logger(__name__)
 
 
@@ -37,6 +38,7 @@ class Monitor:
         self._client, self._clock, self._targets = context.client, context.clock, targets
         self._pods = context.informers.informer(PODS)
         self._resolve_seconds = context.config["resolve_seconds"]
+        self._has_lost_node = False
         self._sightings: Counter[Key] = Counter()
         self._alarmed_at: dict[Key, float] = {}
         self._ongoing_at: dict[Key, float] = {}
@@ -64,6 +66,7 @@ class Monitor:
         diagnosis |= {
             part: [attributed(one, self._pods) for one in diagnosis[part]] for part in ("problems", "pending")
         }
+        self._has_lost_node = bool(lost_nodes(diagnosis))
         confirmed = self._confirmed(diagnosis)
         announced = {key for target in targets for key in open_keys(target.get("status", {}))}
         over = await self._over(announced, ongoing(diagnosis))
@@ -104,9 +107,20 @@ class Monitor:
 
     async def _outcome(self, key: Key) -> str:
         """Return how an incident has ended, or ''. The diagnosis of a large cluster may have skipped its object."""
+        if key == CLUSTER_BACKUP:
+            return await self._backup_outcome()
         diagnosis = await diagnose_object(self._client, key.kind, key.namespace, key.name)
         if diagnosis is None or diagnosis.get("deleted"):
             return "It has been deleted."
         # A log only adds detail to a problem.
         is_complete = all(skipped["resource"] == "pods/log" for skipped in diagnosis["skipped"])
         return "`windlass why` no longer reports the problem." if is_complete and key not in ongoing(diagnosis) else ""
+
+    async def _backup_outcome(self) -> str:
+        """Require a success. A server that has restarted, or does not respond, reports no failure either."""
+        states = await backup_states(self._client) - {"off"}
+        if states == {"current"}:
+            return "A scheduled backup has succeeded."
+        if states or self._has_lost_node:  # that machine may be the one with the schedule
+            return ""
+        return "No API server that runs has a backup schedule any more."

@@ -24,11 +24,13 @@ def read_diagnosis(api: Api) -> Obj:
 
 def listed_problems(diagnosis: Obj) -> list[Obj]:
     """Return the problems, except for degraded Nodes and the scheduled backup, which have warnings of their own. Pure."""
-    return [
-        problem
-        for problem in diagnosis["problems"]
-        if not problem["reason"].endswith(("Degraded", "ClusterBackupFailed"))
-    ]
+    return [problem for problem in diagnosis["problems"] if not _has_own_warning(problem)]
+
+
+def _has_own_warning(problem: Obj) -> bool:
+    if problem["reason"] == "ClusterBackupFailed":
+        return not problem.get("evidence")  # which names another control plane
+    return str(problem["reason"]).endswith("Degraded")
 
 
 def describe_problem(problem: Obj) -> str:

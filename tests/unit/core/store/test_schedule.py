@@ -1,5 +1,7 @@
 """Scheduled backups, their retention and their configuration."""
 
+import asyncio
+import os
 from types import SimpleNamespace
 
 import orjson
@@ -12,7 +14,7 @@ from windlass.errors import ConfigError
 from windlass.plugin.loading.config import validate_section
 from windlass.store.backup import encryption
 from windlass.store.backup.files import open_backup
-from windlass.store.backup.schedule import WRITER, BackupSchedule, ScheduledBackups
+from windlass.store.backup.schedule import HUNG_SECONDS, WRITER, BackupSchedule, ScheduledBackups
 from windlass.store.backup.transfer import verify
 from windlass.store.memory import MemoryStore
 from windlass.store.plugin import register_config_schema
@@ -107,3 +109,40 @@ async def test_backups_from_a_fast_clock_neither_stop_the_schedule_nor_replace_r
     assert names(tmp_path) == [f"windlass-2026010{time}0000Z.backup" for time in ("1T00", "1T01", "2T00")]
     (warning,) = StoreStatus(MemoryStore(), SimpleNamespace(bad_values=()), backups).warnings()
     assert "windlass-20260102T000000Z.backup is dated in the future" in warning
+
+
+async def test_another_process_s_attempt_ends_a_failure_only_if_it_succeeds(tmp_path):
+    clock = FakeClock()
+    backups = scheduled(tmp_path, clock, passphrase_file=str(tmp_path / "absent"))
+    await backups.sync()
+    lock = backups._lock()
+    await backups.sync()
+    assert backups.error.startswith("cannot read")
+    clock.move(HUNG_SECONDS)
+    await backups.sync()
+    assert backups.error.startswith("it has not finished")
+    (tmp_path / "windlass-20260101T000000Z.backup").touch()
+    await backups.sync()
+    os.close(lock)
+    assert (backups.error, backups.is_current) == ("", True)
+
+
+async def test_a_backup_that_hangs_is_due_and_then_reported(tmp_path, monkeypatch):
+    clock = FakeClock()
+    backups = scheduled(tmp_path, clock)
+    status = StoreStatus(MemoryStore(), SimpleNamespace(bad_values=()), backups)
+    steps = asyncio.Barrier(2)
+
+    async def hang(*_):
+        await steps.wait()
+        await steps.wait()
+
+    monkeypatch.setattr(MemoryStore, "get", hang)
+    async with asyncio.timeout(60), asyncio.TaskGroup() as group:
+        group.create_task(backups.sync())
+        await steps.wait()
+        assert [*status.warnings(), *status.notes()] == ["the scheduled backup is due"]
+        clock.move(HUNG_SECONDS)
+        assert "failed: it has not finished in 10 minutes" in next(status.warnings())
+        await steps.wait()
+    assert [*status.warnings(), *status.notes()] == ["the scheduled backup is current"]

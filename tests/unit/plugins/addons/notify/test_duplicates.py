@@ -11,6 +11,7 @@ from windlass import UnavailableError
 from windlass.apis.resources import SECRETS
 from windlass.testing.clock import FakeClock
 from windlass_notify import delivery
+from windlass_notify.api import SCHEDULED_BACKUPS
 from windlass_notify.courier import Courier
 from windlass_notify.incidents import MAX_PER_NAMESPACE
 from windlass_notify.messages import count_of
@@ -31,6 +32,7 @@ class World:
     def __init__(self):
         self.clock, self.target = FakeClock(), {"metadata": {"name": "ops"}}
         self.problems, self.pending, self.narrow, self.pods = [], [], {}, {}
+        self.backups = []
         self.failing, self.sent, self.pings = set(), [], 0
         pods = SimpleNamespace(wait_synced=lambda: asyncio.sleep(0), list=self.pods.values)
         pods.get = lambda _namespace, name: self.pods.get(name)
@@ -39,7 +41,9 @@ class World:
         self.monitor = Monitor(context, SimpleNamespace(list=lambda: [self.target]))
         self.courier = Courier(context, "ops", lambda: self.monitor.is_blind)
 
-    async def raw(self, _method, _path, params):
+    async def raw(self, _method, path, params=None):
+        if path == SCHEDULED_BACKUPS:
+            return SimpleNamespace(body=json.dumps({"items": [{"state": state} for state in self.backups]}))
         if "diagnosis" in self.failing:
             raise UnavailableError("down")
         found = {"problems": self.problems, "pending": self.pending, "skipped": []}
@@ -205,3 +209,14 @@ async def test_a_problem_that_returns_much_later_is_no_relapse(world):
     for _ in range(2):
         assert (await world.after(45, problem()), await world.after(330)) == ([FIRED], [RESOLVED])
         await world.after(3700)
+
+
+@pytest.mark.parametrize("states", [["due"], ["current", "unknown"], ["off"]])
+async def test_a_failed_backup_is_resolved_only_by_a_success(world, states):
+    failed = problem("ClusterBackupFailed", "Namespace", "kube-system", "", "warning")
+    lost = problem("NodeNotReady", "Node", "first")
+    assert len(await world.after(60, failed, lost)) == 2
+    world.backups = states
+    assert await world.after(400, lost) == []
+    world.backups = ["current", "off"]
+    assert await world.after(400, lost) == ["Resolved: namespace/kube-system: ClusterBackupFailed"]

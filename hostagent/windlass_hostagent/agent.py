@@ -527,5 +527,7 @@ class HostAgent:
             problems += [f"container runtime network not ready: {problem}"] if problem else []
         drivers = self._runtime, self._network, self.settings.proxy, self.settings.policies
         others = *self.settings.volumes.values(), self.context.devices, self.context.listeners
-        degraded = await self.context.degraded.collect((*drivers, *others, *self.context.devices.brokers.drivers))
+        workers = [worker.driver for worker in self.settings.workers]
+        brokers = self.context.devices.brokers.drivers
+        degraded = await self.context.degraded.collect((*drivers, *others, *brokers, *workers))
         return NodeHealth(self.maintenance.pressure(), problems, degraded, await self.maintenance.forecasts())

@@ -31,7 +31,7 @@ class Degradation:
 
 @runtime_checkable
 class DegradationReporting(Protocol):
-    """An optional interface of runtime, network, proxy, policy and volume drivers."""
+    """An optional interface of runtime, network, proxy, policy and volume drivers, and of node workers."""
 
     async def degradations(self) -> Sequence[Degradation]:
         """Return the driver's current degraded states.

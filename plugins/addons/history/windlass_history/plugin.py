@@ -52,6 +52,12 @@ def register_config_schema() -> Mapping[str, Any]:
 
 
 @hookimpl(optionalhook=True)
+def register_diagnosis_checks() -> Sequence[Any]:
+    """Register the check for records that cannot be stored."""
+    return [resolve_name("windlass_history.diagnosis:CHECK")]
+
+
+@hookimpl(optionalhook=True)
 def register_dashboard_pages() -> Sequence[Any]:
     """Register the page of usage and records."""
     from windlass_dashboard import Page  # noqa: PLC0415

@@ -22,6 +22,8 @@ from windlass_hostlib.workers import ContainerNode, DirectoryWatch, PodContainer
 TICK_SECONDS = 10.0
 TICKS_PER_ROUND = 6
 """Once in a round, running pods are measured, and the logs that cannot be watched are copied."""
+FAILURE_SECONDS = 2 * TICKS_PER_ROUND * TICK_SECONDS
+"""A failure that lasts recurs in each round, although small writes may succeed in between."""
 CONCURRENT_PODS = 4
 log = get_logger(__name__)
 
@@ -55,6 +57,18 @@ class Collector:
         self._queued: set[str] = set()
         self._watch = DirectoryWatch()
         self._reporter = Reporter(archive, node.clock, self.erase)
+        self._failure = ""
+        self._failed_at = 0.0
+
+    def recent_failure(self) -> str:
+        """Return why the archive has failed lately, or ''."""
+        now = self.node.clock.monotonic()
+        database = self.archive.database
+        if database.failure:
+            self._failure = database.failure
+            self._failed_at = now
+            database.failure = ""
+        return self._failure if now - self._failed_at < FAILURE_SECONDS else ""
 
     def note(self, state: PodContainers) -> None:
         """Accept a pod's current containers."""

@@ -49,6 +49,8 @@ class Database:
 
     def __init__(self, directory: Path, wal_bytes: int) -> None:
         self.path = directory / "archive.db"
+        self.failure = ""
+        """Why a use has failed. Its reader clears it."""
         self._wal_bytes = wal_bytes
         self._lock = threading.RLock()
         self._connection: sqlite3.Connection | None = None
@@ -61,7 +63,11 @@ class Database:
                 self._connection = self._connection or self._open()
                 with self._connection as connection:
                     yield connection
+            except OSError as error:
+                self.failure = str(error)
+                raise
             except sqlite3.Error as error:
+                self.failure = f"{self.path}: {error}"
                 if getattr(error, "sqlite_errorcode", 0) & 0xFF in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB):
                     self.discard(str(error))
                 raise OSError(f"{self.path}: {error}") from error

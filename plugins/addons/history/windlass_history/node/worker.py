@@ -1,10 +1,12 @@
 """The node worker `history`. It imports the rest once the node has a pod or an archive."""
 
+from collections.abc import Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
 from windlass import NodeContext, ObjView
 from windlass.errors import NotFoundError
+from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.node_workers import WorkerNode
 from windlass_hostlib.workers import ContainerNode, PodContainers, WorkerRequest, WorkerResponse
 
@@ -56,6 +58,13 @@ class HistoryWorker:
     async def free_disk(self) -> bool:
         """Give up logs, as far as the disk needs it."""
         return self._node is not None and await self._collector.free_disk()
+
+    async def degradations(self) -> Sequence[Degradation]:
+        """Report an archive that cannot be written."""
+        is_loaded = "_collector" in vars(self)
+        failure = self._collector.recent_failure() if is_loaded else ""
+        message = f"The history cannot keep the logs and the usage of pods: {failure}. Check the node's disk."
+        return [Degradation(DegradedCondition.STORAGE, "HistoryNotStored", message)] if failure else []
 
     async def serve(self, request: WorkerRequest) -> WorkerResponse:
         """Read or erase logs."""

@@ -7,6 +7,7 @@ from typing import Any
 
 from windlass.plugin.apiserver import ServerContext
 from windlass_history import paths
+from windlass_history.server.health import HealthRoute
 from windlass_history.server.maintenance import Maintenance
 from windlass_history.server.recorder import Recorder
 
@@ -51,4 +52,7 @@ def build_maintenance(server: ServerContext) -> Maintenance | None:
 
 def build_routes(server: ServerContext) -> Mapping[str, object] | None:
     """Return the routes, if the server has a place for records."""
-    return {path: _Resource(server, names) for path, names in RESPONDERS.items()} if server.data_dir else None
+    if not server.data_dir:
+        return None
+    routes = {path: _Resource(server, names) for path, names in RESPONDERS.items()}
+    return {**routes, paths.HEALTH: HealthRoute(server)}

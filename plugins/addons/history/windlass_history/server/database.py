@@ -3,6 +3,7 @@
 import asyncio
 import sqlite3
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -14,6 +15,7 @@ from windlass_history.server.tables import Tables
 P = ParamSpec("P")
 T = TypeVar("T")
 FORMAT = 1
+HUNG_SECONDS = 120
 SCHEMA = f"""
 PRAGMA auto_vacuum = FULL;
 PRAGMA journal_mode = WAL;
@@ -57,6 +59,21 @@ class Database:
         self._lock = threading.Lock()
         self._turn = asyncio.Lock()
         """Keeps callers that wait for a slow disk out of the server's thread pool."""
+        self._failure = ""
+        self._busy_since: float | None = None
+
+    @property
+    def problem(self) -> str:
+        """Why the file cannot be written, or ''. Only a write ends a failure, because a full disk can be read."""
+        since = self._busy_since
+        if since is not None and time.monotonic() - since >= HUNG_SECONDS:
+            return f"the history in {self.path} has not responded for {HUNG_SECONDS} s; check the control plane's disk"
+        return self._failure
+
+    async def try_writing(self) -> None:
+        """Write to the file without changing its contents. Raises UnavailableError."""
+        async with self._turn:
+            await asyncio.to_thread(self._rewrite_header)
 
     async def run(self, work: Callable[Concatenate[Tables, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Call `work` in a transaction, which is on disk when this returns. Raises UnavailableError."""
@@ -79,6 +96,11 @@ class Database:
         with self._opened() as connection:
             connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
 
+    def _rewrite_header(self) -> None:
+        with self._opened() as connection:
+            connection.execute(f"PRAGMA user_version = {FORMAT}")
+            self._failure = ""
+
     def _transact(self, work: Callable[[Tables], T]) -> T:
         with self._opened() as connection, connection:
             connection.execute("BEGIN IMMEDIATE")
@@ -88,14 +110,26 @@ class Database:
     def _opened(self) -> Iterator[sqlite3.Connection]:
         try:
             with self._lock:
-                self._connection = self._connection or self._connect()
-                yield self._connection
+                self._busy_since = time.monotonic()
+                try:
+                    self._connection = self._connection or self._connect()
+                    changes = self._connection.total_changes
+                    yield self._connection
+                    if self._connection.total_changes != changes:
+                        self._failure = ""
+                finally:
+                    self._busy_since = None
+        except UnavailableError as error:
+            self._failure = error.message
+            raise
         except (sqlite3.Error, OSError) as error:
             is_damaged = getattr(error, "sqlite_errorname", "") in ("SQLITE_CORRUPT", "SQLITE_NOTADB")
             if is_damaged:  # on a full disk it stays open, because opening needs space and reading does not
                 self.close()
             fix = "move its directory away to start a new one" if is_damaged else "check the control plane's disk"
-            raise UnavailableError(f"the history in {self.path} cannot be used: {error}; {fix}") from error
+            message = f"the history in {self.path} cannot be used: {error}; {fix}"
+            self._failure = message
+            raise UnavailableError(message) from error
 
     def _connect(self) -> sqlite3.Connection:
         self.path.parent.mkdir(mode=0o700, exist_ok=True)

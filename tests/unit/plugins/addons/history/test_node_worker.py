@@ -190,3 +190,18 @@ def test_samples_count_only_without_a_cgroup():
     usage.add_counters({"g": 31.0}, None, is_exact=True)
     usage.add_counters({"29": 2.0}, 99, is_exact=False)
     assert (usage.cpu, usage.peak) == (31.0, 29)
+
+
+async def test_an_archive_that_cannot_be_written_degrades_the_node_until_it_is_repaired(boxes, tmp_path):  # noqa: F811
+    agent = await Agent(boxes(), tmp_path).start()
+    assert await agent.worker.degradations() == []
+    (tmp_path / "history/archive.db").mkdir()
+    await agent.run_pod("line")
+    await agent.worker._collector.catch_up(agent.pods()[0]["metadata"]["uid"])
+    (state,) = await agent.worker.degradations()
+    assert (state.condition, "archive.db" in state.message) == ("StorageDegraded", True)
+    (tmp_path / "history/archive.db").rmdir()
+    for _ in range(2):
+        await agent.box.advance(collector.FAILURE_SECONDS)
+        states = await agent.worker.degradations()
+    assert states == []

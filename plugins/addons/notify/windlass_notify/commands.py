@@ -4,17 +4,18 @@ import asyncio
 import re
 import sys
 from base64 import b64encode
+from collections.abc import Sequence
 from contextlib import suppress
 from uuid import uuid4
 
 import click
 
-from windlass import AlreadyExistsError, NotFoundError, WindlassError
-from windlass.apis.resources import SECRETS
+from windlass import AlreadyExistsError, NotFoundError, Obj, WindlassError
+from windlass.apis.resources import NAMESPACES, SECRETS
 from windlass.client import Client
 from windlass.commands import echo_styled, is_interactive, plugin_options, prompt_secret
 from windlass_notify.messages import count_of
-from windlass_notify.names import PLUGIN, SECRET_NAMESPACE, TARGETS, secret_name
+from windlass_notify.names import PLUGIN, SECRET_NAMESPACE, TARGETS, namespaces_of, secret_name
 
 POLL_SECONDS, TEST_SECONDS = 0.2, 75.0
 """The manager may first have to wait for an attempt that hangs."""
@@ -29,9 +30,16 @@ def notify() -> None:
 @click.argument("name")
 @click.argument("url", required=False)
 @click.option("--heartbeat", is_flag=True, help="Request this HTTP URL every minute, and send it no messages.")
+@click.option(
+    "--for-namespace",
+    "namespaces",
+    multiple=True,
+    metavar="NAMESPACE",
+    help="Send it only the ends of this namespace's runs and Jobs. Repeatable.",
+)
 @click.option("--replace", is_flag=True, help="Change the URL of an existing target. It keeps its unsent messages.")
 @plugin_options(PLUGIN)
-async def add(client: Client, name: str, url: str | None, *, heartbeat: bool, replace: bool) -> None:
+async def add(client: Client, name: str, url: str | None, *, heartbeat: bool, namespaces: Sequence[str], replace: bool) -> None:
     """Add a target, and have the manager send it a test message.
 
     URL is one of Apprise, such as mailtos://USER:PASSWORD@HOST. Without the argument, it is read from a prompt or from
@@ -39,10 +47,11 @@ async def add(client: Client, name: str, url: str | None, *, heartbeat: bool, re
     """
     if "://" in name:
         raise click.UsageError("give a name before the URL, as in `windlass notify add ops URL`")
+    spec = await _spec(client, namespaces, heartbeat=heartbeat)
     url = _checked(url, heartbeat=heartbeat)
     kind = {"apiVersion": TARGETS.api_version, "kind": "NotificationTarget"}
     try:
-        target = await client.create(TARGETS, kind | {"metadata": {"name": name}, "spec": {"heartbeat": heartbeat}})
+        target = await client.create(TARGETS, kind | {"metadata": {"name": name}, "spec": spec})
     except NotFoundError as error:
         raise WindlassError(f"the cluster lacks {PLUGIN}; add it with `windlass plugins install --cluster`") from error
     except AlreadyExistsError as error:
@@ -51,6 +60,8 @@ async def add(client: Client, name: str, url: str | None, *, heartbeat: bool, re
             raise WindlassError(f"target {name} already exists; to change its URL, pass --replace") from error
         if target.get("spec", {}).get("heartbeat", False) != heartbeat:
             raise WindlassError(f"--heartbeat cannot be changed; remove target {name} first") from error
+        if namespaces and set(namespaces) != set(namespaces_of(target)):
+            raise WindlassError(f"--for-namespace cannot be changed; remove target {name} first") from error
     owner = kind | {"name": name, "uid": target["metadata"]["uid"]}
     metadata = {"name": secret_name(name), "namespace": SECRET_NAMESPACE, "ownerReferences": [owner]}
     secret = {
@@ -62,6 +73,19 @@ async def add(client: Client, name: str, url: str | None, *, heartbeat: bool, re
     await client.apply(SECRETS, secret, field_manager=PLUGIN)
     click.echo(f"target {name} saved")
     await _test(client, name)
+
+
+async def _spec(client: Client, namespaces: Sequence[str], *, heartbeat: bool) -> Obj:
+    """Return a new target's spec. Raises WindlassError."""
+    if not namespaces:
+        return {"heartbeat": heartbeat}
+    if heartbeat:
+        raise click.UsageError("--heartbeat cannot be combined with --for-namespace")
+    existing = {found["metadata"]["name"] for found in (await client.list(NAMESPACES))["items"]}
+    for namespace in namespaces:
+        if namespace not in existing:
+            raise WindlassError(f"namespace {namespace!r} does not exist; see `windlass get namespaces`")
+    return {"namespaces": sorted(set(namespaces))}
 
 
 def _checked(url: str | None, *, heartbeat: bool) -> str:
@@ -110,6 +134,8 @@ async def list_targets(client: Client) -> None:
     rows = [("NAME", "TYPE", "INCIDENTS", "UNSENT", "STATUS")]
     for target in (await client.list(TARGETS))["items"]:
         status, kind = target.get("status", {}), "heartbeat" if target.get("spec", {}).get("heartbeat") else "messages"
+        if namespaces_of(target):
+            kind = f"jobs:{','.join(namespaces_of(target))}"
         counts = str(len(status.get("incidents", ()))), str(count_of(status.get("outbox", ())))
         rows.append((target["metadata"]["name"], kind, *counts, status.get("error") or "ok"))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]

@@ -11,13 +11,14 @@ from windlass.logs import get_logger
 from windlass_notify import delivery
 from windlass_notify.api import Change, change_status
 from windlass_notify.messages import MAX_QUEUED, folded, message
-from windlass_notify.names import SECRET_NAMESPACE, TARGETS, secret_name
+from windlass_notify.names import SECRET_NAMESPACE, TARGETS, namespaces_of, secret_name
 
 FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS = 5.0, 60.0
 HEARTBEAT_SECONDS = 60.0
 TOKEN_SECONDS = 60.0
 """After a burst of `MAX_QUEUED` messages, a target gets one in this time, which summarizes the others."""
 TEST = "This target gets a message when something breaks in the cluster, and another when it is over."
+MEMBERS_TEST = "This target gets a message when a run or a Job that has requested one ends."
 log = get_logger(__name__)
 
 
@@ -56,7 +57,8 @@ class Courier:
         spec, status, now = target.get("spec", {}), target.get("status", {}), self._clock.monotonic()
         outbox, tokens = status.get("outbox", []), MAX_QUEUED - max(self._rested_at - now, 0) / TOKEN_SECONDS
         if (test := spec.get("test")) and test != status.get("tested"):
-            error = await self._attempt(None if spec.get("heartbeat") else message("info", "Test message", [TEST]))
+            text = MEMBERS_TEST if namespaces_of(target) else TEST
+            error = await self._attempt(None if spec.get("heartbeat") else message("info", "Test message", [text]))
             self._unrecorded = lambda current: current | {"tested": test, "error": error}
         elif now < self._next_attempt:
             return self._next_attempt - now

@@ -1,7 +1,7 @@
 """Announces the end of the Jobs that ask for it. It follows their events, because a TTL may delete a Job at once."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 
@@ -12,7 +12,8 @@ from windlass.logs import get_logger
 from windlass.objects import annotations_of
 from windlass_notify.api import change_status, diagnose_object, recipients
 from windlass_notify.messages import MAX_QUEUED, enqueue, explanation, label, message
-from windlass_notify.names import JOB_ANNOTATION, ON_END, ON_FAILURE
+from windlass_notify.names import JOB_ANNOTATION, ON_END, ON_FAILURE, namespaces_of
+from windlass_notify.runs import is_cancelled, results_of
 
 PAUSE_SECONDS = 1.0
 """Between two writes, so that many Jobs share one."""
@@ -34,6 +35,18 @@ def announce_ends(status: Obj, ended: Mapping[str, Obj | None]) -> Obj:
     known = set(status.get("jobs", ())) if status.get("followsJobs") else ended.keys()
     news = [text for uid, text in ended.items() if text and uid not in known]
     return enqueue(status, news) | {"jobs": sorted(ended), "followsJobs": True}
+
+
+def _followed_by(target: Obj, targets: Sequence[Obj], jobs: Mapping[str, Obj]) -> dict[str, bool]:
+    """Return the Jobs that a target records, and whether it gets a message for each.
+
+    A target of the cluster records all, so that the removal of a member's target does not make old Jobs new to it.
+    """
+    own = namespaces_of(target)
+    if own:
+        return {uid: True for uid, job in jobs.items() if job["metadata"]["namespace"] in own}
+    of_members = {namespace for other in targets for namespace in namespaces_of(other)}
+    return {uid: job["metadata"]["namespace"] not in of_members for uid, job in jobs.items()}
 
 
 class JobEnds:
@@ -84,22 +97,30 @@ class JobEnds:
 
     async def _sync(self) -> None:
         jobs, deleted, targets = dict(self._ended), set(self._deleted), recipients(self._targets)
-        statuses = [target.get("status", {}) for target in targets]
-        news = {uid for one in statuses if one.get("followsJobs") for uid in jobs.keys() - set(one.get("jobs", ()))}
-        ended: dict[str, Obj | None] = dict.fromkeys(jobs)
-        for index, uid in enumerate(uid for uid in jobs if uid in news):
-            ended[uid] = await self._message(jobs[uid], may_diagnose=index < MAX_QUEUED)
+        followed = {target["metadata"]["name"]: _followed_by(target, targets, jobs) for target in targets}
+        news: set[str] = set()
         for target in targets:
-            await change_status(self._client, target["metadata"]["name"], partial(announce_ends, ended=ended))
+            status = target.get("status", {})
+            if status.get("followsJobs"):
+                news |= followed[target["metadata"]["name"]].keys() - set(status.get("jobs", ()))
+        messages = {}
+        for index, uid in enumerate(uid for uid in jobs if uid in news):
+            messages[uid] = await self._message(jobs[uid], may_diagnose=index < MAX_QUEUED)
+        for name, its_jobs in followed.items():
+            ended = {uid: messages.get(uid) if is_sent else None for uid, is_sent in its_jobs.items()}
+            await change_status(self._client, name, partial(announce_ends, ended=ended))
         for uid in deleted:
             self._ended.pop(uid, None)
         self._deleted -= deleted
 
     async def _message(self, job: Obj, *, may_diagnose: bool) -> Obj:
         namespace, name, end = job["metadata"]["namespace"], job["metadata"]["name"], requested_end(job) or {}
-        title, time = label("Job", namespace, name), f"Time: {end.get('lastTransitionTime')}"
+        title = label("Job", namespace, name)
+        footer = [*results_of(job), f"Time: {end.get('lastTransitionTime')}"]
+        if is_cancelled(job):
+            return message("info", f"{title}: Cancelled", ["The run was cancelled.", *footer])
         if end["type"] == "Complete":
-            return message("success", f"{title}: Complete", ["The Job has succeeded.", time])
+            return message("success", f"{title}: Complete", ["The Job has succeeded.", *footer])
         diagnosis = None
         with suppress(ApiError):
             diagnosis = await diagnose_object(self._client, "Job.batch", namespace, name) if may_diagnose else None
@@ -108,7 +129,7 @@ class JobEnds:
             f"Cause: The Job failed ({end.get('reason')}): {end.get('message')}",
             f"Fix: Read `windlass logs job/{name} -n {namespace}`.",
         ]
-        return message("failure", f"{title}: JobFailed", [*(explanation(problems) if problems else fallback), time])
+        return message("failure", f"{title}: JobFailed", [*(explanation(problems) if problems else fallback), *footer])
 
 
 def _uid(job: ObjView) -> str:

@@ -15,6 +15,7 @@ from windlass.logs import get_logger
 from windlass_notify.api import backup_states, change_status, diagnose, diagnose_object, recipients
 from windlass_notify.consequences import Consequences, attributed
 from windlass_notify.incidents import Key, announce, is_alarming, lost_nodes, ongoing, open_keys, problems_by_key
+from windlass_notify.names import namespaces_of
 
 POLL_SECONDS, POLL_TIMEOUT_SECONDS = 15.0, 120.0
 SIGHTINGS = 3
@@ -60,7 +61,8 @@ class Monitor:
             await self._clock.sleep(max(POLL_SECONDS - seconds, min(seconds, POLL_SECONDS)))
 
     async def _poll(self) -> None:
-        if not (targets := recipients(self._targets)):
+        targets = [target for target in recipients(self._targets) if not namespaces_of(target)]
+        if not targets:
             return
         diagnosis = await diagnose(self._client, all="true")
         diagnosis |= {

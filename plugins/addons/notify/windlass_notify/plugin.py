@@ -6,6 +6,7 @@ from typing import Any
 
 from windlass import CommandRegistration, ControllerRegistration, hookimpl
 from windlass.plugin.interfaces.restore import RestoreRules
+from windlass.plugin.apiserver import ServerRegistration
 from windlass_notify.names import PLUGIN
 
 windlass_hookspec_versions = (1,)
@@ -23,6 +24,12 @@ def register_config_schema() -> Mapping[str, Any]:
 def register_kinds() -> Sequence[Any]:
     """Register NotificationTarget."""
     return [resolve_name("windlass_notify.schemas:KIND")]
+
+
+@hookimpl
+def register_routes() -> Sequence[ServerRegistration[Any]]:
+    """Register the route that `windlass run --notify` reads."""
+    return [ServerRegistration(PLUGIN, resolve_name("windlass_notify.route:build"), "names a namespace's targets")]
 
 
 def _build_notifier(context: Any) -> Any:

@@ -23,6 +23,10 @@ class TargetSpec(ObjectSchema):
     """How a target is used."""
 
     heartbeat = Bool("Whether the URL gets a GET request every minute instead of messages.")
+    namespaces = ListOf(
+        "If set, the target gets only the ends of these namespaces' Jobs, in place of the cluster's targets.",
+        Str("A namespace.", max_length=MAX_NAME_LENGTH),
+    )
     test = Str("A new value requests a test message.", max_length=64)
 
 

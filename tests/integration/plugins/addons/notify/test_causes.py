@@ -228,3 +228,29 @@ def test_a_target_that_is_down_is_retried_in_order_and_delays_no_other(notified)
     notified.errors = {}
     assert list(notified.after(60, "down")) == titles
     assert (why(cluster), notified.after(0), notified.pings) == ([], {}, 3)
+
+
+def run_job(name, namespace, exit_code=0, marker="directory"):
+    manifest = job(name, "true", exit_code)
+    manifest["metadata"] |= {"namespace": namespace, "labels": {"windlass.dev/run": name}}
+    manifest["metadata"]["annotations"][f"windlass.dev/run-{marker}"] = "1"
+    return manifest
+
+
+def test_a_member_s_target_gets_only_the_ends_of_its_namespace(notified):
+    cluster = notified.start()
+    notified.add("ada", namespaces=["ada"])
+    cluster.apply(
+        core("Namespace", "ada"),
+        run_job("train", "ada", 3),
+        run_job("stopped", "ada", marker="cancelled"),
+        run_job("other", "default"),
+        workload(image="no:1"),
+    )
+    own = notified.after(60, "ada")
+    assert own.keys() == {"job/train in ada: JobFailed", "job/stopped in ada: Cancelled"}
+    assert "Files: `windlass runs fetch train -n ada`" in own["job/train in ada: JobFailed"]
+    assert notified.after(0).keys() == {"job/other in default: Complete", "deployment/web in default: ImageNotFound"}
+    cluster.delete("notificationtargets", "ada")
+    cluster.apply(run_job("later", "ada"))
+    assert notified.after(15).keys() == {"job/later in ada: Complete"}

@@ -1,5 +1,7 @@
 """`windlass notify`, with the real Apprise, a mail server and a webhook."""
 
+import json
+
 import pytest
 
 from tests.support.command_line import run_windlass
@@ -75,3 +77,26 @@ def test_a_terminal_does_not_show_the_url(windlass_cluster):
         session = on_terminal(f"notify add beat --heartbeat {options}", reply, env=env, fresh=True)
         assert hook.received[0] == {"path": "/t0ken"}
     assert session.screen == "URL: \ntarget beat saved\nthe manager has sent a heartbeat to beat\n"
+
+
+def test_a_member_sees_the_targets_of_their_own_namespace_only(notified):
+    cluster = notified.start()
+    adding = ["add", "ada", "json://127.0.0.1/t0ken", "--for-namespace"]
+    assert "'typo' does not exist" in run(cluster, *adding, "typo")
+    assert "cannot be combined" in run(cluster, *adding, "default", "--heartbeat")
+    assert "has sent a test message" in run(cluster, *adding, "default")
+    assert "cannot be changed" in run(cluster, *adding, "kube-public", "--replace")
+    assert "jobs:default" in run(cluster, "list")
+    notified.add("other", namespaces=["kube-public"])
+    binding = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": {"name": "ada"}}
+    role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"}
+    cluster.apply(binding | {"roleRef": role, "subjects": [{"kind": "User", "name": "ada"}]})
+    cluster.advance(1)
+
+    def read(namespace):
+        path = f"/windlass.dev/notify/namespaces/{namespace}"
+        return json.loads(cluster.run(lambda client: client.raw("GET", path, headers={"Impersonate-User": "ada"})).body)
+
+    assert read("default") == {"targets": ["ada"], "clusterTargets": 1}
+    with pytest.raises(ForbiddenError):
+        read("kube-public")

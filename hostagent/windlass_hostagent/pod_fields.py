@@ -1,5 +1,7 @@
 """Accessors for the fields of a pod that several parts of the agent read. Pure."""
 
+import json
+
 from windlass import Obj, ObjView
 from windlass.objects import annotations_of
 
@@ -49,6 +51,14 @@ def spare_volumes(pod: ObjView) -> dict[str, str]:
         for archive, _, target in (pair.partition("=") for pair in pairs)
         if volumes.get(target, {}).get("hostPath") and volumes.get(archive, {}).get("secret")
     }
+
+
+def is_lost_path(pod: ObjView, path: str) -> bool:
+    """Return whether a restore has marked a host path as one whose files were lost with their machine."""
+    try:
+        return path in json.loads(annotations_of(pod).get("windlass.dev/lost-paths", "[]"))
+    except (TypeError, ValueError):
+        return False
 
 
 def used_volumes(pod: ObjView) -> list[Obj]:

@@ -29,6 +29,8 @@ class Restore:
     """The data directory, which may not exist yet. Only `RestoreRules.load` may write to it."""
     node_name: str = ""
     """After the loss of all machines, the name that this machine's node will have."""
+    kept_nodes: set[str] = field(default_factory=set)
+    """The lost nodes that will join again. What was tied to any other moves to `node_name`. `keep` may add to it."""
     is_drill: bool = False
     """Whether the original cluster still runs."""
     allows_revoked_access: bool = False

@@ -20,7 +20,7 @@ from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, Publi
 from windlass_hostagent.claim_names import ClaimNames
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver, without_secret
 from windlass_hostagent.fetch import Key, ObjectFetcher
-from windlass_hostagent.pod_fields import spare_volumes, used_volumes
+from windlass_hostagent.pod_fields import is_lost_path, spare_volumes, used_volumes
 from windlass_hostagent.pods.volumes.attachments import NodeAttachments
 from windlass_hostagent.pods.volumes.claims import ClaimError, check_claim, check_node, check_volume
 from windlass_hostagent.pods.volumes.exclusive import ExclusiveVolumes
@@ -404,6 +404,7 @@ class VolumeManager:
             )
         if volume.spec["name"] in spare_volumes(pod):  # the driver would create a missing path
             return Published(volume.spec["hostPath"]["path"], readonly=True)
+        await _check_not_lost(pod, volume.spec)
         if self.broker is not None and volume.source == "hostPath":
             await self.broker.prepare_pod(pod)
         volume.target.parent.mkdir(parents=True, exist_ok=True, mode=0o750)
@@ -560,6 +561,13 @@ class VolumeManager:
         if driver is None:
             raise VolumeDriverError(f"driver {driver_name} is no longer installed", reason="FailedUnMount")
         await call_driver(driver.node_unpublish_volume(target), MOUNT_SECONDS)
+
+
+async def _check_not_lost(pod: Obj, volume: Obj) -> None:
+    """Raise VolumeDriverError if an empty directory would take the place of lost files."""
+    path = (volume.get("hostPath") or {}).get("path")
+    if path and is_lost_path(pod, path) and not await in_own_thread(Path(path).exists):
+        raise VolumeDriverError(f"{path} was lost with its machine; put it back, or create it to start empty")
 
 
 def _failure_message(name: str, error: Exception, text: str) -> str:

@@ -90,6 +90,9 @@ GATE_FAILED = "windlass.dev/gate-failed"
 PODS_LOST = "PodsLost"
 """The condition of a Deployment whose pod runs once, and has ended before it completed."""
 
+# Read by the backups.
+SAVED_PATHS = "windlass.dev/saved-paths"
+
 # Read by `apply --wait`.
 WAIT_WARNING = "windlass.dev/wait-warning"
 

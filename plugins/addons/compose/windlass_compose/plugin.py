@@ -10,6 +10,7 @@ import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and no
 from windlass import CommandRegistration, DriverRegistration, HttpContext, NodeContext, Obj, hookimpl
 from windlass.plugin.formats import Conversion, FormatRequest
 from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_compose.admission import ImageVolumeAdmission, VolumeNameAdmission
 from windlass_compose.command_table import COMMANDS
 from windlass_compose.dashboard.route import PATH, ProjectsAuthorizer, ProjectsRoute
@@ -167,3 +168,9 @@ def register_authorizers() -> Sequence[DriverRegistration]:
     """Register the permission to call the route. It runs last, so only for requests that would be denied."""
     description = "lets users list their Compose projects"
     return [DriverRegistration("windlass-compose", lambda _context: ProjectsAuthorizer(), description)]
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Declare what projects have on a machine. The copies of their files are Secrets, which every backup has."""
+    return [RestoreRules("windlass-compose", forget_machines="windlass_compose.restoring:forget_machines")]

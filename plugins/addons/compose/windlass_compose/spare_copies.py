@@ -20,17 +20,18 @@ async def fill_spares(client: Client, translation: Translation, survey: Survey, 
     """Add the data to the manifests of the spare copies, and return the paths that have one. Raises ApiError."""
     spared = set()
     characters = 0
-    for secret in translation.manifests:
-        storage = translation.spares.get(secret["metadata"]["name"])
-        if storage is None:
-            continue
+    by_name = {manifest["metadata"]["name"]: manifest for manifest in translation.manifests}
+    # The copies that are only for backups get the space that is left.
+    for name, storage in sorted(translation.spares.items(), key=lambda item: item[1].is_saved):
+        secret = by_name[name]
         data = _read(local, storage.path) if survey.is_on(storage) else None
         if data is None:
             data = await _stored(client, secret)
         characters += sum(map(len, data.values()))
         if data and characters <= MAX_PROJECT_CHARACTERS:
             secret["data"] = data
-            spared.add(storage.path)
+            if storage.has_spare:
+                spared.add(storage.path)
     return spared
 
 

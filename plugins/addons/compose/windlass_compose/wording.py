@@ -99,6 +99,11 @@ FIXES = {
     "RolloutStuck": "Fix what keeps the new container from becoming healthy, or apply the previous file.",
     "MissingCertificate": "Check that the host name in `x-windlass.host` leads to the cluster, and read the event.",
 }
+PINNED_TERMS = {"the `nodeSelector`": "the place of its bind mounts or loopback ports,"}
+PINNED_FIX = (
+    "Its bind mounts or its ports on 127.0.0.1 keep it on the node where it was deployed. Bring that node back, or set "
+    "`x-windlass: {storage: node}` on the mounts and deploy on another node with `--take-over`."
+)
 SECRETS_DIRECTORY = "/run/secrets/"
 
 
@@ -115,17 +120,28 @@ def wording_of(obj: Obj) -> Wording:
     namespace = obj["metadata"]["namespace"]
     compose = f"windlass compose -p {project}" + ("" if namespace == project else f" -n {namespace}")
     entries = (entry.partition("=") for entry in annotations_of(obj).get(UNHEALTHY_AFTER, "").split())
+    terms, fixes = _for_placement(pod["spec"])
     return Wording(
         written_name(keys[0]),
         f"service {written_name(keys[0])}",
-        terms={**TERMS, **{f"container {key}": f"service {written_name(key)}" for key in keys}, **dict(_volumes(pod))},
-        fixes=FIXES,
+        terms={**terms, **{f"container {key}": f"service {written_name(key)}" for key in keys}, **dict(_volumes(pod))},
+        fixes=fixes,
         logs={key: f"`{compose} logs {written_name(key)}`" for key in keys},
         warnings=annotations_of(obj).get(WARNINGS, "").splitlines(),
         plain_secrets=set(_plain_secrets(pod["spec"], keys)),
         start_seconds={key: float(seconds) for key, _, seconds in entries if seconds.isdecimal()},
         is_server=len(keys) == 1 and any(label.startswith(EXPOSED_PREFIX) for label in labels_of(pod)),
     )
+
+
+def _for_placement(spec: Obj) -> tuple[Mapping[str, str | None], Mapping[str, str]]:
+    """Return the terms and the fixes. A host name in the selector comes from no key of the file."""
+    if "kubernetes.io/hostname" not in (spec.get("nodeSelector") or ()):
+        return TERMS, FIXES
+    fix = PINNED_FIX
+    if "nodeAffinity" in (spec.get("affinity") or ()):
+        fix += " The node must also match `platform` and `deploy.placement.constraints`."
+    return {**TERMS, **PINNED_TERMS}, {**FIXES, "NoMatchingNode": fix}
 
 
 def _volumes(pod: Obj) -> Iterator[tuple[str, str]]:

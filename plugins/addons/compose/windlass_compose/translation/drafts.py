@@ -135,6 +135,7 @@ class Draft:
     http_ports: list[int] = field(default_factory=list)
     is_one_off: bool = False
     stops_first: bool = False
+    saved_paths: dict[str, str] = field(default_factory=dict)
     writes: bool = False
     host: "Draft | None" = field(default=None, compare=False)
     guests: list["Draft"] = field(default_factory=list, compare=False)

@@ -103,6 +103,7 @@ class Storage:
     - `behind_link`: where the real path was at the last apply, if the project was reached through a link.
     - `release`: changes when the real path follows the project, which redeploys its readers.
     - `has_spare`: the node mounts a copy while the real path is missing.
+    - `is_saved`: it has no spare, but a copy for backups, which becomes one when the cluster is restored.
     """
 
     kind: Kind
@@ -115,6 +116,7 @@ class Storage:
     release: str = ""
     has_spare: bool = False
     deployed_files: str = ""
+    is_saved: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,6 +22,7 @@ from windlass_compose.translation.resources import add_resources
 from windlass_compose.translation.security import add_security
 from windlass_compose.translation.storage.choice import choose_storage
 from windlass_compose.translation.storage.mounts import add_mounts
+from windlass_compose.translation.storage.spares import record_saved_paths
 from windlass_compose.translation.storage.record import record_manifests
 from windlass_compose.translation.takeover.volumes import take_over
 from windlass_compose.translation.traefik.ingresses import add_routers, record_option
@@ -87,6 +88,7 @@ def _manifests(project: Project, images: Mapping[str, str]) -> tuple[list[Obj], 
     built: dict[str, Obj] = {}
     workloads = [build_workload(draft, built) for draft in _in_start_order(project) if not draft.host]
     record_guests(workloads)
+    record_saved_paths(project, built)
     record_images(project, workloads)
     record_option(project, workloads)
     own_namespace = namespace_manifest(project)

@@ -97,12 +97,14 @@ async def _claim_problems(pod: Obj, evidence: Sequence[str], cluster: ClusterRea
 
 async def _no_matching_node(pod: Obj, evidence: Sequence[str], cluster: ClusterReader) -> Problem:
     selector, lines = pod["spec"]["nodeSelector"], []
+    cause = f"No available node matches the `nodeSelector` {labels_text(selector)}."
     with suppress(UnreadableError):
         labels = [labels_of(node) for node in await cluster.find(NODES)]
         for key in selector:
             values = listed(node_labels[key] for node_labels in labels if key in node_labels)
             lines.append(f"the nodes have {key}: {values}" if values else f"no node has the label {key}")
-    cause = f"No available node matches the `nodeSelector` {labels_text(selector)}."
+            if key == "kubernetes.io/hostname" and all(found.get(key) != selector[key] for found in labels):
+                cause = f'The pod is tied to node "{selector[key]}", which is not in the cluster.'
     return Problem("NoMatchingNode", cause, "Correct the selector, or add the label to a node.", [*evidence, *lines])
 
 

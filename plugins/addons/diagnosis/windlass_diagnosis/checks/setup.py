@@ -38,6 +38,10 @@ def _failed_step(pod: Obj, reason: str, message: str) -> Problem:
         return Problem("SandboxFailed", cause, fix, evidence, grace_seconds=CLUSTER_SECONDS)
     volume: Obj = next((one for one in pod["spec"].get("volumes") or () if f'volume "{one["name"]}"' in message), {})
     cause = f"Volume {volume['name']} cannot be mounted." if volume else "A volume cannot be mounted."
+    if "hostPath" in volume and "was lost with its machine" in message:
+        cause = f"The host path {volume['hostPath']['path']} was lost with its machine, and was in no backup."
+        fix = f'Put the files there on node "{pod["spec"]["nodeName"]}". To start without them, create an empty one.'
+        return Problem("HostPathLost", cause, fix, evidence, grace_seconds=RETRY_SECONDS)
     if "hostPath" in volume:
         fix = f"Create {volume['hostPath']['path']} on the node, or correct the volume's `path` and `type`."
         return Problem("MountFailed", cause, fix, evidence, grace_seconds=RETRY_SECONDS)

@@ -35,7 +35,7 @@ def choose_storage(project: Project) -> None:
             if storage.kind is Kind.NODE and sources[0].is_at(storage):
                 storage = _with_local_facts(sources[0], storage, is_written=is_written)
             if storage.kind is Kind.NODE and any(source.is_writable for source in sources):
-                storage = replace(storage, was_writable=True, has_spare=False)
+                storage = replace(storage, was_writable=True, has_spare=False, is_saved=False)
             project.storage[key] = storage
 
 
@@ -47,12 +47,15 @@ def _with_local_facts(source: Source, storage: Storage, *, is_written: bool) -> 
     if is_written and source.is_in_project and (earlier is None or earlier.path != storage.path):
         storage = replace(storage, deployed_files=storage.deployed_files or digest_of_files(source.local, storage.path))
     if is_written or source.is_host_path:
-        return replace(storage, digest="", has_spare=False)
+        return replace(storage, digest="", has_spare=False, is_saved=False)
     # A spare changes the template, so only a path that does so anyway can get one.
     is_new = earlier is None or earlier.release != storage.release
-    gets_spare = survey.wants_spares and is_new and not source.requested and source.contents not in NO_FILES
+    may_copy = not source.requested and source.contents not in NO_FILES
+    gets_spare = survey.wants_spares and is_new and may_copy
     keeps_spare = storage.has_spare and source.contents is not Contents.MISSING
-    return replace(storage, digest=digest_of_file(source, storage.digest), has_spare=gets_spare or keeps_spare)
+    has_spare = gets_spare or keeps_spare
+    digest = digest_of_file(source, storage.digest)
+    return replace(storage, digest=digest, has_spare=has_spare, is_saved=may_copy and not has_spare)
 
 
 def pin_bound_volumes(draft: Draft) -> None:

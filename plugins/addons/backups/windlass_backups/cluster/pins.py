@@ -1,0 +1,160 @@
+"""Moves the workloads that were tied to a lost machine to the new one. Pure.
+
+A workload's ReplicaSets and revisions get the same edits, so no rollout begins, and an undo does not return to the lost
+machine. A node would create a missing host path, so a pod whose files are in no backup waits for them instead.
+"""
+
+import json
+from collections import defaultdict
+from collections.abc import Iterator
+from itertools import combinations, product
+from pathlib import PurePosixPath
+
+from windlass import Obj
+from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, SECRETS
+from windlass.errors import BackupError
+from windlass.objects import annotations_of, labels_of
+from windlass.plugin.interfaces.restore import Restore
+from windlass_backups.cluster.templates import HOSTNAME, Template, templates_in
+from windlass_backups.host_paths import SPARE_VOLUMES, HostPath, spares_of
+from windlass_backups.names import RESTORE_NOW, awaits_backup
+from windlass_kinds.objects.local_storage import NEEDS_LOCAL
+
+LOST_PATHS = "windlass.dev/lost-paths"
+AUTOMATIC_LABELS = ("kubernetes.io/", "beta.kubernetes.io/", "node-role.kubernetes.io/control-plane", "windlass.dev/")
+SOCKET_DIRECTORIES = ("/run", "/var/run")
+
+
+def choose_kept_nodes(restore: Restore) -> None:
+    """Check `kept_nodes`, and add those whose data would share a directory with another's. Raises BackupError."""
+    if not restore.node_name:
+        return
+    nodes = _nodes_by_alias(restore)
+    known = sorted(set(nodes.values()))
+    unknown = restore.kept_nodes.difference(known)
+    if unknown:
+        raise BackupError(f"--keep-node {min(unknown)}: the backup has no such node. Use one of {', '.join(known)}")
+    restore.kept_nodes.discard(restore.node_name)
+    paths: defaultdict[str, set[HostPath]] = defaultdict(set)
+    for template in templates_in(restore.backup):
+        names = template.node_names() & nodes.keys()
+        if len(names) == 1 and template.is_active:
+            paths[nodes[names.pop()]].update(path for path in template.paths() if path.has_data)
+    ordered = sorted(paths, key=lambda name: (name != restore.node_name, name))
+    for first, second in combinations(ordered, 2):
+        shared = [one.path for one, other in product(paths[first], paths[second]) if _collide(one, other)]
+        if shared and restore.kept_nodes.isdisjoint({first, second}):
+            restore.kept_nodes.add(second)
+            restore.warnings.append(f"nodes {first} and {second} both had data in {min(shared)}, so they stay apart")
+
+
+def move_workloads(restore: Restore) -> None:
+    """Edit the templates that name a lost node or mount its files."""
+    nodes = _nodes_by_alias(restore)
+    for template in templates_in(restore.objects):
+        lost = {alias: nodes[alias] for alias in template.node_names() & nodes.keys()}
+        _move(restore, template, lost)
+        _provide_files(restore, template, is_pinned=bool(lost))
+        _warn_of_labels(restore, template)
+
+
+def _nodes_by_alias(restore: Restore) -> dict[str, str]:
+    """Return the names of the lost nodes, by name and by host name."""
+    names = {}
+    for node in restore.backup.of(NODES):
+        name = node["metadata"]["name"]
+        names[name] = name
+        names.setdefault(labels_of(node).get(HOSTNAME, name), name)
+    return names
+
+
+def _collide(one: HostPath, other: HostPath) -> bool:
+    is_nested = PurePosixPath(one.path).is_relative_to(other.path) or PurePosixPath(other.path).is_relative_to(one.path)
+    return is_nested and (one.is_writable or other.is_writable)
+
+
+def _report(lines: list[str], template: Template, text: str) -> None:
+    if template.is_active:
+        lines.append(f"{template.workload['kind'].lower()} {Restore.name_of(template.workload)} {text}")
+
+
+def _move(restore: Restore, template: Template, lost: dict[str, str]) -> None:
+    moving = {alias for alias, name in lost.items() if name not in restore.kept_nodes}
+    former = ", ".join(sorted(set(lost.values())))
+    if lost and not moving:
+        _report(restore.notes, template, f"waits until node {former} has joined again")
+        return
+    if moving and template.spec.get("nodeName"):  # the scheduler never sees its pods
+        _fill_claims_now(restore, template)
+    if not moving or restore.node_name in lost:
+        return
+    exposed = ", ".join(path.path for path in template.paths() if _can_change_host(path))
+    if restore.is_drill and exposed:
+        _report(restore.warnings, template, f"does not run in this drill: it could change the original's {exposed}")
+        _fill_claims_now(restore, template)
+        return
+    template.move(moving, restore.node_name)
+    _report(restore.notes, template, f"moves from node {former} to {restore.node_name}")
+
+
+def _can_change_host(path: HostPath) -> bool:
+    """Return whether a mount is writable, or may have a socket, which works in a read-only mount too."""
+    place = PurePosixPath(path.path)
+    is_socket = path.type == "Socket" or place.suffix == ".sock" or any(map(place.is_relative_to, SOCKET_DIRECTORIES))
+    return path.is_writable or is_socket
+
+
+def _claims(restore: Restore, template: Template) -> Iterator[Obj]:
+    sources = (volume.get("persistentVolumeClaim") for volume in template.spec.get("volumes") or ())
+    names = [source["claimName"] for source in sources if source]
+    for claim_template in template.workload["spec"].get("volumeClaimTemplates") or ():
+        prefix = f"{claim_template.get('metadata', {}).get('name')}-{template.workload['metadata']['name']}"
+        existing = (claim["metadata"]["name"] for claim in restore.objects.of(PERSISTENTVOLUMECLAIMS))
+        names += [name for name in existing if name.rpartition("-")[0] == prefix]
+    return filter(None, (restore.objects.get(PERSISTENTVOLUMECLAIMS, name, template.namespace) for name in names))
+
+
+def _fill_claims_now(restore: Restore, template: Template) -> None:
+    for claim in filter(awaits_backup, _claims(restore, template)) if template.is_active else ():
+        claim["metadata"].setdefault("annotations", {})[RESTORE_NOW] = "true"
+
+
+def _provide_files(restore: Restore, template: Template, *, is_pinned: bool) -> None:
+    paths = [path for path in template.paths() if path.has_data]
+    if not paths or (template.workload["kind"] == "DaemonSet" and not is_pinned):
+        return  # it runs on any new node
+    is_tied = is_pinned or any(NEEDS_LOCAL in annotations_of(claim) for claim in _claims(restore, template))
+    awaited = []
+    for path in paths:
+        secret = restore.objects.get(SECRETS, path.copy, template.namespace) or {}
+        if secret.get("data"):
+            _mount_copy(template, path)
+            _report(restore.notes, template, f"gets {path.path} as it was last deployed, while that path is missing")
+            continue
+        is_created = path.type.endswith("OrCreate") or not (path.type or is_tied)
+        outcome = "It starts empty unless you put that back first" if is_created else "It waits until that exists"
+        _report(restore.warnings, template, f"mounts {path.path}, which is in no backup. {outcome}")
+        if not is_created:
+            awaited.append(path.path)
+    if awaited:
+        template.annotate(LOST_PATHS, json.dumps(sorted(awaited)))
+
+
+def _mount_copy(template: Template, path: HostPath) -> None:
+    if path.volume in spares_of(template.pod):
+        return
+    name = f"saved-{len(template.spec['volumes'])}"
+    source = {"secretName": path.copy, "optional": True, "defaultMode": 0o644}
+    template.spec["volumes"].append({"name": name, "secret": source})
+    earlier = annotations_of(template.pod).get(SPARE_VOLUMES, "")
+    template.annotate(SPARE_VOLUMES, f"{earlier} {name}={path.volume}".strip())
+    # The next apply may number its volumes differently.
+    template.give_to_applier("f:metadata", "f:annotations", f"f:{SPARE_VOLUMES}")
+    template.give_to_applier("f:spec", "f:volumes", f'k:{{"name":"{name}"}}')
+
+
+def _warn_of_labels(restore: Restore, template: Template) -> None:
+    """Name the labels that an administrator had set. They describe a machine, so the new one does not get them."""
+    for key in sorted(template.label_keys()):
+        if not key.startswith(AUTOMATIC_LABELS) and any(key in labels_of(node) for node in restore.backup.of(NODES)):
+            _report(restore.warnings, template, f"selects nodes by the label {key}. Set it with `windlass label node`")

@@ -15,6 +15,7 @@ import click
 from windlass.apimachinery.meta import is_ready
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.api import admin_context
+from windlass.cli.local.api_access import ApiAccess
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.client import Client, load_kubeconfig
@@ -24,6 +25,7 @@ from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.api import Api, read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import clocks, degradations, host, network
+from windlass_cluster.doctor.clients import check_clients
 from windlass_cluster.doctor.connectivity import check_connectivity
 from windlass_cluster.doctor.distribution import check_distribution
 from windlass_cluster.doctor.drivers import check_drivers
@@ -155,6 +157,7 @@ def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Itera
         with closing(Api.of(cluster, data_dir)) as api:
             leases = api.visible(clocks.LEASES, cluster)
         yield clocks.check_clocks(leases, {node["metadata"]["name"] for node in ready}, datetime.now(UTC))
+    yield from check_clients(ApiAccess.load(data_dir))
     for message in degradations.of_cluster(cluster, data_dir, nodes):
         yield Finding(Level.WARNING, "degraded", message)
     if cluster.joined:

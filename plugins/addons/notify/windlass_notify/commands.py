@@ -39,7 +39,9 @@ def notify() -> None:
 )
 @click.option("--replace", is_flag=True, help="Change the URL of an existing target. It keeps its unsent messages.")
 @plugin_options(PLUGIN)
-async def add(client: Client, name: str, url: str | None, *, heartbeat: bool, namespaces: Sequence[str], replace: bool) -> None:
+async def add(
+    client: Client, name: str, url: str | None, *, heartbeat: bool, namespaces: Sequence[str], replace: bool
+) -> None:
     """Add a target, and have the manager send it a test message.
 
     URL is one of Apprise, such as mailtos://USER:PASSWORD@HOST. Without the argument, it is read from a prompt or from

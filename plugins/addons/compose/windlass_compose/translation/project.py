@@ -22,8 +22,8 @@ from windlass_compose.translation.resources import add_resources
 from windlass_compose.translation.security import add_security
 from windlass_compose.translation.storage.choice import choose_storage
 from windlass_compose.translation.storage.mounts import add_mounts
-from windlass_compose.translation.storage.spares import record_saved_paths
 from windlass_compose.translation.storage.record import record_manifests
+from windlass_compose.translation.storage.spares import record_saved_paths
 from windlass_compose.translation.takeover.volumes import take_over
 from windlass_compose.translation.traefik.ingresses import add_routers, record_option
 from windlass_compose.translation.workloads import add_metadata, build_workload, choose_kind

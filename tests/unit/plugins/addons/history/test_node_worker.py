@@ -192,8 +192,8 @@ def test_samples_count_only_without_a_cgroup():
     assert (usage.cpu, usage.peak) == (31.0, 29)
 
 
-async def test_an_archive_that_cannot_be_written_degrades_the_node_until_it_is_repaired(boxes, tmp_path):  # noqa: F811
-    agent = await Agent(boxes(), tmp_path).start()
+async def test_an_archive_that_cannot_be_written_degrades_the_node_until_it_is_repaired(agents, tmp_path):
+    agent = await agents().start()
     assert await agent.worker.degradations() == []
     (tmp_path / "history/archive.db").mkdir()
     await agent.run_pod("line")

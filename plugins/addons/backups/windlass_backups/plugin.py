@@ -140,11 +140,16 @@ def register_dashboard_pages() -> Sequence[Any]:
 
 @hookimpl
 def register_restore_rules() -> Sequence[RestoreRules]:
-    """Register the rules for repositories and tasks."""
+    """Register the rules for repositories and tasks, and for workloads that are tied to a machine."""
     return [
         RestoreRules(
             "windlass-backups",
             keep="windlass_backups.cluster.rules:keep",
             forget_machines="windlass_backups.cluster.rules:forget_machines",
-        )
+        ),
+        RestoreRules(
+            "windlass-pins",
+            keep="windlass_backups.cluster.pins:keep_nodes_apart",
+            forget_machines="windlass_backups.cluster.pins:move_workloads",
+        ),
     ]

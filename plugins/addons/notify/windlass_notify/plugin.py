@@ -5,8 +5,8 @@ from pkgutil import resolve_name
 from typing import Any
 
 from windlass import CommandRegistration, ControllerRegistration, hookimpl
-from windlass.plugin.interfaces.restore import RestoreRules
 from windlass.plugin.apiserver import ServerRegistration
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_notify.names import PLUGIN
 
 windlass_hookspec_versions = (1,)

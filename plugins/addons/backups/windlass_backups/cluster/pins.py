@@ -6,7 +6,7 @@ machine. A node would create a missing host path, so a pod whose files are in no
 
 import json
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from itertools import combinations, product
 from pathlib import PurePosixPath
 
@@ -25,20 +25,24 @@ AUTOMATIC_LABELS = ("kubernetes.io/", "beta.kubernetes.io/", "node-role.kubernet
 SOCKET_DIRECTORIES = ("/run", "/var/run")
 
 
-def choose_kept_nodes(restore: Restore) -> None:
-    """Check `kept_nodes`, and add those whose data would share a directory with another's. Raises BackupError."""
+def keep_nodes(restore: Restore, names: Collection[str]) -> None:
+    """Note the nodes that the user will join again. Raises BackupError for an unknown one."""
+    known = sorted(node["metadata"]["name"] for node in restore.backup.of(NODES))
+    for name in names:
+        if name not in known:
+            raise BackupError(f"--keep-node {name}: the backup has no such node. Use one of {', '.join(known)}")
+    restore.kept_nodes |= set(names) - {restore.node_name}
+
+
+def keep_nodes_apart(restore: Restore) -> None:
+    """Also keep the nodes whose data would share a directory with another's."""
     if not restore.node_name:
         return
     nodes = _nodes_by_alias(restore)
-    known = sorted(set(nodes.values()))
-    unknown = restore.kept_nodes.difference(known)
-    if unknown:
-        raise BackupError(f"--keep-node {min(unknown)}: the backup has no such node. Use one of {', '.join(known)}")
-    restore.kept_nodes.discard(restore.node_name)
     paths: defaultdict[str, set[HostPath]] = defaultdict(set)
     for template in templates_in(restore.backup):
-        names = template.node_names() & nodes.keys()
-        if len(names) == 1 and template.is_active:
+        names = template.node_names() & nodes.keys() if template.is_active else set()
+        if len(names) == 1:
             paths[nodes[names.pop()]].update(path for path in template.paths() if path.has_data)
     ordered = sorted(paths, key=lambda name: (name != restore.node_name, name))
     for first, second in combinations(ordered, 2):
@@ -52,10 +56,14 @@ def move_workloads(restore: Restore) -> None:
     """Edit the templates that name a lost node or mount its files."""
     nodes = _nodes_by_alias(restore)
     for template in templates_in(restore.objects):
-        lost = {alias: nodes[alias] for alias in template.node_names() & nodes.keys()}
-        _move(restore, template, lost)
-        _provide_files(restore, template, is_pinned=bool(lost))
-        _warn_of_labels(restore, template)
+        try:
+            lost = {alias: nodes[alias] for alias in template.node_names() & nodes.keys()}
+            _move(restore, template, lost)
+            _provide_files(restore, template, is_pinned=bool(lost))
+            _warn_of_labels(restore, template)
+        except (AttributeError, KeyError, TypeError):
+            if template.holder["kind"] != "ControllerRevision":  # the API does not validate its data
+                raise
 
 
 def _nodes_by_alias(restore: Restore) -> dict[str, str]:

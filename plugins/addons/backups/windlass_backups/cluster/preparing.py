@@ -22,6 +22,7 @@ from windlass.plugin.interfaces.restore import Restore
 from windlass_backups.cluster.choosing import Choice
 from windlass_backups.cluster.claims import LOST, RESTORED, replace_volumes
 from windlass_backups.cluster.drill import avoid_original, detach_storage, localize_classes
+from windlass_backups.cluster.pins import keep_nodes
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
 from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE, awaits_backup
 from windlass_backups.restic.locations import PASSWORD
@@ -50,6 +51,7 @@ class Target:
     data_dir: Path
     store: str = ""
     up_options: Sequence[str] = ()
+    kept_nodes: Sequence[str] = ()
 
     def option(self, name: str) -> str:
         """Return the last value of an option of `up`, or ''."""
@@ -94,6 +96,7 @@ def prepare(content: bytes, repository: Repository, choice: Choice, target: Targ
     if OPTIONS_FILE in files:
         files[OPTIONS_FILE] = json.dumps(options).encode()
     restore.node_name = target.node_name(options)
+    keep_nodes(restore, target.kept_nodes)
     config = target.option("--config")
     plan = plan_recovery(restore, files, objects.saved, Path(config) if config else None)
     return Prepared(encrypt(objects.to_backup(), files, passphrase), options["store"], plan)

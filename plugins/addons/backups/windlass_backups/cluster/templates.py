@@ -1,6 +1,7 @@
 """The pod templates in a cluster's backup, and the nodes that they name. Pure."""
 
 from collections.abc import Collection, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 
 from windlass import Obj
@@ -109,21 +110,9 @@ def templates_in(objects: StoredObjects) -> Iterator[Template]:
         yield Template(template_of(obj), obj, owner_of(obj) or obj)
     for revision in objects.of(resources.CONTROLLERREVISIONS):
         owner = owner_of(revision)
-        template = _of_revision(revision, owner) if owner else None
-        if template:
-            yield template
+        if owner:
+            with suppress(KeyError, TypeError):  # the API does not validate its data
+                yield Template(revision["data"]["spec"]["template"], revision, owner)
     for pod in objects.of(resources.PODS):
         if not get_controller_of(pod) and not has_ended(pod):
             yield Template(pod, pod, pod)
-
-
-def _of_revision(revision: Obj, owner: Obj) -> Template | None:
-    """Return None for data that cannot be read as a template. The API does not validate it."""
-    try:
-        template = Template(revision["data"]["spec"]["template"], revision, owner)
-        template.node_names()
-        template.label_keys()
-        template.paths()
-    except (AttributeError, KeyError, TypeError):
-        return None
-    return template

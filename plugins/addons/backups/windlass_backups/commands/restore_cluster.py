@@ -41,6 +41,13 @@ STORE_RESTORED = "restore-cluster.stored"
 @click.option("--dry-run", is_flag=True, help="Print the plan, and change nothing.")
 @click.option("--take-over", is_flag=True, help="Then write backups in place of the original, which is gone for good.")
 @click.option("--ignore-unreadable", is_flag=True, help="Continue if the repository has snapshots that cannot be read.")
+@click.option(
+    "--keep-node",
+    "kept_nodes",
+    multiple=True,
+    metavar="NAME",
+    help="Let this node's workloads wait for it. Repeatable.",
+)
 @click.option("--snapshot", default="", metavar="ID", help="The cluster's backup.  [default: the latest]")
 @click.option("--store", type=click.Choice(["sqlite", "zookeeper"]), help="The store.  [default: the former one]")
 @click.option(
@@ -56,6 +63,7 @@ def restore_cluster(  # noqa: PLR0913 - one per option
     dry_run: bool,
     take_over: bool,
     ignore_unreadable: bool,
+    kept_nodes: Sequence[str],
     snapshot: str,
     store: str | None,
     timeout_seconds: float,
@@ -81,7 +89,7 @@ def restore_cluster(  # noqa: PLR0913 - one per option
         snapshots = _list(repository, ignore_unreadable=ignore_unreadable)
         from windlass_backups.cluster.preparing import Target  # noqa: PLC0415 - the other commands start faster
 
-        target = Target(data_dir.root, store or "", up_options)
+        target = Target(data_dir.root, store or "", up_options, kept_nodes)
         prepared = _plan(repository, snapshots, snapshot, standby, target, dry_run=dry_run)
         if not dry_run:
             _restore_store(repository, prepared, standby, data_dir)

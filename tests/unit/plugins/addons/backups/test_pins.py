@@ -8,7 +8,7 @@ import pytest
 from windlass.errors import BackupError
 from windlass.plugin.interfaces.restore import Restore
 from windlass.plugin.interfaces.stored_objects import StoredObjects
-from windlass_backups.cluster.pins import LOST_PATHS, choose_kept_nodes, move_workloads
+from windlass_backups.cluster.pins import LOST_PATHS, keep_nodes, keep_nodes_apart, move_workloads
 from windlass_backups.cluster.templates import HOSTNAME
 from windlass_backups.host_paths import SAVED_PATHS, template_of
 from windlass_backups.names import GROUP, RESTORE_NOW
@@ -46,7 +46,7 @@ def claim(name="data"):
     return stored("PersistentVolumeClaim", name, spec={"dataSourceRef": {"apiGroup": GROUP}})
 
 
-def restored(*objects, node_name="new", **options):
+def restored(*objects, node_name="new", kept_nodes=(), **options):
     """Return the plan, and the objects by name."""
     nodes = [stored("Node", name, {"labels": {HOSTNAME: name, "disk": "ssd"}}) for name in ("old", "other")]
     values = {}
@@ -54,7 +54,8 @@ def restored(*objects, node_name="new", **options):
         key = f"{GROUPS.get(obj['kind'], 'core')}/{obj['kind'].lower()}s/shop/{obj['metadata']['name']}"
         values[key] = json.dumps(obj).encode()
     plan = Restore(objects=StoredObjects(values, ""), backup=StoredObjects(values, ""), node_name=node_name, **options)
-    choose_kept_nodes(plan)
+    keep_nodes(plan, kept_nodes)
+    keep_nodes_apart(plan)
     move_workloads(plan)
     return plan, {key.rpartition("/")[2]: json.loads(value) for key, value in plan.objects.encoded().items()}
 

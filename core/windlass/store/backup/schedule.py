@@ -100,7 +100,7 @@ class ScheduledBackups:
         try:
             lock = await asyncio.to_thread(self._lock)
             if lock is None:
-                await self._survey(self._clock.now())
+                await self._scan_directory(self._clock.now())
                 if not self.is_current:
                     return  # the other process may fail or hang
             else:
@@ -115,7 +115,7 @@ class ScheduledBackups:
         self.is_current = not self._failure
         self._waiting_since = None
 
-    async def _survey(self, now: datetime) -> list[tuple[datetime, Path]]:
+    async def _scan_directory(self, now: datetime) -> list[tuple[datetime, Path]]:
         """Note what the directory has, and return the backups that count."""
         found = await asyncio.to_thread(self._existing)
         existing = [(started, path) for started, path in found if started <= now]
@@ -126,7 +126,7 @@ class ScheduledBackups:
 
     async def _back_up_if_due(self) -> None:
         now = self._clock.now()
-        existing = await self._survey(now)
+        existing = await self._scan_directory(now)
         if self.is_current:
             return
         writer = await self._store.get(WRITER)

@@ -9,7 +9,7 @@ from windlass.plugin.apiserver import ServerContext
 if TYPE_CHECKING:
     from windlass.client import Client
 
-PATH = "/windlass.dev/scheduled-backups"
+PATH = "/diagnosis.windlass.dev/scheduled-backups"
 FAILED = "[!]the scheduled backup failed: "
 STATE = "[i]the scheduled backup is "
 PEER_SECONDS = 2.0

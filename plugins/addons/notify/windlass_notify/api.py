@@ -10,7 +10,7 @@ from windlass.errors import BadRequestError
 from windlass_notify.names import TARGETS
 
 DIAGNOSIS = "/windlass.dev/diagnosis"
-SCHEDULED_BACKUPS = "/windlass.dev/scheduled-backups"
+SCHEDULED_BACKUPS = "/diagnosis.windlass.dev/scheduled-backups"
 Change = Callable[[Obj], Obj]
 """Returns a target's next status. It may be called again with its own result, if the outcome of a write is unknown."""
 

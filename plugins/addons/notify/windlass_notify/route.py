@@ -6,7 +6,7 @@ from windlass import Attributes
 from windlass.plugin.apiserver import ServerContext
 from windlass_notify.names import TARGETS, namespaces_of
 
-PATH = "/windlass.dev/notify/namespaces/{namespace}"
+PATH = "/notify.windlass.dev/namespaces/{namespace}"
 
 
 class RecipientsRoute:

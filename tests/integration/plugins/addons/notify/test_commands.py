@@ -94,7 +94,7 @@ def test_a_member_sees_the_targets_of_their_own_namespace_only(notified):
     cluster.advance(1)
 
     def read(namespace):
-        path = f"/windlass.dev/notify/namespaces/{namespace}"
+        path = f"/notify.windlass.dev/namespaces/{namespace}"
         return json.loads(cluster.run(lambda client: client.raw("GET", path, headers={"Impersonate-User": "ada"})).body)
 
     assert read("default") == {"targets": ["ada"], "clusterTargets": 1}

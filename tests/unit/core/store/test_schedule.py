@@ -127,17 +127,18 @@ async def test_another_process_s_attempt_ends_a_failure_only_if_it_succeeds(tmp_
     assert (backups.error, backups.is_current) == ("", True)
 
 
-async def test_a_backup_that_hangs_is_due_and_then_reported(tmp_path, monkeypatch):
+async def test_a_backup_that_hangs_is_due_and_then_reported(tmp_path):
     clock = FakeClock()
     backups = scheduled(tmp_path, clock)
     status = StoreStatus(MemoryStore(), SimpleNamespace(bad_values=()), backups)
     steps = asyncio.Barrier(2)
 
     async def hang(*_):
+        del backups._store.get
         await steps.wait()
         await steps.wait()
 
-    monkeypatch.setattr(MemoryStore, "get", hang)
+    backups._store.get = hang
     async with asyncio.timeout(60), asyncio.TaskGroup() as group:
         group.create_task(backups.sync())
         await steps.wait()

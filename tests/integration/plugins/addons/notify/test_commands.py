@@ -79,19 +79,20 @@ def test_a_terminal_does_not_show_the_url(windlass_cluster):
     assert session.screen == "URL: \ntarget beat saved\nthe manager has sent a heartbeat to beat\n"
 
 
-def test_a_member_sees_the_targets_of_their_own_namespace_only(notified):
-    cluster = notified.start()
+def test_a_member_sees_the_targets_of_their_own_namespace_only(notified, windlass_cluster):
+    cluster = windlass_cluster
     adding = ["add", "ada", "json://127.0.0.1/t0ken", "--for-namespace"]
     assert "'typo' does not exist" in run(cluster, *adding, "typo")
     assert "cannot be combined" in run(cluster, *adding, "default", "--heartbeat")
     assert "has sent a test message" in run(cluster, *adding, "default")
     assert "cannot be changed" in run(cluster, *adding, "kube-public", "--replace")
     assert "jobs:default" in run(cluster, "list")
-    notified.add("other", namespaces=["kube-public"])
+    assert "when a run or a Job" in notified.sent[adding[2]][0]["lines"][0]
+    run(cluster, "add", "other", *adding[2:], "kube-public")
+    run(cluster, "add", "ops", adding[2])
     binding = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": {"name": "ada"}}
-    role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"}
+    role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "cluster-admin"}
     cluster.apply(binding | {"roleRef": role, "subjects": [{"kind": "User", "name": "ada"}]})
-    cluster.advance(1)
 
     def read(namespace):
         path = f"/notify.windlass.dev/namespaces/{namespace}"

@@ -109,7 +109,8 @@ def members(windlass_module_cluster, tmp_path_factory):
 
 
 @pytest.fixture
-def cluster(members, caplog):
+def cluster(members, caplog, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
     cluster = members[0].cluster
     yield cluster
     for member in members:

@@ -1,6 +1,5 @@
 """Creates and cancels runs."""
 
-import asyncio
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -15,7 +14,7 @@ from windlass_run import names
 from windlass_run.preflight import check_queue
 from windlass_run.states import is_finished
 
-RESOURCES = {"ConfigMap": CONFIGMAPS, "Service": SERVICES, "PersistentVolumeClaim": PERSISTENTVOLUMECLAIMS}
+RESOURCES = {"Job": JOBS, "ConfigMap": CONFIGMAPS, "Service": SERVICES, "PersistentVolumeClaim": PERSISTENTVOLUMECLAIMS}
 PREVIEW = "quota.windlass.dev/preview"
 """With it, a dry run passes a quota that is used up. Importing the constant would take a twentieth of a run's start."""
 START_SECONDS = 300
@@ -30,7 +29,7 @@ ADVICE = {
 
 
 async def submit(client: Client, objects: Sequence[Obj]) -> Obj:
-    """Create a Job and then the other objects, which it owns. Return the Job. Raises WindlassError, and then leaves nothing."""
+    """Create a Job and the other objects, which it owns. Return the Job. Raises WindlassError, and then leaves nothing."""
     job, *others = objects
     namespace, own = job["metadata"]["namespace"], {one["metadata"]["name"] for one in others}
     needed = [(resource, name) for resource, name in _references(job["spec"]["template"]["spec"]) if name not in own]
@@ -38,18 +37,33 @@ async def submit(client: Client, objects: Sequence[Obj]) -> Obj:
         _check_pod(client, job), check_queue(client, job), *(_check_exists(client, *one, namespace) for one in needed)
     )
     job = await _with_deadline(client, job)
-    creation = asyncio.ensure_future(client.create(JOBS, job))
+    created: list[Obj] = []
     try:
-        await shielded(asyncio.wait([creation]))
-        job = creation.result()
-        for obj in others:
-            await client.create(RESOURCES[obj["kind"]], owned_by(job, obj))
+        return await shielded(_create(client, job, others, created))
     except BaseException as error:
         if isinstance(error, ForbiddenError) and "exceeded quota" in error.message:
             error.hint = QUOTA_ADVICE
-        with suppress(ApiError):
-            await client.delete(JOBS, job["metadata"]["name"], namespace, propagation_policy="Background")
+        for obj in (job, *created):
+            with suppress(ApiError):
+                await client.delete(
+                    RESOURCES[obj["kind"]], obj["metadata"]["name"], namespace, propagation_policy="Background"
+                )
         raise
+
+
+async def _create(client: Client, job: Obj, others: Sequence[Obj], claims: list[Obj]) -> Obj:
+    """Create the claims before their owner, and add them to `claims`. A pod without its claim would back off for seconds."""
+    for obj in others:
+        if obj["kind"] == "PersistentVolumeClaim":
+            await client.create(PERSISTENTVOLUMECLAIMS, obj)
+            claims.append(obj)
+    job = await client.create(JOBS, job)
+    namespace = job["metadata"]["namespace"]
+    adoption = owned_by(job, {"metadata": {}})
+    await every(
+        *(client.patch(PERSISTENTVOLUMECLAIMS, claim["metadata"]["name"], adoption, namespace) for claim in claims),
+        *(client.create(RESOURCES[obj["kind"]], owned_by(job, obj)) for obj in others if obj not in claims),
+    )
     return job
 
 

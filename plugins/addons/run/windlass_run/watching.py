@@ -132,21 +132,21 @@ class Watcher:
         if is_busy or states.is_cancelled(self.job) or states.failure_of(self.job):
             return ""
         reason = states.waiting_reason(self.job, waiting) or await self._event(waiting)
-        # The Job owns the claim and is created first, so the scheduler's first attempt can fail.
-        is_early = f'"{self._name}-{names.VOLUME}" not found' in reason
-        if is_early:
-            return "its output volume does not exist yet"
+        if "waiting for ephemeral volume controller" in reason:  # usually just for a moment
+            return await self._event(waiting, "FailedBinding")
         nodes = {states.claim_of(pod): pod["spec"]["nodeName"] for pod in self.pods.values() if states.has_run(pod)}
         node = next(filter(None, (nodes.get(states.claim_of(pod)) for pod in waiting)), "")
         if node and re.search("volume.* node affinity", reason, re.IGNORECASE):
             return f"its directory is on {node}. To continue elsewhere, cancel the run and repeat the command"
         return reason
 
-    async def _event(self, waiting: list[Obj]) -> str:
+    async def _event(self, waiting: list[Obj], reason: str = "") -> str:
         """Return what only an Event shows: a pull, a volume that cannot be mounted, or a quota that is used up."""
         if not waiting and self.pods and not states.is_array(self.job):
             return ""
         selector = f"involvedObject.uid={(waiting[0] if waiting else self.job)['metadata']['uid']}"
+        if reason:
+            selector += f",reason={reason}"
         with suppress(ApiError):
             events = (await self._client.list(EVENTS, self._namespace, field_selector=selector))["items"]
             notable = [event for event in events if event.get("type") == "Warning" or event.get("reason") == "Pulling"]

@@ -163,12 +163,15 @@ is_copied() {
 }
 
 become_program() {
-    trap - INT QUIT # a shell ignores them in the background
+    # A shell ignores these in the background. Only bash can undo that itself.
+    trap - INT QUIT
+    _restore="$(command -v env) --default-signal=INT,QUIT"
+    $_restore /bin/sh -c : 2>/dev/null || _restore=
     exec 3>"$_state/stderr" >"$_state/stdout"
     if [ "$_streams" = merged ]; then exec 2>&1 3>&-; else exec 2>&3 3>&-; fi
     _setsid=$(command -v setsid) # so that `kill 0` spares the launcher
     export PATH="$_path" WINDLASS_ATTEMPT="$_attempt"
-    exec $_setsid /bin/sh -c 'exec "$@"' sh "$@"
+    exec $_restore $_setsid /bin/sh -c 'exec "$@"' sh "$@"
 }
 
 # Set _found to the program and all that it has started. A process can leave its session, its parent or its variables, but rarely all.

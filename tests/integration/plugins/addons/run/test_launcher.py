@@ -39,6 +39,11 @@ def test_the_exit_code_is_the_programs(pod, script, code):
     assert (pod.launch(script), pod.message.read_text(), printed(pod, "stderr")) == (code, "", "")
 
 
+@pytest.mark.parametrize("language", ["py", "sh"])
+def test_the_program_does_not_ignore_sigint(pod):
+    assert pod.launch("kill -INT $$") == 130
+
+
 def test_a_missing_command_is_named(pod):
     assert pod.start("no-such-command").wait(TIMEOUT_SECONDS) == 127
     assert pod.message.read_text() == "windlass: could not start: no-such-command: No such file or directory"

@@ -18,6 +18,7 @@ from windlass_history.server.recorder import Recorder
 from windlass_history.server.records import DEFAULT_CONTAINER, for_clients, format_time, namespace_uid
 from windlass_history.server.replication import Replication
 from windlass_history.server.tables import CRASHED, ERASED, PAGE, Entry, Kind, Tables
+from windlass_history.server.timeline import MAX_STEPS, Timeline
 
 GROUP, RECORDS = "history.windlass.dev", "podrecords"
 NODE_GROUP, NODE_PREFIX, ADMIN_GROUP = "system:nodes", "system:node:", "system:masters"
@@ -52,6 +53,15 @@ def _position(req: Any) -> Order | None:
         return float(end), float(created), uid
     except ValueError:
         raise BadRequestError("the parameter continue must be the value from the previous response") from None
+
+
+def _timeline(req: Any, by: str, since: float, until: float) -> Timeline | None:
+    steps = req.get_param_as_int("steps", min_value=1, max_value=MAX_STEPS)
+    if steps is None:
+        return None
+    if not 0 < since < until:
+        raise BadRequestError("the parameter steps needs a period that has begun: pass since or sinceSeconds")
+    return Timeline(by, since, until, steps)
 
 
 class Routes:
@@ -115,13 +125,19 @@ class Routes:
         }
 
     async def get_usage(self, req: Any, resp: Any) -> None:
-        """Sum records over a period."""
+        """Sum records over a period, and with `steps` also over its parts."""
         selection, now = await self._select(req), self._now()
         if (by := req.get_param("by") or GROUPINGS[0]) not in GROUPINGS:
             raise BadRequestError(f"the parameter by must be one of {', '.join(GROUPINGS)}")
-        items = await total_usage(self._queries.every(selection), by, selection.since, selection.until, now)
+        found = self._queries.every(selection)
+        timeline = _timeline(req, by, selection.since, min(selection.until, now))
+        if timeline is not None:
+            found = timeline.counting(found, now)
+        items = await total_usage(found, by, selection.since, selection.until, now)
         period = {"since": format_time(selection.since), "until": format_time(min(selection.until, now))}
         resp.media = {"by": by, **period, "items": items, **await self._incomplete(selection)}
+        if timeline is not None:
+            resp.media["series"] = timeline.series
 
     async def _record(self, req: Any, uid: str) -> Obj:
         namespace, name = _name(req, "namespace"), _name(req, "name")

@@ -49,6 +49,13 @@ async def test_a_record_has_the_outcome_and_the_measurement_of_the_pod_s_own_nod
     half = await project.get(paths.USAGE, until="2026-01-01T10:00:30.5Z")
     totals = {"pods": 1, "seconds": 30, "cpuSeconds": 3.5, "peakMemoryBytes": 9}
     assert half["items"] == [{"name": "ada", **totals, "deviceSeconds": {"nvidia.com/gpu": 60}}]
+    period = {"since": "2026-01-01T09:59:40.5Z", "until": "2026-01-01T10:00:40.5Z"}
+    (series,) = (await project.get(paths.USAGE, steps="2", **period))["series"]
+    assert (series["name"], series["pods"]) == ("ada", pytest.approx([1 / 3, 1]))
+    assert series["cpu"] == pytest.approx([7 / 180, 7 / 60])
+    assert series["devices"] == {"nvidia.com/gpu": pytest.approx([2 / 3, 2])}
+    with pytest.raises(BadRequestError, match="needs a period"):
+        await project.get(paths.USAGE, steps="2")
     await project.pod("pending")
     assert (await project.get(paths.USAGE, since="2026-01-01T10:02:00Z"))["items"] == []
 

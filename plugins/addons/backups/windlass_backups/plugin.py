@@ -135,7 +135,10 @@ def register_dashboard_pages() -> Sequence[Any]:
     """Register the page that shows, creates and restores backups."""
     from windlass_dashboard import Page  # noqa: PLC0415
 
-    return [Page("volume-backups", "Volume backups", Path(__file__).parent / "reports" / "page")]
+    directory = Path(__file__).parent / "reports" / "page"
+    return [
+        Page("volume-backups", "Volume backups", directory, "Storage", ("list", "volumebackups.backup.windlass.dev"))
+    ]
 
 
 @hookimpl

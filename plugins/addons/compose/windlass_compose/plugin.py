@@ -140,7 +140,8 @@ def register_dashboard_pages() -> Sequence[Any]:
     """Register the page of projects."""
     from windlass_dashboard import Page  # noqa: PLC0415
 
-    return [Page("windlass-compose", "Compose projects", Path(__file__).parent / "dashboard" / "page")]
+    directory = Path(__file__).parent / "dashboard" / "page"
+    return [Page("windlass-compose", "Compose projects", directory, "Applications", ("list", "deployments.apps"))]
 
 
 @hookimpl(optionalhook=True)

@@ -77,11 +77,20 @@ def read_pages(pages_hook: PagesHook) -> tuple[dict[str, bytes], list[str]]:
     for page in pages:
         try:
             files |= _page_files(page, is_duplicate=getattr(page, "name", "") in listed)
-            listed[page.name] = {"name": page.name, "title": str(page.title)}
+            listed[page.name] = _link(page)
         except (OSError, TypeError, ValueError) as error:
             errors.append(f"page {getattr(page, 'name', page)!r}: {error}")
     files[PAGES_FILE] = json.dumps({"pages": list(listed.values()), "errors": errors}).encode()
     return files, errors
+
+
+def _link(page: Page) -> dict[str, object]:
+    link: dict[str, object] = {"name": page.name, "title": str(page.title)}
+    if page.group:
+        link["group"] = str(page.group)
+    if page.requires:
+        link["requires"] = page.requires
+    return link
 
 
 def _page_files(page: Page, *, is_duplicate: bool) -> dict[str, bytes]:

@@ -62,7 +62,7 @@ def register_dashboard_pages() -> Sequence[Any]:
     """Register the page of usage and records."""
     from windlass_dashboard import Page  # noqa: PLC0415
 
-    return [Page("history", "History", Path(__file__).with_name("page"))]
+    return [Page("history", "History", Path(__file__).with_name("page"), "Batch", ("get", "pods/log"))]
 
 
 @hookimpl

@@ -101,7 +101,7 @@ def register_dashboard_pages() -> Sequence[Any]:
     """Register the page of Queues and waiting Jobs."""
     from windlass_dashboard import Page  # noqa: PLC0415
 
-    return [Page("queues", "Job queues", Path(__file__).with_name("page"))]
+    return [Page("queues", "Job queues", Path(__file__).with_name("page"), "Batch", ("list", "jobs.batch"))]
 
 
 @hookimpl

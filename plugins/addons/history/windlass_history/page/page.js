@@ -1,12 +1,13 @@
 // The usage and the records of a period, and with the parameter `log` one record's log.
 
-import { age, badge, facts, grid, h, heading, poll, request, table } from "/static/sdk.js";
+import { age, badge, card, facts, grid, h, heading, poll, request, table, usagePlots } from "/static/sdk.js";
 
 const ROOT = "/history.windlass.dev/v1";
 const PERIODS = { "Last hour": 3600, "Last day": 86400, "Last 7 days": 7 * 86400, "Last 30 days": 30 * 86400, "Last year": 365 * 86400 };
 const GROUPS = { User: "user", Queue: "queue", Namespace: "namespace" };
 const LEVELS = { Succeeded: "ok", Failed: "bad", Stopped: "idle" };
 const MAX_RECORDS = 1000;
+const PLOT_STEPS = 60;
 const TAIL_LINES = 5000;
 const ESCAPE_SEQUENCE = /\x1b\[[0-?]*[ -/]*[@-~]/g;
 
@@ -37,7 +38,7 @@ export default function historyPage(scope) {
   if (scope.query.log) return logPage(scope, ...scope.query.log.split("/"));
   const { period = PERIODS["Last day"], by = "user" } = scope.query;
   const query = { namespace: scope.namespace, sinceSeconds: period };
-  const usage = poll(scope, `${ROOT}/usage`, { query: { ...query, by }, intervalMilliseconds: 60_000 });
+  const usage = poll(scope, `${ROOT}/usage`, { query: { steps: PLOT_STEPS, ...query, by }, intervalMilliseconds: 60_000 });
   const records = poll(scope, `${ROOT}/pods`, { query: { ...query, limit: MAX_RECORDS }, intervalMilliseconds: 15_000 });
   const source = {
     get items() { return records.latest?.items ?? []; },
@@ -47,8 +48,10 @@ export default function historyPage(scope) {
   const group = Object.keys(GROUPS).find((title) => GROUPS[title] === by);
   return [
     heading("History", choice(scope, "Period", "period", PERIODS, period), choice(scope, "Group by", "by", GROUPS, by)),
-    h("h2", "Usage"),
-    scope.live(() => pending(usage) || usageGrid(group, usage.latest)),
+    scope.live(() => card("Usage", pending(usage) || [
+      usage.latest.items.length > 0 && usagePlots(usage.latest),
+      usageGrid(group, usage.latest),
+    ])),
     h("h2", "Pods"),
     table(scope, { isPage: true, sources: [source], columns: columns(scope), sort: "Age", key: ({ uid }) => uid, empty: "No pod ran in this period." }),
     scope.live(() => records.latest?.more && note(`Only the newest ${MAX_RECORDS} pods are listed. “windlass history” lists more.`)),

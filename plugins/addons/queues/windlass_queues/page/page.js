@@ -1,8 +1,13 @@
-import { h, heading, objectHref, table } from "/static/sdk.js";
+// The Queues, the waiting Jobs and the free capacity, from the route that members may read too.
 
+import { badge, bytes, card, h, heading, objectHref, poll, quantity, table } from "/static/sdk.js";
+
+const PATH = "/scheduling.windlass.dev/queues";
 const QUEUES = "queues.scheduling.windlass.dev";
+const NODE_LEVELS = { Ready: "ok", Cordoned: "busy" };
 
-const amounts = (quantities) => Object.entries(quantities ?? {}).map(([name, amount]) => `${amount} ${name}`).join(", ");
+const amount = (name, text) => (name === "memory" ? bytes(quantity(text)) : quantity(text).toLocaleString("en"));
+const amounts = (quantities) => Object.entries(quantities ?? {}).map(([name, text]) => `${amount(name, text)} ${name}`).join(", ");
 const link = (resource, metadata, text) => h("a", { href: objectHref(resource, metadata) }, text);
 
 function jobLink({ job, kind }) {
@@ -10,29 +15,53 @@ function jobLink({ job, kind }) {
   return link(kind === "Pod" ? "pods" : "jobs.batch", { namespace, name }, job);
 }
 
+const queueColumns = (scope) => [
+  { title: "Queue", width: 140, value: ({ name }) => name, cell: ({ name }) => (scope.can("list", QUEUES) ? link(QUEUES, { name }, name) : name) },
+  scope.namespace && { title: "Granted", width: 90, value: ({ granted }) => (granted ? "yes" : "no") },
+  { title: "Guaranteed", value: ({ guaranteed }) => amounts(guaranteed) },
+  { title: "Limit", value: ({ limit }) => amounts(limit) },
+  { title: "Used", value: ({ used }) => amounts(used) },
+  { title: "Running", width: 90, value: ({ running }) => running ?? 0 },
+  { title: "Waiting", width: 90, value: ({ waiting }) => waiting ?? 0 },
+];
+
+const JOB_COLUMNS = [
+  { title: "Queue", width: 140, value: (entry) => entry.queue },
+  { title: "Place", width: 80, value: (entry) => entry.place ?? Infinity, cell: (entry) => String(entry.place ?? "none") },
+  { title: "Job", width: 240, value: (entry) => entry.job, cell: jobLink },
+  { title: "Reason", value: (entry) => entry.message },
+];
+
+function nodeColumns(nodes) {
+  const devices = new Set(nodes.flatMap(({ allocatable }) => Object.keys(allocatable)).filter((name) => name.includes("/")));
+  const freeColumn = (name) => ({
+    title: name,
+    width: 170,
+    isMinor: !devices.has(name),
+    value: ({ free, allocatable }) => (name in allocatable ? `${amount(name, free[name])} of ${amount(name, allocatable[name])}` : ""),
+    order: ({ free }) => quantity(free[name]),
+  });
+  return [
+    { title: "Node", value: ({ name, model }) => (model ? `${name} (${model})` : name) },
+    { title: "State", width: 124, value: ({ state }) => state, cell: ({ state }) => badge({ level: NODE_LEVELS[state] ?? "bad", label: state }) },
+    ...[...devices, "cpu", "memory"].map(freeColumn),
+  ];
+}
+
 export default function queuesPage(scope) {
-  const queues = scope.watch(QUEUES, {});
-  const queueColumns = [
-    { title: "Queue", value: (queue) => queue.metadata.name, cell: ({ metadata }) => link(QUEUES, metadata, metadata.name) },
-    { title: "Guaranteed", value: (queue) => amounts(queue.spec.guaranteed) },
-    { title: "Limit", value: (queue) => amounts(queue.spec.limit) },
-    { title: "Used", value: (queue) => amounts(queue.status?.used) },
-    { title: "Running", width: 100, value: (queue) => queue.status?.running ?? 0 },
-    { title: "Waiting", width: 100, value: (queue) => queue.status?.waiting ?? 0 },
-  ];
-  const waiting = () =>
-    queues.items.flatMap((queue) => (queue.status?.waitingJobs ?? []).map((entry) => ({ queue: queue.metadata.name, ...entry })));
-  const jobColumns = [
-    { title: "Queue", width: 140, value: (entry) => entry.queue },
-    { title: "Place", width: 80, value: (entry) => entry.place ?? Infinity, cell: (entry) => String(entry.place ?? "none") },
-    { title: "Job", width: 240, value: (entry) => entry.job, cell: jobLink },
-    { title: "Reason", value: (entry) => entry.message },
-  ];
-  const sources = [queues];
+  const view = poll(scope, PATH, { query: { namespace: scope.namespace }, intervalMilliseconds: 5000 });
+  const list = (field, options) => {
+    const source = {
+      get items() { return view.latest?.[field] ?? []; },
+      get isLoaded() { return Boolean(view.latest); },
+      get error() { return view.error; },
+    };
+    return table(scope, { sources: [source], key: ({ name }) => name, ...options });
+  };
   return [
     heading("Job queues"),
-    table(scope, { sources, rows: () => queues.items, columns: queueColumns, key: (queue) => queue.metadata.uid, empty: "No Queue exists." }),
-    h("h2", {}, "Waiting Jobs"),
-    table(scope, { sources, rows: waiting, columns: jobColumns, key: (entry) => `${entry.kind}/${entry.job}`, empty: "No Job waits." }),
+    card("Queues", list("queues", { columns: queueColumns(scope), wraps: true, empty: "No Queue exists." })),
+    card("Waiting Jobs", list("waiting", { columns: JOB_COLUMNS, sort: "Place", wraps: true, key: ({ kind, job }) => `${kind}/${job}`, empty: "No Job waits." })),
+    card("Free capacity", list("nodes", { columns: () => nodeColumns(view.latest?.nodes ?? []), empty: "No node has joined the cluster." })),
   ];
 }

@@ -30,7 +30,7 @@ from windlass.testing.ports import free_port
 
 pytestmark = pytest.mark.chromium
 
-OVERVIEW_WATCHES = 9  # namespaces, nodes, pods, warnings and five kinds of workload
+OVERVIEW_WATCHES = 10  # namespaces, nodes, ResourceSlices, pods, warnings and five kinds of workload
 
 
 def test_a_link_logs_in_one_browser_and_leaves_no_credential_in_the_url(browser, gateway):
@@ -247,7 +247,16 @@ def test_a_read_only_user_cannot_act(browser, cluster, namespace):
         logged_in(browser, gateway) as page,
     ):
         expect(page.get_by_label("Namespace")).to_have_value(namespace)
-        expect(page.get_by_label("Node capacity")).to_contain_text('"jane" cannot list resource "nodes"')
+        expect(page.get_by_role("region", name="CPU")).to_contain_text("free of 16")
+        sections = page.get_by_label("Sections")
+        for title in ("Runs", "Job queues", "History", "Workloads", "Events", "Images"):
+            expect(link(sections, title)).to_be_visible()
+        for title in ("Nodes", "Plugins", "Submit"):
+            expect(link(sections, title)).to_have_count(0)
+        visit(page, f"resources?namespace={namespace}&q=persistent")
+        expect(page.locator("tbody a")).to_have_text(["PersistentVolumeClaims"])
+        visit(page, "r/nodes")
+        expect(page.locator("main")).to_contain_text('"jane" cannot list resource "nodes"')
         visit(page, f"r/deployments.apps/{namespace}/web")
         for action in ("Scale", "Restart", "Delete"):
             expect(button(page, action)).to_have_attribute("title", re.compile("^jane may not"))
@@ -340,7 +349,17 @@ def test_every_page_renders_at_phone_width(page, cluster, namespace):
     original = page.viewport_size
     page.set_viewport_size({"width": 390, "height": 800})
     objects = [f"r/pods/{namespace}/web", "r/services/default/kubernetes", "r/nodes/node1", "r/namespaces/default"]
-    for route in ("workloads", "r/events", "r/nodes", "r/services", "r/persistentvolumes", *objects, "submit", ""):
+    for route in (
+        "runs",
+        "workloads",
+        "r/events",
+        "r/nodes",
+        "r/services",
+        "r/persistentvolumes",
+        *objects,
+        "submit",
+        "",
+    ):
         visit(page, route)
         expect(page.get_by_role("heading", level=1)).to_be_visible()
         expect(page.locator(".state:is(.loading, .failed)").filter(has_not_text="first measurement")).to_have_count(0)
@@ -372,16 +391,17 @@ def test_5000_pods_need_only_a_screen_of_rows(page, cluster):
 
 def test_an_open_page_polls_only_usage_and_the_diagnosis(browser, gateway):
     requests, frames = Counter(), []
-    paths = ("apis/metrics.k8s.io/v1beta1/nodes", "windlass.dev/diagnosis")
+    paths = ("apis/metrics.k8s.io/v1beta1/nodes", "windlass.dev/diagnosis", "history.windlass.dev/v1/usage")
     polled = {f"{gateway.origin}/cluster/{path}" for path in paths}
     with tab(browser) as page:
         page.clock.install()
-        page.on("request", lambda request: requests.update([request.url.partition("?")[0]]))
+        page.on("request", lambda request: requests.update([request.post_data or request.url.partition("?")[0]]))
         page.on("websocket", lambda socket: socket.on("framesent", lambda frame: frames.append(json.loads(frame))))
         log_in(page, gateway)
         wait_until(lambda: page.title() and len(frames) >= OVERVIEW_WATCHES)  # a call into the page delivers events
-        wait_until(lambda: page.clock.fast_forward("00:10") or min(requests[url] for url in polled) >= 3)
-    assert {url for url, count in requests.items() if count > 1 and "/static/" not in url} == polled
+        wait_until(lambda: page.clock.fast_forward("00:25") or min(requests[url] for url in polled) >= 3)
+    # The permission to list pods is checked twice: for the first namespace, and for the navigation.
+    assert {url for url, count in requests.items() if count > 2 and "/static/" not in url} == polled
     assert ["watch=true" in frame["target"] for frame in frames] == [True] * OVERVIEW_WATCHES
 
 

@@ -38,6 +38,14 @@ def test_faulty_pages_are_reported_and_the_others_stay(tmp_path):
     ]
 
 
+def test_a_page_may_name_its_group_and_its_permission(tmp_path):
+    (tmp_path / "page.js").write_text("")
+    _, listed = unpacked(lambda: [[Page("a", "A", tmp_path, "Batch", ("list", "pods"))]])
+    assert listed["pages"] == [{"name": "a", "title": "A", "group": "Batch", "requires": ["list", "pods"]}]
+    with pytest.raises(ValueError, match="a verb and a resource"):
+        Page("a", "A", tmp_path, requires="list pods")
+
+
 def test_a_hook_that_raises_leaves_the_built_in_pages(tmp_path):
     names, listed = unpacked(lambda: [[Page("../up", "Up", tmp_path)]])
     assert "index.html" in names

@@ -3,12 +3,13 @@
 import { h } from "../lib/dom.js";
 import { showDialog } from "../widgets/dialog.js";
 import { facts } from "../widgets/parts.js";
+import { permittedSections } from "./navigation.js";
 import { href } from "./router.js";
 import { sections } from "./routes.js";
 
 const TARGETS = { "/": "main input[type=search]", n: "#namespace" };
 
-export function showShortcuts() {
+export function showShortcuts(shell) {
   const keys = (...names) => names.map((name) => h("kbd", name));
   showDialog("Keyboard shortcuts", (close) => [
     facts([
@@ -17,13 +18,13 @@ export function showShortcuts() {
       [keys("↓", "↑"), "Move from the search through the rows"],
       [keys("Ctrl+Enter"), "Preview the text of an editor"],
       [keys("Shift+Tab"), "Leave the terminal"],
-      ...sections().filter(({ key }) => key).map(({ key, title }) => [keys("g", key), title]),
+      ...permittedSections(shell).filter(({ key }) => key).map(({ key, title }) => [keys("g", key), title]),
     ]),
     h("footer", h("button", { onclick: close }, "Close")),
   ]);
 }
 
-export function listenForShortcuts(signal) {
+export function listenForShortcuts(shell) {
   let previous = "";
   const onKey = (event) => {
     const isTyping = event.target.closest?.("input, textarea, select, dialog");
@@ -31,10 +32,10 @@ export function listenForShortcuts(signal) {
     const section = previous === "g" && sections().find(({ key }) => key === event.key);
     previous = event.key;
     if (section) location.hash = href(section.segments);
-    else if (event.key === "?") showShortcuts();
+    else if (event.key === "?") showShortcuts(shell);
     else if (event.key in TARGETS) document.querySelector(TARGETS[event.key])?.focus();
     else return;
     event.preventDefault();
   };
-  addEventListener("keydown", onKey, { signal });
+  addEventListener("keydown", onKey, { signal: shell.signal });
 }

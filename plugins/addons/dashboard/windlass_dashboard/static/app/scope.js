@@ -60,6 +60,11 @@ export class Scope {
     }).isAllowed;
   }
 
+  /** Like `can`, for listing a served resource in the selected namespace. */
+  canList({ id, namespaced }) {
+    return this.can("list", id, { namespace: namespaced ? this.namespace : undefined });
+  }
+
   /** Call a function now and after every change. */
   onChange(draw) {
     if (this.signal.aborted) return;

@@ -6,8 +6,9 @@ import { session } from "../cluster/gateway.js";
 import { h } from "../lib/dom.js";
 import { errorState, loadingState } from "../widgets/states.js";
 import { listenForShortcuts, showShortcuts } from "./keyboard.js";
+import { navigation } from "./navigation.js";
 import { currentRoute, href, hrefWith, remember } from "./router.js";
-import { pageOf, sectionOf, sections } from "./routes.js";
+import { pageOf, sectionOf } from "./routes.js";
 import { Scope } from "./scope.js";
 import { THEMES, applyTheme, currentTheme } from "./theme.js";
 
@@ -25,8 +26,8 @@ export async function startShell() {
   document.body.replaceChildren(
     h("div", { class: "shell" },
       shell.live(brand),
-      h("header", shell.live(() => namespaceFilter(shell)), userMenu()),
-      h("nav", { "aria-label": "Sections" }, shell.live(navigation)),
+      h("header", shell.live(() => namespaceFilter(shell)), userMenu(shell)),
+      h("nav", { "aria-label": "Sections" }, shell.live(() => navigation(shell))),
       h("div", { class: "outage", role: "status" }, shell.live(outageNotice)),
       main),
   );
@@ -38,7 +39,7 @@ export async function startShell() {
   });
   addEventListener("hashchange", navigate, { signal: shell.signal });
   outages.addEventListener("change", shell.refresh, { signal: shell.signal });
-  listenForShortcuts(shell.signal);
+  listenForShortcuts(shell);
   navigate();
   return () => {
     page.close();
@@ -75,19 +76,13 @@ function brand() {
     h("img", { src: "/static/icon.svg", alt: "" }), h("span", "Windlass"));
 }
 
-function navigation() {
-  const current = sectionOf(currentRoute().segments)?.segments.join("/");
-  return sections().map(({ title, segments }) =>
-    h("a", { href: href(segments), "aria-current": segments.join("/") === current && "page" }, title));
-}
-
 function namespaceFilter(shell) {
   const namespaces = shell.watch("namespaces");
   const { segments, query: { namespace = "" } } = currentRoute();
   const onchange = ({ target }) => {
     const changes = { namespace: target.value.trim() };
-    const isObject = segments[0] === "r" && segments.length > 3;
-    location.hash = isObject ? href(segments.slice(0, 2), changes) : hrefWith(changes);
+    const isObject = (segments[0] === "r" && segments.length > 3) || (segments[0] === "runs" && segments.length > 2);
+    location.hash = isObject ? href(segments.slice(0, -2), changes) : hrefWith(changes);
   };
   const attributes = { id: "namespace", "aria-label": "Namespace", onchange };
   if (namespaces.error && !namespaces.isLoaded) {
@@ -98,13 +93,13 @@ function namespaceFilter(shell) {
   return h("select", attributes, [...names].map(option));
 }
 
-function userMenu() {
+function userMenu(shell) {
   return h("div", { class: "user" },
     h("span", { title: `Every request is sent as ${session.user}` }, session.user),
     h("select", { "aria-label": "Theme", onchange: ({ target }) => applyTheme(target.value) },
       THEMES.map((theme) =>
         h("option", { value: theme, selected: theme === currentTheme() }, theme[0].toUpperCase() + theme.slice(1)))),
-    h("button", { class: "wide-only", onclick: showShortcuts, "aria-label": "Keyboard shortcuts" }, "?"));
+    h("button", { class: "wide-only", onclick: () => showShortcuts(shell), "aria-label": "Keyboard shortcuts" }, "?"));
 }
 
 function outageNotice() {

@@ -2,6 +2,8 @@
 //
 // Nothing here decides whether an object has a problem, or why. The server does that; see diagnosis.js.
 
+import { isCancelled } from "./runs.js";
+
 /** The levels, most urgent first. */
 export const LEVELS = ["bad", "busy", "ok", "idle"];
 
@@ -92,6 +94,7 @@ function isRolledOut(workload) {
 }
 
 function jobStatus(job) {
+  if (isCancelled(job)) return shown("idle", "Cancelled");
   if (isTrue(job, "Complete")) return shown("idle", "Complete");
   if (isTrue(job, "Failed")) return shown("bad", "Failed");
   const isQueued = "windlass.dev/awaits-admission" in (job.metadata.annotations ?? {}) && !isTrue(job, "Admitted");

@@ -12,7 +12,7 @@ export function quantity(text) {
   return match ? Number(match[1]) * (FACTORS[match[2]] ?? 0) : 0;
 }
 
-const rounded = (value) => String(value >= 100 ? Math.round(value) : Number(value.toFixed(value >= 10 ? 1 : 2)));
+export const rounded = (value) => String(value >= 100 ? Math.round(value) : Number(value.toFixed(value >= 10 ? 1 : 2)));
 
 export const cores = (value) => (value > 0 && value < 1 ? `${Math.ceil(value * 1000 - 1e-6)}m` : rounded(value));
 
@@ -29,9 +29,17 @@ export function duration(milliseconds) {
   return `${seconds}s`;
 }
 
-export const count = (number, noun) => `${number.toLocaleString("en")} ${noun}${number === 1 ? "" : "s"}`;
+const plural = (noun) => `${noun.replace(/s$/, "se").replace(/([^aeiou])y$/, "$1ie")}s`;
+
+export const count = (number, noun) => `${number.toLocaleString("en")} ${number === 1 ? noun : plural(noun)}`;
 
 export const sum = (items, valueOf) => items.reduce((total, item) => total + valueOf(item), 0);
+
+/** Return "GPUs" for the only kind of GPU among the device resources `all`, and otherwise the resource's name. */
+export function deviceTitle(name, all) {
+  const gpus = all.filter((one) => one.includes("gpu"));
+  return gpus.length === 1 && gpus[0] === name ? "GPUs" : name;
+}
 
 /** The resources that nodes and pods are measured in. */
 export const MEASURES = [

@@ -17,6 +17,11 @@ const VIEWS = new Map([
   ["ingresses.networking.k8s.io", (_scope, options) => ({ columns: ingressColumns(options) })],
 ]);
 
+function siblingTabs(scope, siblings, id) {
+  const shown = siblings.filter((one) => one.id === id || scope.canList(one));
+  return shown.length > 1 && tabs(shown.map((one) => ({ title: titleOf(one), href: href(["r", one.id]), isCurrent: one.id === id })));
+}
+
 /** `section` is the navigation's entry. The other resources that it covers become tabs. */
 export function listPage(scope, served, section) {
   const { id, namespaced, group } = served;
@@ -28,7 +33,7 @@ export function listPage(scope, served, section) {
   const empty = `No ${titleOf(served)}${namespace ? ` in the namespace ${namespace}` : ""}.`;
   return [
     siblings.length > 0 ? heading(section.title) : heading(titleOf(served), muted(group)),
-    siblings.length > 1 && tabs(siblings.map((one) => ({ title: titleOf(one), href: href(["r", one.id]), isCurrent: one.id === id }))),
+    scope.live(() => siblingTabs(scope, siblings, id)),
     table(scope, { isPage: true, sources: [collection], empty, ...view }),
   ];
 }

@@ -1,6 +1,6 @@
 // One object of any kind: its status, actions and tabs. Each kind's own parts are in object/ and pod/.
 
-import { href, objectHref } from "../app/router.js";
+import { href } from "../app/router.js";
 import { request } from "../cluster/api.js";
 import { Diagnosis, problemStatus } from "../cluster/diagnosis.js";
 import { pathOf, titleOf } from "../cluster/resources.js";
@@ -21,7 +21,8 @@ import { yamlTab } from "./object/yaml.js";
 import { POD_VIEW } from "./pod/overview.js";
 
 // A view has `overview(scope, current)`, where `current()` returns the latest object.
-// Optional: `status(object)`, and further `tabs`, each with `id`, `title` and `build(scope, current)`.
+// Optional: `status(object)`, `findings(diagnosis)`, and further `tabs`, each with `id`, `title` and `build(scope, current)`.
+// A view with `home` is below that page instead of its resource's list, and always shows its own status.
 const VIEWS = new Map(Object.entries({
   pods: POD_VIEW,
   nodes: NODE_VIEW,
@@ -39,8 +40,9 @@ const VIEWS = new Map(Object.entries({
   "cronjobs.batch": CRON_JOB_VIEW,
 }));
 
-export function objectPage(scope, served, { namespace, name }) {
-  const view = VIEWS.get(served.id) ?? GENERIC_VIEW;
+export function objectPage(scope, served, { namespace, name }, view = VIEWS.get(served.id) ?? GENERIC_VIEW) {
+  const home = view.home ?? { title: titleOf(served), segments: ["r", served.id] };
+  const address = [...home.segments, namespace, name].filter(Boolean);
   const all = [
     { title: "Overview", build: view.overview },
     ...(view.tabs ?? []),
@@ -59,7 +61,7 @@ export function objectPage(scope, served, { namespace, name }) {
   const missing = () => !current() && emptyState(`${served.kind} ${name} does not exist${namespace ? ` in the namespace ${namespace}` : ""}.`);
   const header = () => {
     const [object] = source.items;
-    const problem = object && diagnosis().problems[0];
+    const problem = object && !view.home && diagnosis().problems[0];
     const status = object && (problem ? problemStatus(problem) : view.status?.(object));
     return [
       heading(name, status && badge(status), h("div", { class: "actions" }, object && actionButtons(scope, served, object))),
@@ -69,12 +71,12 @@ export function objectPage(scope, served, { namespace, name }) {
   };
   return [
     h("div", { class: "breadcrumbs" },
-      link(href(["r", served.id]), titleOf(served)),
-      namespace && [" / ", link(href(["r", served.id], { namespace }), namespace)]),
+      link(href(home.segments), home.title),
+      namespace && [" / ", link(href(home.segments, { namespace }), namespace)]),
     scope.live(header),
     scope.once(() => pendingState(source) ?? missing(), () => [
-      tabs(all.map((one) => ({ ...one, href: objectHref(served.id, { namespace, name }, { tab: one.id }), isCurrent: one === tab }))),
-      tab === all[0] && scope.live(() => source.items.length > 0 && diagnosisFindings(diagnosis())),
+      tabs(all.map((one) => ({ ...one, href: href(address, { tab: one.id }), isCurrent: one === tab }))),
+      tab === all[0] && scope.live(() => source.items.length > 0 && (view.findings ?? diagnosisFindings)(diagnosis())),
       tab.build(scope, current),
     ]),
   ];

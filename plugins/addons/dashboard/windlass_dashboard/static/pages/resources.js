@@ -1,4 +1,4 @@
-// Every resource that can be listed, including custom resources and plugins' kinds.
+// Every resource that the user may list, including custom resources and plugins' kinds.
 
 import { href } from "../app/router.js";
 import { allResources, discover, titleOf } from "../cluster/resources.js";
@@ -22,6 +22,7 @@ export function resourcesPage(scope) {
     if (seen !== definitions.items) rediscover();
     seen = definitions.items;
   });
-  const rows = () => allResources().filter(({ verbs }) => verbs.includes("list"));
+  const isPermitted = (one) => scope.can("list", "*.*") !== false || scope.canList(one) !== false; // one check for an administrator
+  const rows = () => allResources().filter((one) => one.verbs.includes("list") && isPermitted(one));
   return [heading("All resources"), table(scope, { isPage: true, rows, columns: COLUMNS, key: ({ id }) => id })];
 }

@@ -5,6 +5,7 @@ import { MERGE_PATCH, request } from "../cluster/api.js";
 import { runNow } from "../cluster/cronjobs.js";
 import { drain, evictionPlan, setUnschedulable } from "../cluster/drain.js";
 import { pathOf } from "../cluster/resources.js";
+import { cancelRun, endOf, isCancelled, isRun } from "../cluster/runs.js";
 import { h } from "../lib/dom.js";
 import { count } from "../lib/units.js";
 import { confirmAction } from "./dialog.js";
@@ -30,6 +31,7 @@ export function actionButtons(scope, served, object) {
     SCALABLE.includes(id) && button("Scale", "patch", `${id}/scale`, scale),
     RESTARTABLE.includes(id) && button("Restart", "patch", id, restart),
     id === "cronjobs.batch" && button("Run now", "create", "jobs.batch", runCronJob),
+    isRun(object) && !endOf(object) && !isCancelled(object) && button("Cancel run", "patch", id, cancel),
     id === "nodes" && button(object.spec?.unschedulable ? "Uncordon" : "Cordon", "patch", id, cordon),
     id === "nodes" && button("Drain", "patch", id, drainNode, Boolean(pods.isLoaded || pods.error)),
     verbs.includes("delete") && button("Delete", "delete", id, remove),
@@ -63,6 +65,15 @@ function runCronJob({ object, name }) {
       active > 0 && callout("busy", `It already has ${count(active, "running Job")}.`),
     ],
     run: async () => (location.hash = objectHref("jobs.batch", (await runNow(object)).metadata)),
+  };
+}
+
+function cancel({ object }) {
+  return {
+    title: `Cancel the run ${object.metadata.name}?`,
+    verb: "Stop the run",
+    body: h("p", "Its programs are stopped. Its logs and files stay."),
+    run: () => cancelRun(object),
   };
 }
 

@@ -4,6 +4,7 @@ import { request } from "../cluster/api.js";
 import { evictionPlan } from "../cluster/drain.js";
 import { claimsOf, controllerOf } from "../cluster/relations.js";
 import { pathOf, resource } from "../cluster/resources.js";
+import { RUN_LABEL, hasUnfetchedFiles, runsCommand } from "../cluster/runs.js";
 import { isFinished } from "../cluster/status.js";
 import { h } from "../lib/dom.js";
 import { count } from "../lib/units.js";
@@ -12,13 +13,19 @@ import { callout, namesOf } from "./parts.js";
 const HOSTNAME = "kubernetes.io/hostname";
 const UNLESS_RETAINED = "The data is lost, unless a volume's reclaim policy is Retain.";
 const LOSSES = new Map(Object.entries({
-  persistentvolumeclaims: (claim) => [checked("its volume", volumeLoss(claim)), checked("its pods", claimUsers(claim))],
+  persistentvolumeclaims: (claim) => [
+    checked("its run", resultsIn(claim)),
+    checked("its volume", volumeLoss(claim)),
+    checked("its pods", claimUsers(claim)),
+  ],
   persistentvolumes: (volume) => [dataLoss(volume), boundClaim(volume)],
   nodes: (node) => [revocation(), checked("its pods", nodePods(node)), checked("its volumes", nodeVolumes(node))],
   namespaces: (namespace) => [
     h("p", "Everything in the namespace is deleted too."),
     checked("its claims", namespaceClaims(namespace)),
+    checked("its runs", namespaceRuns(namespace)),
   ],
+  "jobs.batch": (job) => [unfetchedResults(job), dependents(job)],
   "statefulsets.apps": (set) => [dependents(set), claimRetention(set)],
 }));
 
@@ -36,6 +43,22 @@ function dependents(object) {
   const owner = controllerOf(object);
   if (owner) return h("p", `${owner.kind} ${owner.name} may create a replacement.`);
   return h("p", "Objects that it owns are deleted too. This cannot be undone.");
+}
+
+function unfetchedResults(job) {
+  return hasUnfetchedFiles(job) && callout("bad",
+    h("strong", "This run's results have not been fetched, and will be lost. "),
+    "To keep them, first run ", h("code", runsCommand("fetch", job)), ".");
+}
+
+async function resultsIn({ metadata: { namespace, labels } }) {
+  if (!labels?.[RUN_LABEL]) return null;
+  return (await list("jobs.batch", { namespace, labelSelector: `${RUN_LABEL}=${labels[RUN_LABEL]}` })).map(unfetchedResults);
+}
+
+async function namespaceRuns({ metadata: { name } }) {
+  const runs = (await list("jobs.batch", { namespace: name, labelSelector: RUN_LABEL })).filter(hasUnfetchedFiles);
+  return runs.length > 0 && callout("bad", `The results of ${count(runs.length, "run")} have not been fetched: ${namesOf(runs)}.`);
 }
 
 async function volumeLoss({ spec: { volumeName } }) {

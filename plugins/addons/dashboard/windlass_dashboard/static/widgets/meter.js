@@ -16,11 +16,11 @@ export function meter({ format }, { used, requested, total }) {
 }
 
 /** `shares` has a `level`, a `count` and a `label` for each part. */
-export function shareBar(shares, total) {
+export function shareBar(shares, total, format = (count) => count.toLocaleString("en")) {
   const present = shares.filter(({ count }) => count > 0);
   return [
     h("div", { class: "bar shares" }, present.map(({ level, count }) => h("i", { class: level, style: width(count, total) }))),
     h("div", { class: "legend" },
-      present.map(({ level, count, label }) => h("span", { class: level }, `${count.toLocaleString("en")} ${label}`))),
+      present.map(({ level, count, label }) => h("span", { class: level }, `${format(count)} ${label}`))),
   ];
 }

@@ -1,6 +1,6 @@
 // Shows a diagnosis. The absence of problems is good news only if the diagnosis succeeded and skipped nothing.
 
-import { objectHref, referenceHref } from "../app/router.js";
+import { href, objectHref, referenceHref } from "../app/router.js";
 import { problemStatus } from "../cluster/diagnosis.js";
 import { h } from "../lib/dom.js";
 import { count } from "../lib/units.js";
@@ -10,24 +10,28 @@ import { loadingState } from "./states.js";
 const MAX_PROBLEMS = 50;
 /** The evidence of a longer list starts collapsed, so that the causes fit on a screen. */
 const MAX_EXPANDED = 2;
+const MAX_NAMES = 4;
 const PLACEMENT_REASONS = [
   "Unschedulable", "InsufficientResources", "NoMatchingNode", "UntoleratedTaint", "HostPortConflict", "TooManyPods",
 ];
 
-/** Return the problems, or a statement that there are none. The diagnosis of a `namespace` leaves out the nodes. */
-export function diagnosisSummary(diagnosis, namespace) {
+/**
+ * Return the problems with one row for each kind, or a statement that there are none. The diagnosis of a `namespace` leaves
+ * out the nodes. `isOfRun(problem)` selects those of runs, which come last, because they are their users' own business.
+ */
+export function diagnosisSummary(diagnosis, namespace, isOfRun) {
   if (!diagnosis.isLoaded && !diagnosis.error) return card(null, loadingState("Checking for problems…"));
   const limit = namespace && muted(` This covers only the namespace ${namespace}, and no nodes.`);
   return [
-    diagnosisFindings(diagnosis) ?? callout("ok", "No problems found.", limit),
+    diagnosisFindings(diagnosis, (problems) => foldedList(problems, isOfRun)) ?? callout("ok", "No problems found.", limit),
     diagnosis.isSimulated && note(prose("Some containers are only simulated. See `windlass status`.")),
   ];
 }
 
 /** Return the problems and whatever could not be checked, or null if there is nothing to report. */
-export function diagnosisFindings({ error, problems, skipped }) {
+export function diagnosisFindings({ error, problems, skipped }, list = problemList) {
   if (error) return callout("busy", h("strong", "Problems cannot be checked: "), prose(failureText(error)));
-  if (problems.length > 0) return card("Needs attention", problemList(problems), skippedList(skipped));
+  if (problems.length > 0) return card("Needs attention", list(problems), skippedList(skipped));
   if (skipped.length === 0) return null;
   return card("Partly checked", h("p", "The checks that could run found nothing."), skippedList(skipped));
 }
@@ -38,22 +42,51 @@ function failureText({ code, message }) {
   return "the API server needs the plugin `windlass-diagnosis`, neither blocked nor disabled.";
 }
 
-function problemList(problems) {
-  const isExpanded = problems.length <= MAX_EXPANDED;
+function foldedList(problems, isOfRun) {
+  const groupsOf = (some) => [...Map.groupBy(some, ({ object, reason }) => `${object.kind}/${reason}`).values()];
+  const isOfNode = ([{ object }]) => object.kind === "Node";
+  const others = groupsOf(problems.filter((problem) => !isOfRun(problem))).sort((a, b) => isOfNode(b) - isOfNode(a));
+  return h("ul", { class: "items" },
+    others.map((group) => (group.length > 1 ? foldedItem(group) : problemItem(group[0], problems.length === 1))),
+    groupsOf(problems.filter(isOfRun)).map((group) => foldedItem(group, { areRuns: true })));
+}
+
+function foldedItem(group, { areRuns = false } = {}) {
+  const [{ object: { kind }, reason }] = group;
+  const objects = [...new Map(group.map(({ object }) => [nameOf(object), object])).values()];
+  const byNamespace = [...Map.groupBy(objects, ({ namespace }) => namespace)].sort(([, a], [, b]) => b.length - a.length);
+  const names = areRuns && byNamespace.length > 1 ? byNamespace.map(([name, own]) => `${own.length} in ${name}`) : objects.map(nameOf);
+  const noun = areRuns ? "run" : kind;
+  return h("li", { key: `${noun}/${reason}`, class: "folded" },
+    h("details",
+      h("summary",
+        badge({ level: areRuns ? "idle" : problemStatus(group[0]).level, label: reason, reason }),
+        h("span", h("strong", count(objects.length, noun)), muted(": ", names.slice(0, MAX_NAMES).join(", "), names.length > MAX_NAMES && ", …"))),
+      problemList(group, { isExpanded: false, hrefOf: areRuns ? runHref : referenceHref })));
+}
+
+const nameOf = ({ namespace, name }) => (namespace ? `${namespace}/${name}` : name);
+
+const runHref = ({ namespace, name }) => href(["runs", namespace, name]);
+
+/** Like `diagnosisFindings`, for a page that shows the evidence itself. */
+export const briefFindings = (diagnosis) => diagnosisFindings(diagnosis, (problems) => problemList(problems, { isExpanded: false }));
+
+function problemList(problems, { isExpanded = problems.length <= MAX_EXPANDED, hrefOf } = {}) {
   const omitted = problems.length - MAX_PROBLEMS;
   return [
-    h("ul", { class: "items" }, problems.slice(0, MAX_PROBLEMS).map((problem) => problemItem(problem, isExpanded))),
+    h("ul", { class: "items" }, problems.slice(0, MAX_PROBLEMS).map((problem) => problemItem(problem, isExpanded, hrefOf))),
     omitted > 0 && note(prose(`And ${count(omitted, "other problem")}. Choose a namespace, or run \`windlass why\`.`)),
   ];
 }
 
-function problemItem(problem, isExpanded) {
+function problemItem(problem, isExpanded, hrefOf = referenceHref) {
   const { object, reason, cause, evidence = [], fix } = problem;
-  const name = object.namespace ? `${object.namespace}/${object.name}` : object.name;
+  const name = nameOf(object);
   return h("li", { key: `${object.kind}/${name}/${reason}/${cause}`, class: "problem" },
     badge({ ...problemStatus(problem), reason }),
     h("div",
-      h("p", muted(`${object.kind} `), link(referenceHref(object), name)),
+      h("p", muted(`${object.kind} `), link(hrefOf(object), name)),
       h("p", prose(cause)),
       fix && h("p", h("strong", "Fix: "), prose(fix)),
       evidence.length > 0 && h("details", { open: isExpanded },

@@ -1,11 +1,13 @@
 // A workload: its rollout, topology and pods.
 
+import { href } from "../../app/router.js";
 import { imagesOf, isOwnedBy, podsOfWorkload, selectorText } from "../../cluster/relations.js";
+import { commandOf, isRun } from "../../cluster/runs.js";
 import { replicasOf, workloadStatus } from "../../cluster/status.js";
 import { h } from "../../lib/dom.js";
 import { AGE, nameColumn, podColumns, statusColumn } from "../../widgets/columns.js";
 import { shareBar } from "../../widgets/meter.js";
-import { age, card, facts } from "../../widgets/parts.js";
+import { age, card, facts, link } from "../../widgets/parts.js";
 import { pendingState } from "../../widgets/states.js";
 import { table } from "../../widgets/table.js";
 import { topology } from "../../widgets/topology.js";
@@ -34,8 +36,13 @@ function workloadOverview(scope, current) {
   ];
 }
 
-function workloadFacts({ spec }) {
-  return [["Images", imagesOf(spec.template)], ["Selector", selectorText(spec.selector)]];
+function workloadFacts(workload) {
+  const { metadata: { namespace, name }, spec } = workload;
+  return [
+    ["Run", isRun(workload) && link(href(["runs", namespace, name]), commandOf(workload) || name)],
+    ["Images", imagesOf(spec.template)],
+    ["Selector", selectorText(spec.selector)],
+  ];
 }
 
 function rolloutCard(workload) {

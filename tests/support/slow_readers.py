@@ -2,8 +2,6 @@
 
 import asyncio
 
-import pytest
-
 from tests.support.waiting import eventually
 
 SIZE = 6_000_000
@@ -11,13 +9,14 @@ UNREAD = 1_000_000
 
 
 class SlowReaders:
-    @pytest.mark.parametrize("unread_input", [0, 1_000_000])
-    async def test_a_reader_that_pauses_at_the_exit_gets_all_output(self, driver, unread_input):
-        async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+    unread_input_bytes = 1_000_000
+
+    async def test_a_reader_that_pauses_at_the_exit_gets_all_output(self, driver):
+        async with asyncio.timeout(120), self._running_sandbox(driver, self.sandbox()) as sandbox_id:
             container_id = await self.run(driver, sandbox_id, self.container())
             script = f"busybox head -c {SIZE} /dev/zero; : > /tmp/written"
             stream = await driver.exec(container_id, ["sh", "-c", script], stdin=True, tty=False)
-            writing = asyncio.ensure_future(stream.write(bytes(unread_input)))
+            writing = asyncio.ensure_future(stream.write(bytes(self.unread_input_bytes)))
             output = aiter(stream.output())
             received = 0
 

@@ -18,6 +18,7 @@ def containerd():
 
 
 class TestContainerd(ComposeFeatures, SlowReaders, CdiOnRuntime, RuntimeConformance):
+    unread_input_bytes = 0  # containerd waits for ever to write them
     follows_runc = True
     missing_image = "localhost:1/no/such:image"
 

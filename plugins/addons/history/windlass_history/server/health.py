@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import orjson
 
-from windlass import ApiError, Obj
+from windlass import ApiError, Attributes, Obj
 from windlass.plugin.apiserver import ServerContext
 from windlass_history.paths import HEALTH
 from windlass_history.server.recorder import Recorder
@@ -21,12 +21,15 @@ PEER_SECONDS = 2.0
 class HealthRoute:
     """The Falcon resource. No role but an administrator's allows its path."""
 
+    authorizes_requests = True  # unless all routes of the history do, members and nodes can reach none of them
+
     def __init__(self, server: ServerContext) -> None:
         self._server = server
         self._recorder = server.shared(Recorder)
 
     async def on_get(self, req: Any, resp: Any) -> None:
         """Respond with the failures: this server's, and without `local` also those of the others that respond."""
+        self._server.authorize(Attributes(req.context.user, "get", path=HEALTH))
         problem = await self._own_problem()
         failures = [{"error": problem}] if problem else []
         if not req.get_param_as_bool("local"):

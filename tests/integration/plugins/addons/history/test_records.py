@@ -141,6 +141,9 @@ async def test_a_new_namespace_with_an_old_name_gets_nothing(project):
     await project.create()
     tenant = await project.user("tenant")
     assert await project.records(tenant) == (await project.get(paths.USAGE, tenant))["items"] == []
+    assert await project.get(paths.HEALTH) == {"failures": []}
+    with pytest.raises(ForbiddenError):
+        await project.get(paths.HEALTH, tenant)
     with pytest.raises(NotFoundError, match="the history has no pod"):
         await project.get(f"{paths.PODS}/{uid}/log", tenant)
     assert "old" in await project.names(namespace="")

@@ -250,6 +250,7 @@ def test_a_member_s_target_gets_only_the_ends_of_its_namespace(notified):
     own = notified.after(60, "ada")
     assert own.keys() == {"job/train in ada: JobFailed", "job/stopped in ada: Cancelled"}
     assert "Files: `windlass runs fetch train -n ada`" in own["job/train in ada: JobFailed"]
+    assert "delete" not in own["job/train in ada: JobFailed"]
     assert notified.after(0).keys() == {"job/other in default: Complete", "deployment/web in default: ImageNotFound"}
     cluster.delete("notificationtargets", "ada")
     cluster.apply(run_job("later", "ada"))

@@ -166,3 +166,16 @@ def test_a_mistyped_node_is_rejected_and_a_lost_label_is_named():
         restored(kept_nodes={"odl"})
     (warning,) = restored(workload({"nodeSelector": {"disk": "ssd", "unknown": "1"}}))[0].warnings
     assert "by the label disk" in warning
+
+
+@pytest.mark.parametrize(("path", "node_name"), [("/run/lock", "new"), ("/srv", "")])
+def test_no_node_is_kept_for_a_system_path_or_in_a_restore_in_place(path, node_name):
+    workloads = [workload(on(node) | mounting(path), name=f"on-{node}") for node in ("old", "other")]
+    assert restored(*workloads, node_name=node_name)[0].kept_nodes == set()
+
+
+def test_a_workload_that_cannot_be_edited_is_not_skipped():
+    web = workload(on("old") | mounting("/srv"))
+    web["spec"]["template"]["metadata"] = None
+    with pytest.raises(AttributeError):
+        restored(web)

@@ -26,8 +26,8 @@ class Objects(StoredObjects):
                 values[record.key] = record.value
         assert reader.summary is not None
         # Rules do not see these, and the API server reports them.
-        self._unreadable = {key: value for key, value in values.items() if not is_readable(value)}
-        readable = {key: value for key, value in values.items() if key not in self._unreadable}
+        self.unreadable = {key: value for key, value in values.items() if not is_readable(value)}
+        readable = {key: value for key, value in values.items() if key not in self.unreadable}
         super().__init__(readable, reader.summary.made)
         self._original = readable
         self._revision = reader.summary.revision
@@ -39,7 +39,7 @@ class Objects(StoredObjects):
 
     def to_backup(self) -> bytes:
         """Return a plain backup."""
-        return encode_backup(self._unreadable | self.encoded(), self.made, self._revision, self.saved)
+        return encode_backup(self.unreadable | self.encoded(), self.made, self._revision, self.saved)
 
 
 def encode_backup(values: Mapping[str, bytes], made: str, revision: int, saved: Mapping[str, bytes]) -> bytes:

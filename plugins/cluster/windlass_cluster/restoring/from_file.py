@@ -162,7 +162,8 @@ class FileRestore:
             )
         if present.values and self._restore.present is None:
             self._restore.warnings.append("the store has another cluster, whose objects are all deleted")
-        self._restore.note("replace or delete unreadable objects", sorted(present.unreadable))
+        repaired = set(present.unreadable).difference(self._objects.unreadable)
+        self._restore.note("replace or delete unreadable objects", sorted(repaired))
 
     def apply(self) -> None:
         """Write the keys, the plugins' files and the store. It can be repeated after an interruption at any point."""

@@ -11,8 +11,8 @@ from socketserver import StreamRequestHandler, ThreadingTCPServer
 class _Inbox(ThreadingTCPServer):
     allow_reuse_address = daemon_threads = True
 
-    def __init__(self, handler, port):
-        super().__init__(("127.0.0.1", port), handler)
+    def __init__(self, handler, port, host="127.0.0.1"):
+        super().__init__((host, port), handler)
         self.address = "{}:{}".format(*self.server_address)
         self.received = []
 
@@ -62,6 +62,6 @@ class _Http(BaseHTTPRequestHandler):
 class Webhook(_Inbox):
     """Responds with `status`."""
 
-    def __init__(self, port=0):
-        super().__init__(_Http, port)
+    def __init__(self, port=0, host="127.0.0.1"):
+        super().__init__(_Http, port, host)
         self.url, self.status = f"json://{self.address}/t0ken", 200

@@ -66,12 +66,24 @@ class Host:
         return {peer: ("relayed" if relay else "direct") if is_up else "down" for peer, is_up, _, relay, *_ in rows}
 
     def plug_into(self, router, bridge, address, gateway):
+        self._uplink = (router, bridge, address, gateway)
         self.address = address.partition("/")[0]
         router.ip(f"link add name to-{self.name} master {bridge} up type veth peer name eth0 netns {self.namespace}")
         self.ip(f"address add {address} dev eth0", "link set eth0 up", f"route add default via {gateway}")
         self.sh(
             "sysctl -qw net.ipv4.ip_forward=0 net.ipv4.conf.all.rp_filter=1"
         )  # the strictest default of a distribution
+
+    def unplug(self):
+        router, *_ = self._uplink
+        router.ip(f"link delete to-{self.name}")
+
+    def reset(self):
+        """Give an unplugged host the network that it has after a boot: its uplink, and no other link or rule."""
+        shell("ip", "netns", "delete", self.namespace)
+        shell("ip", "netns", "add", self.namespace)
+        self.ip("link set lo up")
+        self.plug_into(*self._uplink)
 
 
 class Internet:

@@ -24,7 +24,7 @@ def restore(world):
     ledger = world.ledger
     volumes = retry(_volumes, world)
     at_once(world.control_planes, lambda machine: machine.windlass("down", "--keep-pods", "--keep-store"))
-    world.interruptible(first, "restore", BACKUP_FILE, "--force", f"--passphrase-file={world.password}", midway="\n")
+    world.interruptible(first, "restore", BACKUP_FILE, "--force", f"--passphrase-file={world.password}", midway="plan:")
     at_once(world.control_planes, lambda machine: machine.windlass("up"))
 
     undone = ledger.objects.secrets - world.backed_up.secrets

@@ -52,12 +52,23 @@ class StoredObjects:
 
     def encoded(self) -> dict[str, bytes]:
         """Return the JSON of every object by its key, such as `core/pods/default/web`."""
-        return self._values | {key: orjson.dumps(obj) for key, obj in self._parsed.items()}
+        return self._values | {key: _encode(obj) for key, obj in self._parsed.items()}
 
     def _parse(self, key: str) -> Obj:
         if key not in self._parsed:
             self._parsed[key] = orjson.loads(self._values[key])
         return self._parsed[key]
+
+
+def _encode(obj: Obj) -> bytes:
+    """Put the managed fields last again. The API server would take a key that a rule added after them for a part of them."""
+    from windlass.apimachinery.apply import envelope  # noqa: PLC0415 - every process imports this module
+
+    metadata = dict(obj.get("metadata", {}))
+    entries = metadata.pop("managedFields", None)
+    if not entries:
+        return orjson.dumps(obj)
+    return envelope.Envelope({**obj, "metadata": metadata}, envelope.dump(entries)).encode()
 
 
 def _prefix(resource: Resource) -> str:

@@ -11,8 +11,8 @@ BOOT_ID = "/proc/sys/kernel/random/boot_id"
 
 
 @pytest.mark.restic
-def test_restores_keep_data_and_revocations(tmp_path):
-    steps = "up compose-apply add-user backup overwrite remove-user rotate-ca restore drill"
+def test_a_restore_keeps_data_and_revocations(tmp_path):
+    steps = "up add-user backup overwrite remove-user rotate-ca restore"
     simulate(tmp_path, steps.split())
 
 

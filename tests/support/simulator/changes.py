@@ -225,5 +225,7 @@ def compose_up(world):
 def run(world):
     first = world.first
     folder = f"results-{next(world.ledger.numbers)}"
-    first.windlass("run", "--image", DATABASE.image, "--output", folder, "sh", "-c", f"echo 42 >{folder}/answer")
+    # Its claim stays for a day, and must not be lost with another machine.
+    options = (f"--image={DATABASE.image}", f"--output={folder}", "--node-selector=kubernetes.io/hostname=first")
+    first.windlass("run", *options, "sh", "-c", f"echo 42 >{folder}/answer")
     assert first.file(first.disk / folder / "answer").read_text() == "42\n"

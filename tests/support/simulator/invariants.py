@@ -51,6 +51,8 @@ def nodes_are_healthy(control_plane, machines, version):
         expect(info["bootID"] == machine.boot_id, f"{machine.name} has not reported since its boot")
         expect(info["kubeletVersion"].endswith(version), f"{machine.name} runs {info['kubeletVersion']}")
         request(control_plane, "GET", f"/api/v1/nodes/{machine.name}/proxy/healthz")
+        change = {"metadata": {"labels": {"is-writable": "yes"}}}  # a restore writes objects without the API server
+        request(control_plane, "PATCH", f"/api/v1/nodes/{machine.name}?dryRun=All", change)
 
 
 def network_is_encrypted(machine):

@@ -164,4 +164,5 @@ class Machine:
 
     def print_logs(self):
         for path in sorted(self.file(self.data_dir).glob("logs/*.log")):
-            print(f"--- {self.name}: {path.name}", *path.read_text(errors="replace").splitlines()[-25:], sep="\n")
+            text = path.read_text(errors="replace").replace("\0", "")  # a power failure leaves holes
+            print(f"--- {self.name}: {path.name}", *text.splitlines()[-25:], sep="\n")

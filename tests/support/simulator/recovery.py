@@ -7,6 +7,7 @@ from tests.support.simulator.clients import by_name, expect, get, request, retry
 from tests.support.simulator.ledger import SECRETS
 from tests.support.simulator.world import at_once
 from windlass.clock import rfc3339
+from windlass_backups.names import TEMPORARY
 
 REPOSITORY = "/apis/backup.windlass.dev/v1/backuprepositories/main"
 BACKUP_FILE = "cluster.backup"
@@ -64,8 +65,8 @@ def drill(world):
 def _back_up_to_repository(world):
     first = world.first
     last_write = rfc3339(datetime.now(UTC))
-    for application in world.ledger.rows:
-        first.windlass("volumes", "backup", application.claim, "-n", application.namespace)
+    for claim in retry(get, first, f"/api/v1/persistentvolumeclaims?labelSelector=!{TEMPORARY}")["items"]:
+        first.windlass("volumes", "backup", claim["metadata"]["name"], "-n", claim["metadata"]["namespace"])
 
     def has_current_objects():
         saved_at = get(first, REPOSITORY)["status"].get("lastClusterBackupTime", "")

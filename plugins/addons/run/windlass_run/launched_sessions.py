@@ -108,7 +108,7 @@ class LaunchedSession(Session):
         """Return False if no program has started. A reader could then fail for the same reason, such as a missing image."""
         if self.launcher_failure():
             return False
-        return not self._is_submitter or self._has_gaps or any(map(states.has_run, self._pods.values()))
+        return not self._is_submitter or self._was_seen_running
 
     def fetch(self) -> None:
         """Copy the changed files to this machine. Raises WindlassError."""

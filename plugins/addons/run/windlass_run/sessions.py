@@ -47,7 +47,7 @@ class Session:
 
     def __init__(self, scope: Scope, job: Obj, directory: Path | None = None, reporter: Report = report) -> None:
         self._report = reporter
-        self._has_gaps = False
+        self._was_seen_running = False
         self._scope, self._job, self._directory = scope, job, directory
         self._name: str = job["metadata"]["name"]
         self._pods: dict[str, Obj] = {}
@@ -98,7 +98,7 @@ class Session:
                 report(f"cancelling {self._name}; press Ctrl-C again not to wait for it")
                 await cancel(client, self._job)
         self._job, self._pods = watcher.job, _in_order(self._pods, watcher.pods)
-        self._has_gaps = watcher.has_gaps
+        self._was_seen_running = watcher.may_have_run
 
     async def _follow(self, client: Client, watcher: Watcher, *, cancels: bool) -> None:  # noqa: ARG002 - for subclasses
         if self.is_shell:

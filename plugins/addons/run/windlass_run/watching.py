@@ -24,14 +24,14 @@ PROGRESS_REPORTS = 40
 class Watcher:
     """`job` and `pods` are the latest known states. Deleted pods stay, and a pod moves to the end when it ends.
 
-    `on_pod` gets every state of a pod, and `is_deleted`. With `has_gaps`, a pod may have come and gone unseen.
+    `on_pod` gets every state of a pod, and `is_deleted`. Without `may_have_run`, no program has started while it watched.
     """
 
     def __init__(self, client: Client, job: Obj, report: Report) -> None:
         self.job = job
         self.pods: dict[str, Obj] = {}
         self.on_pod: Callable[..., None] | None = None
-        self.has_gaps = False
+        self.may_have_run = False
         self._client, self._report = client, report
         self._name, self._namespace = job["metadata"]["name"], job["metadata"]["namespace"]
         self._changed = asyncio.Event()
@@ -78,7 +78,7 @@ class Watcher:
             except ApiError as error:  # the reader of the logs warns of an outage
                 if error.code in DENIED:
                     raise
-            self.has_gaps = True
+            self.may_have_run = True  # a pod may come and go unseen
             await asyncio.sleep(RETRY_SECONDS)
 
     def _observe(self, resource: Resource, obj: Obj, *, is_deleted: bool) -> None:
@@ -106,6 +106,7 @@ class Watcher:
             self.pods.pop(uid, None)
             if (outcome := states.outcome(pod)).is_disruption and not states.is_finished(self.job):
                 self._report(f"{subject} {outcome}")
+        self.may_have_run |= states.has_run(pod)  # the last state of a lost container does not show it
         self.pods[uid] = pod
 
     def _report_progress(self) -> None:

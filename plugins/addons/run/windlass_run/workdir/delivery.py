@@ -243,7 +243,7 @@ class Delivery:
             yield f"warning: left out of the output: {shown(path)}: {reason}"
         if self._set_aside:
             kept = shown(*dict.fromkeys(self._set_aside.values()))
-            yield f"warning: not replaced, because the run did not start with what is there now: {kept}"
+            yield f"warning: not replaced, because it was not sent, or you or another run, rank or trial has written it: {kept}"
             yield f"hint: the run's own files are {shown(*self._set_aside)}"
         if self._deleted:
             yield f"deleted {counted_files(len(self._deleted))}, as the run did: {shown(*self._deleted)}"

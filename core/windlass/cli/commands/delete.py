@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from functools import partial
 
 import click
+import orjson
 
 from windlass import NotFoundError, Obj
 from windlass.cli.connection import Seconds
@@ -141,12 +142,19 @@ def _delete_named(
     results = []
 
     def delete_one(target: Target) -> None:
+        path = scope.path(target)
         try:
-            deleted = scope.write("DELETE", scope.path(target), options)
+            response = scope.connection.run_blocking(lambda client: client.raw("DELETE", path, body=options))
         except NotFoundError:
             if may_be_absent:
                 return
             raise
+        if "warning" in response.headers:
+            from windlass.apimachinery.apply.batches import warnings_in  # noqa: PLC0415 - it imports PyYAML
+
+            for warning in warnings_in(response.headers):
+                click.echo(f"warning: {warning}", err=True)
+        deleted = orjson.loads(response.body)
         # The response is the object, or a Status. With the UID, a StatefulSet's next pod is not waited for.
         uid = deleted.get("metadata", {}).get("uid") or deleted.get("details", {}).get("uid", "")
         results.append(result_of(scope, target, uid, "deleted"))

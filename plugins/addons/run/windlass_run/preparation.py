@@ -18,6 +18,7 @@ from windlass_run.options import Options
 from windlass_run.programs import APP, Package, Report, package
 from windlass_run.workdir.places import Place, is_below, is_shared_with_user, remote_path, shown
 from windlass_run.workdir.seeds import Seed, Seeds, earlier_results, empty_directories, included, newest_within
+from windlass_run.workdir.tracked import tracked_but_unsent
 
 MEBIBYTE = 1 << 20
 MAX_SEED_BYTES = 2 << 30
@@ -80,7 +81,17 @@ class Preparation:
                 files[f"{APP}/{name}"] = path
         self.seeds.add_code(files)
         paths = [Path(seed.remote.removeprefix(f"{APP}/")) for seed in self._pack()]
-        return {*names, *(str(one) for path in paths for one in (path, *path.parents))}
+        sent = {*names, *(str(one) for path in paths for one in (path, *path.parents))}
+        self._warn_of_tracked_files(sent)
+        return sent
+
+    def _warn_of_tracked_files(self, sent: Collection[str]) -> None:
+        hidden = [*map(Path, self.left_out()), *(self.program.cwd / volume.path for volume in self.options.volumes)]
+        paths = tracked_but_unsent(self.program.root, sent, hidden) if self.program.root else []
+        if paths:
+            cause = "the script is sent alone, not as a project" if self.program.is_alone else "they match .gitignore"
+            self.report(f"warning: in git, but not sent: {shown(*paths)}")
+            self.report(f"hint: {cause}; --include sends a file or a directory")
 
     def complete(self, image: Image) -> Image:
         """Add the seeds to a built image, unless they are small. In their own layer, an edit does not send them again."""

@@ -133,6 +133,8 @@ class Watcher:
         if is_busy or states.is_cancelled(self.job) or states.failure_of(self.job):
             return ""
         reason = states.waiting_reason(self.job, waiting) or await self._event(waiting)
+        if waiting and all(states.has_started(self.pods[pod["metadata"]["uid"]]) for pod in waiting):  # meanwhile
+            return ""
         if "waiting for ephemeral volume controller" in reason:  # usually just for a moment
             return await self._event(waiting, "FailedBinding")
         nodes = {states.claim_of(pod): pod["spec"]["nodeName"] for pod in self.pods.values() if states.has_run(pod)}

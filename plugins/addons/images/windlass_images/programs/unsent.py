@@ -22,9 +22,10 @@ def describe_unsent(
     """Return a warning about what the command line or the script mentions, and about what looks like data, or ''."""
     mentioned = [word.rpartition("=")[2] for word in words[1:]]
     if script and script.is_file():
-        # In code, only a text with a dot or a slash, or a name such as `data`, is likely to be a path.
+        # In code, only a text with a dot or a slash, a name such as `data`, or a directory's, is likely to be a path.
         quoted = QUOTED.findall(script.read_text(errors="replace"))
         mentioned += [text for text in quoted if re.search(r"\w[./]", text) or DATA.fullmatch(text)]
+        mentioned += [text for text in quoted if text.isidentifier() and os.path.isdir(cwd / text)]  # noqa: PTH112
     paths = [*(Path(os.path.normpath(cwd / text)) for text in mentioned if text), *_likely_data(root, sent)]
     bases = [root] if cwd.is_relative_to(root) else [cwd]
     names = [

@@ -93,6 +93,19 @@ async def test_nothing_is_written_through_a_link_or_into_git(start, home, tmp_pa
     assert "pipe: it is not a regular file\nwarning: left out of the output: up: it links to ../x" in pod.run.summary()
 
 
+async def test_a_link_is_not_taken_for_its_target_or_for_the_runs_directory(start, home):
+    pod = start({"a": "same", "b": "same", ".git/config": ""}, include=["a"])
+    await pod.change("ln -s .git aside; ln -s a b").fetch()
+    assert (tree(home / ".git"), tree(home / "aside.2")) == ({"config": ""}, {"b": "-> a"})
+
+
+async def test_an_abandoned_attempt_changes_no_local_file(start, home):
+    pod = start({"step": "5", "old": "0"})
+    pod.origin = pod.origin._replace(is_abandoned=True)
+    await pod.change("printf 1 >step; rm old").fetch()
+    assert tree(home) == {"step": "5", "old": "0", "aside/step": "1"}
+
+
 async def test_hidden_files_of_the_home_directory_are_set_aside(start, home, monkeypatch):
     monkeypatch.setenv("HOME", str(home))
     await start({}).change("printf p >.profile; printf r >result").fetch()

@@ -76,6 +76,14 @@ def test_a_run_without_an_output_does_not_wait_for_a_lost_node(lab, outputs, sou
     assert [set(one) for one in pod["spec"]["volumes"] if one["name"] == names.VOLUME] == [{"name", source}]
 
 
+def test_deleting_an_unfetched_run_warns(lab):
+    start(lab)
+    lab.wait("r", lambda it: it["status"].get("ready"))
+    path = f"/apis/batch/v1/namespaces/{lab.namespace}/jobs/r"
+    response = lab.cluster.run(lambda client: client.raw("DELETE", path, body={"propagationPolicy": "Background"}))
+    assert "the files of the run r were not fetched" in response.headers["warning"]
+
+
 def test_only_fetched_runs_make_way_under_a_quota_and_only_if_that_helps(lab, monkeypatch):
     monkeypatch.setattr(capacity, "RELEASE_SECONDS", 0)
     for name in ("a-unfetched", "b-kept", "c-fetched", "d-fetched"):

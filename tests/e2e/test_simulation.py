@@ -12,7 +12,7 @@ BOOT_ID = "/proc/sys/kernel/random/boot_id"
 
 @pytest.mark.restic
 def test_a_restore_keeps_data_and_revocations(tmp_path):
-    steps = "up add-user backup overwrite remove-user rotate-ca restore"
+    steps = "up add-user backup overwrite remove-user restore"
     simulate(tmp_path, steps.split())
 
 

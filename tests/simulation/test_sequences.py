@@ -22,6 +22,11 @@ def test_pairs(tmp_path, row):
     simulate(tmp_path, pairs.steps_of(row))
 
 
+def test_data_keys_and_compose_survive_both_restores(tmp_path):
+    steps = "up compose-apply add-user backup overwrite remove-user rotate-ca restore drill"
+    simulate(tmp_path, steps.split())
+
+
 def test_seeded(tmp_path, seed):
     simulate(tmp_path, generate(seed))
 

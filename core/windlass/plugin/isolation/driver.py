@@ -12,7 +12,6 @@ import asyncio
 import inspect
 import socket
 import subprocess
-import sys
 import time
 from collections.abc import AsyncIterator, Callable, Mapping
 from dataclasses import dataclass
@@ -23,6 +22,7 @@ from windlass.logs import get_logger
 from windlass.plugin.isolation.contracts import KINDS, describe_mismatch, is_plain
 from windlass.plugin.isolation.guarding import PLUGIN_FAILURES
 from windlass.plugin.isolation.peer import DRIVER, LostError, Peer, RemoteError
+from windlass.plugin.isolation.startup import interpreter
 from windlass.plugin.isolation.wire import LENGTH_BYTES, decode, encode, reject_reference
 
 CALL_SECONDS = 120.0
@@ -76,7 +76,7 @@ class IsolatedDriver:
     def _start(self) -> bool:
         """Start a process and read its description of the driver. Return False if the plugin builds no driver."""
         parent, child = socket.socketpair()
-        command = [sys.executable, "-m", "windlass.plugin.isolation.child", str(child.fileno())]
+        command = [*interpreter(), "-m", "windlass.plugin.isolation.child", str(child.fileno())]
         self._started = time.monotonic()
         self._process = subprocess.Popen(command, pass_fds=[child.fileno()])  # noqa: S603 - our own interpreter
         child.close()

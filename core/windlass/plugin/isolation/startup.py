@@ -80,10 +80,18 @@ print("imported")
 """
 
 
+def interpreter() -> list[str]:
+    """Return the command for a child that imports from the working directory only if this process does."""
+    with suppress(OSError):  # the directory was deleted
+        if "" in sys.path or str(Path.cwd()) in sys.path:
+            return [sys.executable]
+    return [sys.executable, "-P"]
+
+
 def probe_import(*modules: str, seconds: float) -> str | None:
     """Import modules (see `load_module`) in a child process; return what went wrong, None when nothing did."""
     names = ", ".join(modules)
-    command = [sys.executable, "-c", PROBE, *modules]
+    command = [*interpreter(), "-c", PROBE, *modules]
     with subprocess.Popen(command, stdout=PIPE, stderr=PIPE, text=True, preexec_fn=_limit_memory) as child:  # noqa: S603, PLW1509
         for timeout in _timeouts(seconds, child.pid):
             with suppress(subprocess.TimeoutExpired):

@@ -8,7 +8,7 @@ from windlass import Obj, ObjView
 from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
 from windlass.objects import annotations_of, int_value, is_being_deleted
 from windlass.plugin.interfaces.stored_objects import StoredObjects
-from windlass_backups.builtin_objects import is_short_lived
+from windlass_backups.builtin_objects import has_ended, is_short_lived
 from windlass_backups.docker_volumes import moving_in, request_of
 from windlass_backups.last_good import LastGood, last_good
 from windlass_backups.moves.model import OLD_COPY, locked_claims
@@ -61,7 +61,8 @@ def replace_volumes(
     chosen, warnings = _last_good_backups(objects, stored, now)
     latest = {key: choice.backup for key, choice in chosen.items()}
     nodes = objects.of(NODES)
-    used = {(pod["metadata"]["namespace"], name) for pod in objects.of(PODS) for name, _ in claims_of(pod)}
+    pods = [pod for pod in objects.of(PODS) if not has_ended(pod)]  # the others never mount their claims again
+    used = {(pod["metadata"]["namespace"], name) for pod in pods for name, _ in claims_of(pod)}
     _add_missing_claims(objects, latest)
     replaced = set()
     for claim in objects.of(PERSISTENTVOLUMECLAIMS):

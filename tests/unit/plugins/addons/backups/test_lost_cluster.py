@@ -119,6 +119,14 @@ def test_a_claim_on_a_node_waits_for_its_last_good_backup(objects):
     assert "its namespace is newer" in warnings[0]
 
 
+def test_the_claim_of_a_finished_pod_does_not_wait_for_that_pod(objects):
+    add_claim(objects, "results")
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "results"}}]
+    objects.put(PODS, build_pod(metadata=named("run"), spec={"volumes": volumes}, status={"phase": "Succeeded"}))
+    claims, _, _ = edit(objects, backup("results"))
+    assert claims["results"]["metadata"]["annotations"][RESTORE_NOW] == "true"
+
+
 def test_no_node_can_use_a_volume_that_has_no_backup(objects):
     add_claim(objects, "unprotected", "hostPath")
     add_claim(objects, "remote", "nfs")

@@ -5,7 +5,7 @@ import socket
 import sys
 from collections.abc import Iterator
 
-from windlass import Obj
+from windlass import Obj, ObjView
 from windlass.apis.resources import (
     NODES,
     PERSISTENTVOLUMECLAIMS,
@@ -13,9 +13,10 @@ from windlass.apis.resources import (
     STORAGECLASSES,
     VOLUMESNAPSHOTCONTENTS,
 )
-from windlass.objects import annotations_of
+from windlass.objects import annotations_of, get_controller_of
 from windlass.plugin.hostfs.files import read_or_empty
 from windlass.plugin.interfaces.stored_objects import StoredObjects
+from windlass_backups.builtin_objects import has_ended
 from windlass_backups.cluster.claims import LOST, SHARED, is_on_node, mark_lost
 from windlass_backups.storage_classes import access_modes_in, is_local_class
 from windlass_kinds.objects.docker_volumes import MOVE_IN, REQUEST
@@ -62,6 +63,11 @@ def localize_classes(objects: StoredObjects) -> list[str]:
         storage_class["volumeBindingMode"] = WAIT_FOR_FIRST_CONSUMER
         names.append(name)
     return names
+
+
+def is_job_running(pod: ObjView) -> bool:
+    """Return whether a pod is an unfinished one of a Job. A drill suspends the Job, so no claim may wait for that pod."""
+    return (get_controller_of(pod) or {}).get("kind") == "Job" and not has_ended(pod)
 
 
 def detach_storage(objects: StoredObjects) -> Iterator[str]:

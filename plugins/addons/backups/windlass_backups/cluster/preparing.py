@@ -14,14 +14,14 @@ from itertools import pairwise
 from pathlib import Path
 
 from windlass import Obj
-from windlass.apis.resources import CONFIGMAPS, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, SECRETS
+from windlass.apis.resources import CONFIGMAPS, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, SECRETS
 from windlass.errors import BackupError
 from windlass.objects import annotations_of
 from windlass.plugin.hostfs.files import staging_directory
 from windlass.plugin.interfaces.restore import Restore
 from windlass_backups.cluster.choosing import Choice
 from windlass_backups.cluster.claims import LOST, RESTORED, replace_volumes
-from windlass_backups.cluster.drill import avoid_original, detach_storage, localize_classes
+from windlass_backups.cluster.drill import avoid_original, detach_storage, is_job_running, localize_classes
 from windlass_backups.cluster.pins import keep_nodes
 from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
 from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE, awaits_backup
@@ -105,6 +105,8 @@ def prepare(content: bytes, repository: Repository, choice: Choice, target: Targ
 def _plan_volumes(restore: Restore, stored: Iterable[Obj], now: datetime) -> None:
     """Give the claims their backups. This is no rule, so that no configuration lets a drill reach the original's data."""
     objects = restore.objects
+    if restore.is_drill:
+        restore.remove_all(PODS, is_job_running)
     stand_ins = localize_classes(objects) if restore.is_drill else []
     restore.warnings += [f"in a drill, StorageClass {name} keeps its volumes on this machine" for name in stand_ins]
     restore.warnings += replace_volumes(objects, stored, now, stand_ins)

@@ -26,7 +26,7 @@ from windlass.apis.resources import (
 from windlass.clock import parse_rfc3339
 from windlass.plugin.interfaces.restore import Restore
 from windlass.store.backup.format import DELETE, OBJECT, BackupWriter, Record
-from windlass_backups.cluster import drill
+from windlass_backups.cluster import drill, preparing
 from windlass_backups.cluster.claims import replace_volumes
 from windlass_backups.cluster.drill import avoid_original, detach_storage, localize_classes
 from windlass_backups.cluster.snapshots import REPOSITORY
@@ -125,6 +125,18 @@ def test_the_claim_of_a_finished_pod_does_not_wait_for_that_pod(objects):
     objects.put(PODS, build_pod(metadata=named("run"), spec={"volumes": volumes}, status={"phase": "Succeeded"}))
     claims, _, _ = edit(objects, backup("results"))
     assert claims["results"]["metadata"]["annotations"][RESTORE_NOW] == "true"
+
+
+@pytest.mark.parametrize("is_drill", [True, False])
+def test_no_claim_waits_for_a_job_that_a_drill_suspends(objects, is_drill):
+    add_claim(objects, "data")
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    metadata = named("train", ownerReferences=[{"controller": True, "kind": "Job"}])
+    objects.put(PODS, build_pod(metadata=metadata, spec={"volumes": volumes}))
+    restore = Restore(objects=objects, backup=objects.unedited(), is_drill=is_drill)
+    preparing._plan_volumes(restore, [backup("data")], parse_rfc3339(LATER))
+    (claim,) = objects.of(PERSISTENTVOLUMECLAIMS)
+    assert (RESTORE_NOW in claim["metadata"]["annotations"]) is is_drill
 
 
 def test_no_node_can_use_a_volume_that_has_no_backup(objects):

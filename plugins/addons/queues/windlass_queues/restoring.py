@@ -4,7 +4,7 @@ from windlass import ObjView
 from windlass.apis.resources import NAMESPACES
 from windlass.objects import annotations_of
 from windlass.plugin.interfaces.restore import Restore
-from windlass_queues.members import PRIORITIES, granted_priorities
+from windlass_queues.members import MEMBER, PRIORITIES, granted_priorities, is_member
 from windlass_queues.names import QUEUES, is_granted
 
 
@@ -19,6 +19,18 @@ def keep(restore: Restore) -> None:
 
     restore.note("leave Queues as they are now (see --allow-revoked-access)", restore.keep_revoked(QUEUES, grants_more))
     _keep_priorities_revoked(restore)
+    _keep_members(restore)
+
+
+def _keep_members(restore: Restore) -> None:
+    if restore.present is None or restore.allows_revoked_access:
+        return
+    names = []
+    for namespace in restore.objects.of(NAMESPACES):
+        if is_member(restore.present.counterpart(NAMESPACES, namespace)) and not is_member(namespace):
+            namespace["metadata"].setdefault("labels", {})[MEMBER] = "true"
+            names.append(restore.name_of(namespace))
+    restore.note("keep the rules for members in namespaces (see --allow-revoked-access)", names)
 
 
 def _keep_priorities_revoked(restore: Restore) -> None:

@@ -8,6 +8,7 @@ from tests.support.restores import has, item, planned
 from windlass.apis import resources as api
 from windlass_api.node_revocation.restoring import RECORDS
 from windlass_cluster.restoring.wording import describe_plan
+from windlass_queues.members import MEMBER
 from windlass_queues.names import QUEUES
 
 ENFORCE = "pod-security.kubernetes.io/enforce"
@@ -59,6 +60,7 @@ REDUCED = [
     (role("get", path="reader", meta={"labels": {"aggregate": "true"}}), role("get", path="reader")),
     (level("baseline"), level("restricted")),
     (level("privileged"), level("baseline")),
+    (level(""), item(api.NAMESPACES, "shop", meta={"labels": {MEMBER: "true"}})),
     (level(""), level("baseline")),
     (level("privileged"), level("")),
     (item(QUEUES, "gpu", spec={"namespaces": ["*"]}), item(QUEUES, "gpu", spec={"namespaces": ["shop"]})),

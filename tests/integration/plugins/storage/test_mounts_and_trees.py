@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from windlass import mount_scan
 from windlass.plugin.hostfs import mounts, trees
 from windlass.plugin.interfaces.volume import PublishRequest, VolumeAccess
 from windlass_storage.api_data import ProjectedDriver
@@ -255,3 +256,11 @@ def test_an_old_kernel_finds_mounts_in_the_table(tmp_path, monkeypatch):
     found = mounts.mounts_at_or_below(str(tmp_path))
     mounts.unmount(str(tmp_path))
     assert [point.path for point in found] == [str(tmp_path)]
+
+
+def test_the_scan_leaves_a_large_tree_and_a_parent_reference_to_the_table(tmp_path):
+    (tmp_path / "pod").mkdir()
+    assert not mount_scan.is_free_of_mounts(f"{tmp_path}/pod/..")
+    for number in range(mount_scan.MAX_ENTRIES):
+        (tmp_path / "pod" / str(number)).touch()
+    assert not mount_scan.is_free_of_mounts(f"{tmp_path}/pod")

@@ -43,7 +43,15 @@ class RunCommand(AttachingCommand):
             if not program[1:]:
                 raise click.UsageError("-m needs the name of a module", ctx)
             program = ["python", "-m", *program[1:]]
-        return super().parse_args(ctx, [*own, *["--"] * (program[:1] not in ([], ["--"])), *program])
+        if program and program[0] != "--":
+            program = ["--", *program]
+        try:
+            return super().parse_args(ctx, [*own, *program])
+        except click.NoSuchOption as error:
+            equivalent = slurm.equivalent_of(error.option_name)
+            if not equivalent:
+                raise
+            raise click.UsageError(f"{error.option_name} is an option of Slurm; use {equivalent}", ctx) from None
 
 
 @dataclass(frozen=True, slots=True)

@@ -41,6 +41,11 @@ def hints(words: Sequence[str], time: str | None) -> Iterator[str]:
             yield "hint: a run has no SLURM_ variables; a trial's number is in WINDLASS_INDEX, and a rank's in RANK"
 
 
+def equivalent_of(name: str) -> str:
+    """Return the option that replaces one of sbatch, or ''."""
+    return next((own for own, theirs in OPTIONS.items() if name in theirs), "")
+
+
 def _head_of(path: Path) -> str:
     with suppress(OSError):
         # /dev/stdin can be a regular file, and on some systems reading it would consume the program's input.
@@ -52,7 +57,7 @@ def _head_of(path: Path) -> str:
 
 def _translated(name: str, value: str) -> list[str]:
     """Return the option and the value for a setting of sbatch, or nothing if there is none."""
-    option = next((own for own, theirs in OPTIONS.items() if name in theirs), "")
+    option = equivalent_of(name)
     value = value.strip("\"'")
     if name == "--gres":
         gpus = re.search(r"(?:^|,)gpu(?::[^,:]*[^\d,:][^,:]*)?(?::(\d+))?(?:,|$)", value)

@@ -3,9 +3,11 @@
 import os
 import subprocess
 
+import click
 import pytest
 
 from windlass_run import arrays, slurm
+from windlass_run.run_command import run
 
 
 @pytest.mark.parametrize(
@@ -60,3 +62,8 @@ def test_sbatch_lines_get_a_hint_with_their_options(tmp_path, directive, advice)
 
 def test_other_commands_get_no_hint(tmp_path):
     assert list(slurm.hints([str(tmp_path), "-c", "x" * 5000], "30s")) == []
+
+
+def test_an_option_of_sbatch_is_rejected_with_its_equivalent():
+    with pytest.raises(click.UsageError, match="--gres is an option of Slurm; use --gpus"):
+        run.make_context("run", ["--gres=gpu:1", "true"])

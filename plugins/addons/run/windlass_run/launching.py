@@ -202,7 +202,7 @@ def _settings(launch: Launch, options: Options) -> dict[str, object]:
 def _preparer(container: Obj, launch: Launch) -> Obj:
     """Return the container that copies the code. The program's own container has the copy mounted over it."""
     seeds = SEEDS_PATH if launch.has_large_seeds else PROGRAMS_PATH
-    preparer = {key: copy.deepcopy(container[key]) for key in ("image", "securityContext") if key in container}
+    preparer: Obj = {key: copy.deepcopy(container[key]) for key in ("image", "securityContext") if key in container}
     preparer["resources"] = {
         side: {key: amounts[key] for key in ("cpu", "memory") if key in amounts}
         for side, amounts in container.get("resources", {}).items()

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from windlass import Resource
 from windlass.apimachinery.meta import annotations_of
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.resources import CERTIFICATESIGNINGREQUESTS, CONFIGMAPS, NODES, SECRETS
 from windlass.auth.pki import FRONT_PROXY, authority_hashes
 from windlass.auth.service_accounts.keys import KEY_FILE
@@ -53,7 +53,7 @@ async def clean_up(client: Client, staging: Staging, server: str) -> None:
     await _publish_cluster_info(client, staging, server)
 
 
-def is_waiting(request: Obj) -> bool:
+def is_waiting(request: ObjView) -> bool:
     """Return whether a signing request would be signed as soon as the rotation ends."""
     status = request.get("status") or {}
     decisions = {condition["type"] for condition in status.get("conditions") or ()}

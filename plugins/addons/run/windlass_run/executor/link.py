@@ -61,7 +61,7 @@ def worker_source(heartbeat_file: str, grace_seconds: float, paths: list[str]) -
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
-    dispatch_table = cloudpickle.Pickler.dispatch_table.new_child({**REDUCERS, **caches.REDUCERS})
+    dispatch_table = cloudpickle.Pickler.dispatch_table.new_child(REDUCERS).new_child(caches.REDUCERS)
 
 
 def pack(function: Callable[..., Any], arguments: tuple[Any, ...], keywords: dict[str, Any]) -> bytes:

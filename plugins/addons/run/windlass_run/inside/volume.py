@@ -148,7 +148,8 @@ def respond(state: str, verb: bytes, words: list[bytes]) -> bool:
     if verb == b"status":
         ended = read_or_empty(f"{state}/ended") or b"running"  # first, so that the sizes are final if it has
         sizes = [os.path.getsize(name) if os.path.exists(name) else 0 for name in ("stdout", "stderr")]
-        output.write(b"%b %b %d %d" % (ended, read_or_empty(f"{state}/taken") or b"0", *sizes))
+        taken = read_or_empty(f"{state}/taken") or b"0"
+        output.write(b"%b %b %d %d" % (ended, taken, sizes[0], sizes[1]))
     elif verb == b"read":
         with open(words[0], "rb") as file:
             file.seek(int(words[1]) * BLOCK_BYTES)

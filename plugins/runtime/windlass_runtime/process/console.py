@@ -1,6 +1,6 @@
 """The shim's side of `attach`: clients on a UNIX socket get the container's output and may send its input.
 
-A client that does not read blocks the container's output, as a terminal does. It is disconnected after `STALL_SECONDS`
+A client that does not read blocks the container's output, as a terminal does. It is disconnected after some time
 without progress. Standard library only.
 """
 
@@ -22,6 +22,8 @@ MAX_PENDING = 1 << 20
 MAX_STDIN = 64 * 1024
 STALL_SECONDS = 4 * 3600.0
 """As long as the API server lets a client pause."""
+VIEWER_STALL_SECONDS = 30.0
+"""For a running container without stdin. Its clients only watch, and one that pauses must not freeze a server."""
 
 
 class Client:
@@ -47,6 +49,7 @@ class Console:
     ) -> None:
         self._selector = selector
         self._stdin = stdin
+        self._stall_seconds = STALL_SECONDS if stdin >= 0 else VIEWER_STALL_SECONDS
         self._terminal = terminal
         self._once = once and terminal < 0
         self._input = bytearray()
@@ -165,7 +168,7 @@ class Console:
     def cut_stalled(self) -> None:
         """Disconnect the clients that have stopped reading."""
         for client in list(self._clients):
-            if client.pending and time.monotonic() - client.progress > STALL_SECONDS:
+            if client.pending and time.monotonic() - client.progress > self._stall_seconds:
                 self._drop(client)
 
     def release(self) -> list[Client]:

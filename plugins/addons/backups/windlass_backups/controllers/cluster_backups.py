@@ -41,6 +41,7 @@ from windlass_backups.writers.identity import CONDITION as WRITABLE
 from windlass_backups.writers.line import line_of
 
 IMAGES_CONDITION = "ImagesBackedUp"
+COMPLETE_CONDITION = "ClusterBackupComplete"
 RETRY_SECONDS = 60.0
 WAIT_SECONDS = 1.0
 SAVE_SECONDS = 1800.0
@@ -75,6 +76,7 @@ class ClusterBackups:
         if not repository["spec"].get("includeCluster", True):
             conditions = remove_condition(status_of(repository)["conditions"], CONDITION)
             conditions = remove_condition(conditions, IMAGES_CONDITION)
+            conditions = remove_condition(conditions, COMPLETE_CONDITION)
             await cluster.write_status(REPOSITORIES, repository, {"conditions": conditions})
             return None
         if (remaining := self._retry_at.get(name, 0) - cluster.clock.monotonic()) > 0:
@@ -93,7 +95,7 @@ class ClusterBackups:
         began = cluster.now()
         try:
             with cluster.locks.starting(repository, name):
-                image_failure = await self._back_up(repository)
+                failures = await self._back_up(repository)
         except FailedError as ban:
             await report(cluster, repository, WRITABLE, ban)
             return None
@@ -102,13 +104,14 @@ class ClusterBackups:
             await report(cluster, repository, CONDITION, error)
             return RETRY_SECONDS
         cluster.locks.forget(repository)
-        await report(cluster, repository, IMAGES_CONDITION, image_failure)
+        for condition, failure in failures.items():
+            await report(cluster, repository, condition, failure)
         await cluster.patch(REPOSITORIES, repository, {"status": {"lastClusterBackupTime": began}}, "status")
         await report(cluster, repository, CONDITION, None)
         return None
 
-    async def _back_up(self, repository: Obj) -> ResticError | None:
-        """Store the objects, and then the images that are new. Return why some images are missing."""
+    async def _back_up(self, repository: Obj) -> dict[str, ResticError | None]:
+        """Store the objects, and then the images that are new. Return what is missing, by condition."""
         cluster = self._cluster
         data_dir = await asyncio.to_thread(own_data_dir, self._root_ca)
         if data_dir is None:
@@ -124,14 +127,15 @@ class ClusterBackups:
         tags = {CLUSTER: line.writer_id, REPOSITORY: repository["metadata"]["name"], SEQUENCE: str(sequence)}
         try:
             with tempfile.TemporaryDirectory(prefix="windlass-backup-", dir=staging_directory()) as directory:
-                await _save(data_dir, Path(directory, FILE_NAME), restic.secret[PASSWORD].strip())
+                omission = await _save(data_dir, Path(directory, FILE_NAME), restic.secret[PASSWORD].strip())
                 images = await Images.of(cluster.client, restic, data_dir)
                 wanted = images.all if repository["spec"].get("includeImages", True) else []
                 await restic.backup(Path(directory), series=line.writer_id, tags={**tags, IMAGES: listing_tag(wanted)})
         except (ApiError, OSError, ValueError) as error:
             raise ResticError("SaveFailed", f"cannot write the cluster's backup: {error!r}") from error
         stored = by_label(own)
-        return await _back_up_images(images, [image for image in wanted if image.label not in stored], line.writer_id)
+        new = [image for image in wanted if image.label not in stored]
+        return {COMPLETE_CONDITION: omission, IMAGES_CONDITION: await _back_up_images(images, new, line.writer_id)}
 
 
 async def _back_up_images(images: Images, new: Iterable[Image], writer_id: str) -> ResticError | None:
@@ -152,8 +156,11 @@ def _repository_of_started(backup: Obj) -> list[str]:
     return [status["repository"]] if "startTime" in status and "repository" in status else []
 
 
-async def _save(data_dir: Path, path: Path, passphrase: str) -> None:
-    """Run `windlass backup`. The manager has no access to the store, and must not hold all of it in memory."""
+async def _save(data_dir: Path, path: Path, passphrase: str) -> ResticError | None:
+    """Run `windlass backup`, and return its warnings, which name what the file lacks. Raises ResticError.
+
+    The manager has no access to the store, and must not hold all of it in memory.
+    """
     process = await asyncio.create_subprocess_exec(
         *LAUNCHER,
         *WINDLASS,
@@ -172,3 +179,6 @@ async def _save(data_dir: Path, path: Path, passphrase: str) -> None:
     if process.returncode:
         cause = printed.decode(errors="replace").strip().rpartition("\n")[2][:500]
         raise ResticError("SaveFailed", f"`windlass backup` failed: {cause or process.returncode}")
+    lines = printed.decode(errors="replace").splitlines()
+    warnings = [line.removeprefix("warning: ") for line in lines if line.startswith("warning: ")]
+    return ResticError("Incomplete", "; ".join(warnings)[:500]) if warnings else None

@@ -28,6 +28,7 @@ CONDITIONS = {
     "Checked": "The repository's last check failed",
     "Pruned": "Old backups could not be removed",
     "ClusterBackedUp": "The cluster could not be backed up",
+    "ClusterBackupComplete": "A part of the cluster could not be backed up",
     "ImagesBackedUp": "Images could not be backed up",
     "Listed": "No old backup is removed",
 }
@@ -174,6 +175,8 @@ def examine_repository(repository: Obj, cluster: Any) -> Iterator[Problem]:
         )
         if condition.get("reason") == "ImageFailed":
             fix = "Fix that, or delete the image. The cluster's next backup tries again."
+        elif condition["type"] == "ClusterBackupComplete":
+            fix = "Fix that on the control plane. The cluster's next backup tries again."
         yield Problem("BackupRepositoryFailed", cause, fix, grace_seconds=None)
     checked = parse_rfc3339(status["lastCheckTime"]) if status.get("lastCheckTime") else _created(repository)
     if is_future(checked, cluster.now):

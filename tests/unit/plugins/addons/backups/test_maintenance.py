@@ -169,3 +169,10 @@ async def test_a_failed_backup_of_the_store_is_not_uploaded(tmp_path, monkeypatc
     monkeypatch.setattr(cluster_backups, "WINDLASS", ("sh", "-c", "echo the disk is full >&2; exit 1"))
     with pytest.raises(ResticError, match="the disk is full"):
         await cluster_backups._save(tmp_path, tmp_path / "file", "secret")
+
+
+async def test_what_the_clusters_backup_lacks_is_reported(tmp_path, monkeypatch):
+    script = "echo 'warning: the backup lacks the files of invoices' >&2"
+    monkeypatch.setattr(cluster_backups, "WINDLASS", ("sh", "-c", script))
+    omission = await cluster_backups._save(tmp_path, tmp_path / "file", "secret")
+    assert str(omission) == "the backup lacks the files of invoices"

@@ -23,6 +23,8 @@ SEEDS_PATH = "/windlass/seeds"
 STATE_PATH = "/dev/shm/.windlass"  # noqa: S108 - the pod's own
 PROGRAMS_VOLUME = "launcher"
 INTERPRETERS = {"py": ["/venv/bin/python", "-I", "-S"], "sh": ["/bin/sh"]}
+TOOLS = "cat cp dd find grep head ls mkdir mkfifo mv readlink rm sleep sort stat tar tee uniq"
+"""What the launcher needs in an existing image."""
 EXPECT_SECONDS = 3
 LINGER_SECONDS = 5
 """A finished pod holds its GPUs for at most this long. Whatever takes longer is fetched through a small pod."""
@@ -196,6 +198,7 @@ def _settings(launch: Launch, options: Options) -> dict[str, object]:
         settings["expect"] = 0
     if options.image:
         settings |= {"seeds": PROGRAMS_PATH, "upload": "yes" if launch.has_large_seeds else "no", "work": SCRATCH}
+        settings["tools"] = TOOLS
     return settings
 
 

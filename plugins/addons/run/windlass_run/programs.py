@@ -59,6 +59,8 @@ async def package(  # noqa: PLR0913 - only a run has additions
     mounted += additions.left_out() if additions else [text.partition(":")[0] for text in options.outputs]
     settings = {key: list(names) for key, names in (("extras", options.extras), ("groups", options.groups)) if names}
     base = archive_path(options.base, program.cwd) or options.base
+    if not isinstance(base, str):
+        mounted.append(str(base))  # a script that names its base image does not miss it
     with program.build(report, options.include, mounted) as plain, Builder.opened(client, report) as builder:
 
         def on_code(names: Collection[str]) -> None:

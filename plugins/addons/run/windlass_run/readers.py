@@ -114,7 +114,7 @@ def _manifest(job: Obj, claims: Sequence[str], command: Sequence[str]) -> Obj:
     return owned_by(job, {"metadata": metadata, "spec": spec})
 
 
-async def _create(client: Client, pod: Obj) -> str:
+async def create_small_pod(client: Client, pod: Obj) -> str:
     """Create a pod, or return which quota is used up. The run's own pod counts for a moment after it has ended."""
     container = pod["spec"]["containers"][0]
     try:
@@ -122,7 +122,7 @@ async def _create(client: Client, pod: Obj) -> str:
     except ForbiddenError as error:
         if "resources" not in container:  # a quota rejects a pod that does not state them
             container["resources"] = UNDER_QUOTA
-            return await _create(client, pod)
+            return await create_small_pod(client, pod)
         if "exceeded quota" not in error.message:
             raise
         return error.message.rpartition("is forbidden: ")[2]
@@ -143,7 +143,7 @@ async def _start(client: Client, pod: Obj, report: Report) -> None:
     reported = ""
     exists = False
     while True:
-        reason = "" if exists else await _create(client, pod)
+        reason = "" if exists else await create_small_pod(client, pod)
         if not reason:
             exists = True
             reason = await _waiting_reason(client, pod["metadata"]["name"], pod["metadata"]["namespace"])

@@ -17,9 +17,10 @@ from windlass.plugin.hostfs.files import staging_directory
 from windlass_images.public import Program
 from windlass_run import output, retention
 from windlass_run.launched_sessions import LaunchedSession
-from windlass_run.launching import Storage, with_launcher
+from windlass_run.launching import TOOLS, Storage, with_launcher
 from windlass_run.options import Options
 from windlass_run.preparation import Preparation
+from windlass_run.probing import lacks_tools
 from windlass_run.programs import Package, Report, package
 from windlass_run.reminders import remind
 from windlass_run.sessions import Session
@@ -96,6 +97,8 @@ class NewRun:
         if self.is_dry_run:
             _print(with_launcher(objects, launch, self.options))
             return None
+        if self.is_detached and self.options.image and await lacks_tools(client, objects[0]):
+            raise _NoLauncherError(f"its image lacks /bin/sh or one of: {TOOLS}")
         await remind(client, self.scope.namespace, places[0].local, self.report)
         launch = await preparation.checked(client, self.scope.namespace, launch, pods)
         stdin = None

@@ -1,6 +1,7 @@
 # Runs a program in an existing image. See __init__.py for the contract. It also fills the volume, and has more settings:
 #   seeds    the directory with the archives, `directories` and `mounts`
 #   upload   `yes` if the client sends the archive instead
+#   tools    the programs that it and volume.sh need
 #   work     where the container has the working directory of the volume
 # Names begin with an underscore, because an assignment would change a variable of the program that has the same name.
 while [ "$1" != -- ]; do
@@ -59,7 +60,7 @@ is_absent() {
 }
 
 check_image() {
-    for _tool in cat cp dd find grep head ls mkdir mkfifo mv readlink rm sleep sort stat tar tee uniq; do
+    for _tool in $_tools; do
         command -v $_tool >/dev/null || fail 125 "cannot use the launcher: its image has no $_tool"
     done
     [ -w "$_volume" ] || fail 125 "cannot use the launcher: its user cannot write to its volume"

@@ -26,24 +26,25 @@ def signature_of(path: Path) -> str:
 
 def record_path(job: Obj, suffix: str = "") -> Path:
     """Return the path of one of a run's records."""
-    return _directory() / (Path(job["metadata"]["uid"]).name + suffix)
+    return records_directory() / (Path(job["metadata"]["uid"]).name + suffix)
 
 
-def _directory() -> Path:
+def records_directory() -> Path:
+    """Return the directory of all records."""
     return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state", "windlass", "runs")
 
 
 def unfetched_uids() -> set[str]:
     """Return the runs from this machine whose changes have not been applied. Some may no longer exist."""
     with suppress(OSError):
-        return {path.stem for path in _directory().glob("*.sent")}
+        return {path.stem for path in records_directory().glob("*.sent")}
     return set()
 
 
 def remove_old_records() -> None:
     """Remove the records of runs that have long expired."""
     with suppress(OSError):
-        for path in _directory().iterdir():
+        for path in records_directory().iterdir():
             if time.time() - path.lstat().st_mtime > 10 * KEEP_OUTPUT_SECONDS:
                 path.unlink()
 
@@ -131,7 +132,9 @@ class EarlierResults:
     """The `names` of the files that runs have delivered to a directory. The next run gets them, even if git ignores them."""
 
     def __init__(self, directory: Path) -> None:
-        self._journal = _Journal(_directory().with_name("results") / hashlib.sha256(bytes(directory)).hexdigest())
+        self._journal = _Journal(
+            records_directory().with_name("results") / hashlib.sha256(bytes(directory)).hexdigest()
+        )
         self.names: set[str] = set(self._journal.read_new())
 
     def add(self, name: str) -> None:

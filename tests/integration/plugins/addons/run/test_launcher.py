@@ -44,6 +44,12 @@ def test_the_program_does_not_ignore_sigint(pod):
     assert pod.launch("kill -INT $$") == 130
 
 
+@pytest.mark.parametrize("language", ["sh"])
+def test_a_missing_tool_is_reported_before_the_program_starts(pod):
+    assert (pod.launch("touch ran", tools="cat no-such-tool"), tree(pod.work)) == (125, {})
+    assert pod.message.read_text() == "windlass: cannot use the launcher: its image has no no-such-tool"
+
+
 def test_a_missing_command_is_named(pod):
     assert pod.start("no-such-command").wait(TIMEOUT_SECONDS) == 127
     assert pod.message.read_text() == "windlass: could not start: no-such-command: No such file or directory"

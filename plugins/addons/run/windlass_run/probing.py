@@ -1,0 +1,61 @@
+"""Finds out whether an existing image can run the launcher. A detached run has no client that could submit it again."""
+
+import asyncio
+import hashlib
+import os
+from contextlib import suppress
+
+from windlass import ApiError, Obj
+from windlass.apis.resources import PODS
+from windlass.client import Client
+from windlass_run import names, states
+from windlass_run.launching import TOOLS
+from windlass_run.manifests import new_name
+from windlass_run.readers import create_small_pod
+from windlass_run.workdir.records import records_directory
+
+PROBE_SECONDS = 20
+POLL_SECONDS = 0.1
+LACKING = 3
+CHECK = f"PATH=$PATH:/usr/bin:/bin; for tool in {TOOLS}; do command -v $tool >/dev/null || exit {LACKING}; done"
+
+
+async def lacks_tools(client: Client, job: Obj) -> bool:
+    """Return whether a small pod shows that a Job's image lacks a shell or a tool. A good image is tried only once."""
+    pod = _manifest(job)
+    name = pod["metadata"]["name"]
+    namespace = pod["metadata"]["namespace"]
+    image = pod["spec"]["containers"][0]["image"]
+    marker = records_directory() / f"{hashlib.sha256(image.encode()).hexdigest()}.image"
+    if os.access(marker, os.F_OK):
+        return False
+    try:
+        async with asyncio.timeout(PROBE_SECONDS):
+            await create_small_pod(client, pod)
+            while not (states.has_ended(pod) or states.waiting_reason({"spec": {}}, [pod])):
+                await asyncio.sleep(POLL_SECONDS)
+                pod = await client.get(PODS, name, namespace)
+    except (ApiError, TimeoutError):  # the run itself reports what keeps it from starting
+        return False
+    finally:
+        with suppress(ApiError):
+            await client.delete(PODS, name, namespace)
+    code = states.outcome(pod).code
+    if not code:
+        with suppress(OSError):
+            marker.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+            marker.touch()
+    return code in (LACKING, states.NOT_FOUND)
+
+
+def _manifest(job: Obj) -> Obj:
+    model = job["spec"]["template"]["spec"]
+    container = {key: value for key, value in model["containers"][0].items() if key in ("image", "securityContext")}
+    spec = {key: value for key, value in model.items() if key in ("securityContext", "nodeSelector")}
+    spec |= {
+        "containers": [container | {"name": names.CONTAINER, "command": ["/bin/sh", "-c", CHECK]}],
+        "restartPolicy": "Never",
+        "terminationGracePeriodSeconds": 0,
+        "automountServiceAccountToken": False,
+    }
+    return {"metadata": {"name": new_name("image-check"), "namespace": job["metadata"]["namespace"]}, "spec": spec}

@@ -9,7 +9,7 @@ from contextlib import suppress
 import orjson
 
 from windlass import ForbiddenError, NotFoundError, Obj
-from windlass.apis.resources import JOBS, PERSISTENTVOLUMECLAIMS, RESOURCEQUOTAS
+from windlass.apis.resources import JOBS, PERSISTENTVOLUMECLAIMS, RESOURCEQUOTAS, STORAGECLASSES
 from windlass.client import Client
 from windlass.objects import annotations_of, int_value, labels_of
 from windlass_run import names
@@ -17,6 +17,8 @@ from windlass_run.launching import claim_spec
 from windlass_run.programs import Report
 
 NO_CLASS = "the cluster has no default StorageClass"
+BUILT_IN_CLASS = "standard"
+DIRECTORY_PROVISIONER = "windlass.dev/hostpath"
 RELEASE_SECONDS = 30
 POLL_SECONDS = 0.2
 OF_CONFIG_MAP = {"configmaps": 1, "count/configmaps": 1}
@@ -56,15 +58,29 @@ async def _lacking(client: Client, namespace: str, needed: Counter[str]) -> Coun
     return lacking
 
 
-async def _rejection(client: Client, namespace: str, size: str) -> str:
+async def _class_of_claim(client: Client, namespace: str, size: str) -> str:
+    """Return the StorageClass that a claim would get, or ''. Raises ForbiddenError."""
     metadata = {"generateName": "run-"}
     claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": claim_spec(size)}
     path = f"/api/v1/namespaces/{namespace}/persistentvolumeclaims"
+    response = await client.raw("POST", path, params={"dryRun": "All"}, body=claim)
+    return str(orjson.loads(response.body)["spec"].get("storageClassName") or "")
+
+
+async def _rejection(client: Client, namespace: str, size: str) -> str:
     try:
-        response = await client.raw("POST", path, params={"dryRun": "All"}, body=claim)
+        return "" if await _class_of_claim(client, namespace, size) else NO_CLASS
     except ForbiddenError as error:
         return error.message.rpartition("is forbidden: ")[2]
-    return "" if orjson.loads(response.body)["spec"].get("storageClassName") else NO_CLASS
+
+
+async def can_outgrow(client: Client, namespace: str, size: str) -> bool:
+    """Return whether a claim of a size is allowed, and would be a node's directory, which the size does not limit."""
+    name = ""
+    with suppress(ForbiddenError, NotFoundError):
+        name = await _class_of_claim(client, namespace, size)
+        return bool(name) and (await client.get(STORAGECLASSES, name))["provisioner"] == DIRECTORY_PROVISIONER
+    return name == BUILT_IN_CLASS  # a member may not read classes
 
 
 async def _free(client: Client, namespace: str, lacking: Counter[str], report: Report) -> bool:

@@ -150,16 +150,23 @@ class Preparation:
             return self.is_followed and size > MAX_INLINE_BYTES
         return size > PREFERRED_INLINE_BYTES
 
-    def launch(self, storage: Storage) -> Launch:
+    async def claim_size(self, client: Client, namespace: str) -> str:
+        """Return what each claim requests. A node reserves that until the run expires, even if nothing is written."""
+        copies = 2 if self.options.image else 1  # an uploaded archive is on the volume too
+        sent_bytes = self.seeds.code_bytes + copies * self.seeds.bytes_of_a_pod()
+        least = f"{sent_bytes // MEBIBYTE + 1}Mi"
+        wants_space = self.options.outputs or self.options.output_size != Options().output_size
+        if not wants_space and await capacity.can_outgrow(client, namespace, least):
+            return least
+        if sent_bytes > NOTABLE_BYTES:
+            return f"{(int_value(self.options.output_size) + sent_bytes) // MEBIBYTE + 1}Mi"
+        return self.options.output_size
+
+    def launch(self, storage: Storage, size: str) -> Launch:
         """Return the settings that follow from the seeds."""
         is_large = self._are_seeds_large()
         files = self.seeds.files()
         inline = {name: files[name].read_bytes() for name in (["directories", "mounts"] if is_large else files)}
-        copies = 2 if self.options.image else 1  # an uploaded archive is on the volume too
-        sent_bytes = self.seeds.code_bytes + copies * self.seeds.bytes_of_a_pod()
-        size = self.options.output_size
-        if sent_bytes > NOTABLE_BYTES:
-            size = f"{(int_value(size) + sent_bytes) // MEBIBYTE + 1}Mi"
         return Launch(
             places=self.places,
             storage=storage,

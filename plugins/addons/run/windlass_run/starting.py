@@ -86,7 +86,8 @@ class NewRun:
         pods = objects[0]["spec"]["completions"]
         # A claim among printed manifests would have no owner, and stay forever.
         has_template = pods > 1 or (self.is_dry_run and not self.options.outputs)
-        launch = preparation.launch(Storage.CLAIM_FOR_EACH_POD if has_template else Storage.CLAIM)
+        size = await preparation.claim_size(client, self.scope.namespace)
+        launch = preparation.launch(Storage.CLAIM_FOR_EACH_POD if has_template else Storage.CLAIM, size)
         is_uploaded = bool(self.options.image) and launch.has_large_seeds
         if not is_uploaded:
             scratch.cleanup()  # now, since this process may be killed

@@ -6,10 +6,12 @@ from types import SimpleNamespace
 import pytest
 
 from tests.support.queues import Lab
+from windlass_images.public import Program
 from windlass_run import capacity, manifests, names, retention, states
 from windlass_run.admission import RunOutput
 from windlass_run.launching import Launch, Storage, with_launcher
 from windlass_run.options import Options, Volume
+from windlass_run.preparation import Preparation
 from windlass_run.programs import Package
 from windlass_run.submission import submit
 from windlass_run.workdir.places import Place
@@ -74,6 +76,12 @@ def test_a_run_without_an_output_does_not_wait_for_a_lost_node(lab, outputs, sou
     [pod] = lab.pods()
     RunOutput().admit(SimpleNamespace(obj=pod, old=None, kind="Pod", namespace=lab.namespace, reader=reader))
     assert [set(one) for one in pod["spec"]["volumes"] if one["name"] == names.VOLUME] == [{"name", source}]
+
+
+@pytest.mark.parametrize(("given", "size"), [({}, "1Mi"), ({"output": "out"}, "1Gi"), ({"output_size": "5Gi"}, "5Gi")])
+def test_a_run_reserves_space_only_if_it_asks_for_some(lab, tmp_path, given, size):
+    preparation = Preparation(Program(tmp_path, None), Options(**given), [], (), True, tmp_path, print)
+    assert lab.cluster.run(lambda client: preparation.claim_size(client, lab.namespace)) == size
 
 
 def test_deleting_an_unfetched_run_warns(lab):

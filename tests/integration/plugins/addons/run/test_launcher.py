@@ -62,8 +62,9 @@ def test_merged_streams_keep_their_order_and_variables_their_values(pod):
 
 
 def test_an_interruption_reaches_every_process_fails_and_keeps_the_directory(pod):
-    saver = "trap 'until [ -e parent-gone ]; do :; done; echo 5 >step; exit' TERM; sleep 600 & echo ready; wait"
-    script = "trap 'echo >parent-gone; exit 0' TERM; (setsid sh -c \"$0\" &); sleep 600 & echo ready; wait"
+    idle = "sh -c 'echo ready; exec sleep 600' & wait"  # just after a fork, the parent's trap would swallow the signal
+    saver = f"trap 'until [ -e parent-gone ]; do :; done; echo 5 >step; exit' TERM; {idle}"
+    script = f"trap 'echo >parent-gone; exit 0' TERM; (setsid sh -c \"$0\" &); {idle}"
     with pod.start("sh", "-c", script, saver, log=subprocess.PIPE) as process:
         assert [process.stdout.readline(), process.stdout.readline()] == [b"ready\n"] * 2
         process.terminate()

@@ -42,9 +42,6 @@ log-beside-old-logs-that-git-ignores:
 absolute-path-as-an-argument:
   sh: mkdir -p "$1"; echo 0.9 >"$1/score"
   line: $RUN sh job.sh "$PWD/results"
-  notice: "warning: the run neither has .*; write results instead"
-  limit: The project has another path in the pod
-  different: [./results, ./results/score]
 from-a-subdirectory:
   before: mkdir tools data; echo 1,2 >data/raw.csv
   sh: basename "$PWD"; tr , ';' <../data/raw.csv >../data/clean.csv; echo done >here

@@ -64,6 +64,8 @@ class Launch:
     is_followed: bool = False
     seeds: Mapping[str, bytes] = field(default_factory=dict)
     has_large_seeds: bool = False
+    alias: str = ""
+    """A second path for the first place."""
 
 
 def layout_of(job: Obj) -> Layout | None:
@@ -107,6 +109,8 @@ def with_launcher(objects: Sequence[Obj], launch: Launch, options: Options) -> l
         {"name": PROGRAMS_VOLUME, "mountPath": PROGRAMS_PATH, "readOnly": True},
     ]
     container["volumeMounts"] = [*own_mounts, *_with_places(container["volumeMounts"], launch.places, language)]
+    if launch.alias:
+        container["volumeMounts"].append({"name": names.VOLUME, "mountPath": launch.alias, "subPath": f"files{root}"})
     settings = [f"{name}={value}" for name, value in _settings(launch, options).items()]
     container["command"] = command_of(language, "launcher", *settings, "--", *container["command"])
     if language == "py":

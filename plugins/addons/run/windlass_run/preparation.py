@@ -14,6 +14,7 @@ from windlass.objects import int_value
 from windlass_images.public import Image, Program, with_files
 from windlass_run import capacity
 from windlass_run.launching import SEEDS_PATH, Launch, Storage
+from windlass_run.manifests import HOME
 from windlass_run.options import Options
 from windlass_run.programs import APP, Package, Report, package
 from windlass_run.workdir.places import Place, is_below, is_shared_with_user, remote_path, shown
@@ -27,6 +28,8 @@ MAX_INLINE_BYTES = 600 << 10
 PREFERRED_INLINE_BYTES = 100 << 10
 """The cluster keeps ConfigMaps in memory, so more than this takes another way if there is one."""
 NOTABLE_BYTES = 16 * MEBIBYTE
+IMAGE_DIRECTORIES = ("/bin", "/dev", "/etc", "/lib", "/opt", "/proc", "/sbin", "/sys", "/usr", "/venv", "/windlass")
+"""A project's local path is not mounted in these, where it could hide a part of the image."""
 
 
 @dataclass
@@ -128,14 +131,30 @@ class Preparation:
         self.seeds.pack([*required, *chosen], for_python=not self.options.image)
         return chosen
 
-    def _warn_of_absolute_paths(self) -> None:
-        """Warn of `--out $PWD/results`. If the program can create that path in its pod, the files are lost."""
+    def _absolute_paths(self) -> list[str]:
+        """Return the local paths in the arguments and variables that the pod lacks, as in `--out $PWD/results`."""
         mounted = [*self.seeds.mounts, *(place.remote for place in self.places)]
-        for word in (*self.program.command_with(), *self.options.env.values()):
-            path = word.rpartition("=")[2]
-            if is_below(path, str(self.places[0].local)) and not any(is_below(path, one) for one in mounted):
-                relative = shlex.quote(os.path.relpath(path, self.program.cwd))
-                self.report(f"warning: the run neither has {path} nor brings it back; write {relative} instead")
+        words = (*self.program.command_with(), *self.options.env.values())
+        paths = [word.rpartition("=")[2] for word in words]
+        local = [path for path in paths if is_below(path, str(self.places[0].local))]
+        return [path for path in local if not any(is_below(path, mount) for mount in mounted)]
+
+    def _alias(self) -> str:
+        """Return the project's local path if the pod needs the project there too, and that hides nothing. Else ''."""
+        root = self.places[0].local
+        if self.options.image or root.parent == Path("/") or not self._absolute_paths():
+            return ""
+        taken = [*IMAGE_DIRECTORIES, HOME, *self.seeds.mounts, *(place.remote for place in self.places)]
+        overlaps = any(is_below(str(root), path) or is_below(path, str(root)) for path in taken)
+        has_inner_mounts = any(is_below(path, APP) for path in self.seeds.mounts)  # the second path would lack them
+        return "" if overlaps or has_inner_mounts else str(root)
+
+    def _warn_of_absolute_paths(self) -> None:
+        if self._alias():
+            return
+        for path in self._absolute_paths():
+            relative = shlex.quote(os.path.relpath(path, self.program.cwd))
+            self.report(f"warning: the run neither has {path} nor brings it back; write {relative} instead")
 
     def _warn_of_unsent_arguments(self) -> None:
         for word in self.program.command:
@@ -174,6 +193,7 @@ class Preparation:
             is_followed=self.is_followed,
             seeds=inline,
             has_large_seeds=is_large,
+            alias=self._alias(),
         )
 
     async def checked(self, client: Client, namespace: str, launch: Launch, pods: int) -> Launch:

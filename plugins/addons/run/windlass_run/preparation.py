@@ -19,7 +19,7 @@ from windlass_run.options import Options
 from windlass_run.programs import APP, Package, Report, package
 from windlass_run.workdir.places import Place, is_below, is_shared_with_user, remote_path, shown
 from windlass_run.workdir.seeds import Seed, Seeds, earlier_results, empty_directories, included, newest_within
-from windlass_run.workdir.tracked import tracked_but_unsent
+from windlass_run.workdir.tracked import ignored_and_unsent, tracked_but_unsent
 
 MEBIBYTE = 1 << 20
 MAX_SEED_BYTES = 2 << 30
@@ -85,16 +85,19 @@ class Preparation:
         self.seeds.add_code(files)
         paths = [Path(seed.remote.removeprefix(f"{APP}/")) for seed in self._pack()]
         sent = {*names, *(str(one) for path in paths for one in (path, *path.parents))}
-        self._warn_of_tracked_files(sent)
+        self._report_unsent_files(sent)
         return sent
 
-    def _warn_of_tracked_files(self, sent: Collection[str]) -> None:
+    def _report_unsent_files(self, sent: Collection[str]) -> None:
         hidden = [*map(Path, self.left_out()), *(self.program.cwd / volume.path for volume in self.options.volumes)]
         paths = tracked_but_unsent(self.program.root, sent, hidden) if self.program.root else []
         if paths:
             cause = "the script is sent alone, not as a project" if self.program.is_alone else "they match .gitignore"
             self.report(f"warning: in git, but not sent: {shown(*paths)}")
             self.report(f"hint: {cause}; --include sends a file or a directory")
+        ignored = ignored_and_unsent(self.program.root, sent, hidden) if self.program.root else []
+        if ignored:
+            self.report(f"leaving out what git ignores: {shown(*ignored)}")
 
     def complete(self, image: Image) -> Image:
         """Add the seeds to a built image, unless they are small. In their own layer, an edit does not send them again."""

@@ -64,6 +64,7 @@ class Delivery:
         self._sizes: dict[Path, dict[Path, int]] = defaultdict(dict)
         self._set_aside: dict[Path, Path] = {}
         self._deleted: list[Path] = []
+        self._not_deleted: set[Path] = set()
         self._left_out: dict[Path, str] = {}
         self._written_places: set[Place] = set()
         self._inodes: dict[tuple[Origin, Entry], Path] = {}
@@ -232,6 +233,8 @@ class Delivery:
                 path.unlink()
                 self._deleted.append(path)
                 self._sizes[file.place.local].pop(path, None)
+            elif path.is_file() and str(path) in self._record.sent and file.remote not in changes.now:
+                self._not_deleted.add(path)
 
     def paths(self) -> list[Path]:
         """Return the local paths of the run's files."""
@@ -245,6 +248,8 @@ class Delivery:
             kept = shown(*dict.fromkeys(self._set_aside.values()))
             yield f"warning: not replaced, because it was not sent, or you or another run, rank or trial has written it: {kept}"
             yield f"hint: the run's own files are {shown(*self._set_aside)}"
+        if self._not_deleted:
+            yield f"warning: deleted in the run, but changed here, and so kept: {shown(*sorted(self._not_deleted))}"
         if self._deleted:
             yield f"deleted {counted_files(len(self._deleted))}, as the run did: {shown(*self._deleted)}"
         outputs = {place.local for place in self._places[1:]}

@@ -29,6 +29,7 @@ async def test_a_file_that_was_edited_or_not_sent_is_neither_replaced_nor_delete
     aside = {"aside/edited": "2", "aside/unsent": "1", "aside/copy-2/edited": "3"}
     assert tree(home) == {"edited": "mine", "kept": "mine", "unsent": "900", "equal": "e", **aside}
     assert "the run's own files are aside/edited, aside/unsent" in pod.run.summary()
+    assert "deleted in the run, but changed here, and so kept: kept" in pod.run.summary()
 
 
 async def test_the_next_run_gets_the_results_and_outputs_but_nothing_else(start, home):

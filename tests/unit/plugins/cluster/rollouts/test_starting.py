@@ -1,6 +1,5 @@
 """A machine catches up before its processes start, and control planes collect what no rollout needs."""
 
-import io
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
@@ -12,6 +11,7 @@ from windlass.cli.local.rollout_default import Default
 from windlass.clock import rfc3339
 from windlass.config.cluster_plugins import read_entries
 from windlass.errors import WindlassError
+from windlass.plugin.interfaces.stored_objects import StoredObjects
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts import restoring, starting, wire
@@ -129,10 +129,11 @@ def test_the_journal_of_an_unfinished_upgrade_is_left_to_the_helper(start, direc
 
 
 def test_a_backup_without_options_or_with_a_missing_part_installs_nothing(tmp_path):
-    restoring.restore_plugins(DataDir(tmp_path), io.BytesIO())
+    empty = StoredObjects({}, "")
+    restoring.restore_plugins(DataDir(tmp_path), empty)
     assert not list(tmp_path.iterdir())
     with pytest.raises(RolloutError, match="the backup lacks a part"):
-        list(restoring._chunks({}, File("a.whl", "hash", 1)))
+        list(restoring._chunks(empty, File("a.whl", "hash", 1)))
 
 
 def test_old_chunks_and_the_reports_of_deleted_nodes_are_collected():

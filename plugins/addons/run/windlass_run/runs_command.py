@@ -1,13 +1,14 @@
 """`windlass runs`, for the runs that were submitted."""
 
 from collections import defaultdict
+from contextlib import suppress
 from pathlib import Path
 from textwrap import shorten
 
 import click
 
-from windlass import NotFoundError, Obj, WindlassError
-from windlass.apis.resources import JOBS, PODS
+from windlass import ForbiddenError, NotFoundError, Obj, WindlassError
+from windlass.apis.resources import JOBS, PERSISTENTVOLUMECLAIMS, PODS
 from windlass.clock import parse_rfc3339
 from windlass.commands import Columns, Scope, all_namespaces_option, scoped_command
 from windlass.objects import annotations_of, labels_of
@@ -44,6 +45,10 @@ def _job(scope: Scope, name: str) -> Obj:
         job = scope.get(JOBS, name)
     except NotFoundError:
         advice = f"`windlass runs` lists them. If it has been cleaned up, see `windlass logs job/{name}`"
+        with suppress(ForbiddenError):
+            for claim in scope.items(PERSISTENTVOLUMECLAIMS, names.LABEL):
+                if labels_of(claim)[names.LABEL] == name and not claim["metadata"].get("ownerReferences"):
+                    advice = f"its files are still in the claim {claim['metadata']['name']}, which --volume can mount"
         raise WindlassError(f"there is no run {name} in the namespace {scope.namespace}; {advice}") from None
     if labels_of(job).get(names.LABEL) != name:
         raise WindlassError(f"the Job {name} was not submitted by `windlass run`")

@@ -13,7 +13,6 @@ import click
 
 from windlass import ConfigError
 from windlass.commands import Connection, Seconds
-from windlass.documents import EncodingError, decode_text
 from windlass.objects import cpu_millis, int_value
 from windlass_images.public import is_shared
 from windlass_run.names import LABEL
@@ -193,6 +192,8 @@ def _find_table(directory: Path) -> tuple[Path, Mapping[str, Any]]:
     path = next(filter(_is_own_file, (one / "pyproject.toml" for one in (directory, *directory.parents))), None)
     if path is None:
         return directory, {}
+    from windlass.documents import EncodingError, decode_text  # noqa: PLC0415 - it imports PyYAML, which is slow
+
     try:
         table: Any = tomllib.loads(decode_text(path.read_bytes()))
     except (OSError, EncodingError, tomllib.TOMLDecodeError) as error:

@@ -8,7 +8,10 @@ from windlass.plugin.interfaces.volume_secrets import SECRET_NAME, SECRET_NAMESP
 from windlass_backups.moves.model import OLD_COPY
 from windlass_backups.names import MOVES, REPOSITORIES
 from windlass_cluster.rollouts.wire import ROLLOUTS
+from windlass_images.references import PUSHED_IMAGES
 from windlass_kinds.objects.volumes import GRANTED_TO, PROVISIONED_BY
+from windlass_network.acme.history import LABEL as ACME_HISTORY
+from windlass_network.ingress.challenges import ACME_ACCOUNT
 from windlass_notify import restoring as notify
 from windlass_notify.names import TARGETS
 
@@ -176,3 +179,32 @@ def test_no_message_is_repeated_or_sent_by_a_drill():
     assert restore.objects.encoded() == restore.present.encoded()
     notify.silence(restore)
     assert restore.objects.of(TARGETS) == restore.objects.of(api.SECRETS) == []
+
+
+def image(name, digit, tag=""):
+    return item(PUSHED_IMAGES, f"shop/{name}", spec={"repository": "web", "tag": tag, "digest": "sha256:" + digit * 64})
+
+
+def test_a_tag_goes_back_and_newer_images_stay():
+    then = [image("tagged", "1", "latest"), image("first", "1")]
+    restore = planned(then, [image("tagged", "2", "latest"), image("first", "1"), image("second", "2")])
+    assert has(restore, *then, image("second", "2"))
+    assert not restore.warnings
+
+
+def test_a_tag_whose_image_was_deleted_is_reported():
+    (warning,) = planned([image("tagged", "1", "latest"), image("first", "1")], []).warnings
+    assert warning.endswith("shop/web:latest; push it again")
+
+
+def test_the_acme_account_and_its_orders_do_not_go_back():
+    def objects(value):
+        return [
+            item(api.SECRETS, ACME_ACCOUNT, data={"key": value}),
+            item(api.CONFIGMAPS, "kube-system/orders", meta={"labels": {ACME_HISTORY: "true"}}, data={"key": value}),
+            item(api.CONFIGMAPS, "kube-system/other", data={"key": value}),
+        ]
+
+    then = objects("b2xk")
+    now = objects("bmV3")
+    assert has(planned(then, now), now[0], now[1], then[2])

@@ -15,7 +15,13 @@ from windlass.apimachinery.meta import annotations_of, is_being_deleted, is_read
 from windlass_hostlib.presence import Member, Presence, Problem
 
 REQUEST = "windlass.dev/docker-presence"
+"""On a Service or a pod: the names in Docker by container, and the aliases by Docker network.
+
+An example is `{"names": {"web": "shop-web-{}"}, "networks": {"edge": ["web"]}}`, where `{}` is the replica's number.
+On a pod, only the networks count.
+"""
 GRANT_PREFIX = "docker.windlass.dev/"
+"""The start of the Namespace's label that grants a request. The request's hash follows."""
 _NAME = re.compile(r"(?!k8s_)[a-zA-Z0-9][\w.-]+(\{\})?", re.ASCII)
 
 

@@ -9,6 +9,11 @@ from windlass import Obj, ObjView
 from windlass.objects import annotations_of
 
 SPARE_VOLUMES = "windlass.dev/spare-volumes"
+"""Annotation of a pod: a list of `ARCHIVE=TARGET`.
+
+While the path of the read-only hostPath volume `TARGET` is missing, the node mounts the member `files` of the tar.gz in
+the secret volume `ARCHIVE`.
+"""
 SAVED_PATHS = "windlass.dev/saved-paths"
 """Annotation of a workload: by path, a Secret like that of a spare copy, which only a restore gives to the pods."""
 SYSTEM_PATHS = ("/dev", "/proc", "/sys", "/run", "/var/run", "/var/lib/kubelet", "/lib/modules", "/etc/localtime")

@@ -6,7 +6,10 @@ from windlass_api.manifests.applyset import RECORDS
 from windlass_api.manifests.creation import applies_to, owns_label
 
 ADDS_LABELS = "windlass.dev/adds-labels"
-"""Its value lists the labels that are worth a warning if the user may not add them."""
+"""If this is a Namespace's only annotation, an apply keeps the labels that it set earlier.
+
+The apply continues if the user may not write the Namespace. The value lists the labels that are then worth a warning.
+"""
 
 
 def is_optional(obj: Obj) -> bool:

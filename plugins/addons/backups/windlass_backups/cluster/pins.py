@@ -21,6 +21,7 @@ from windlass_backups.names import RESTORE_NOW, awaits_backup
 from windlass_kinds.objects.local_storage import NEEDS_LOCAL
 
 LOST_PATHS = "windlass.dev/lost-paths"
+"""Annotation of a pod: a JSON list of the host paths that the node waits for instead of creating them."""
 AUTOMATIC_LABELS = ("kubernetes.io/", "beta.kubernetes.io/", "node-role.kubernetes.io/control-plane", "windlass.dev/")
 SOCKET_DIRECTORIES = ("/run", "/var/run")
 

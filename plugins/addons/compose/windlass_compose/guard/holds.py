@@ -19,6 +19,7 @@ from windlass_hostlib.docker import DockerApiError, DockerEngine, NotFound
 HOLD_LABEL = "compose.windlass.dev/hold"
 """Its value is `NAMESPACE/PROJECT/SERVICE`."""
 OWNER_LABEL = "compose.windlass.dev/hold-owner"
+"""On a hold's container: the node that it belongs to."""
 EMPTY_IMAGE = "windlass/hold:1"
 IMPORT_SECONDS = 30.0
 RECORD = "holds.json"

@@ -189,7 +189,7 @@ def register_server_controllers() -> Sequence[ServerRegistration[Controller]]:
 
 @hookspec
 def register_manifest_formats() -> Sequence[DriverRegistration]:
-    """Return `ManifestFormat` builders. Runs in the API server and the `windlass` command. See docs/manifests/submitting.md.
+    """Return `ManifestFormat` builders. Runs in the API server and the `windlass` command. See docs/extend/plugins.md.
 
     A format converts another tool's files to objects, for `apply`, `diff`, `delete` and the manifests endpoint.
     `build` receives a `DriverContext`.

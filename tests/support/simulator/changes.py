@@ -8,7 +8,7 @@ from tests.support.addons import build_wheel
 from tests.support.environments import windlass_wheel
 from tests.support.simulator import invariants
 from tests.support.simulator.applications import BLOG, DATABASE, WIKI, compose_file, stateful_set
-from tests.support.simulator.clients import Credential, by_name, credential_on, expect, retry
+from tests.support.simulator.clients import Credential, by_name, credential_on, retry
 from tests.support.small_wheels import write_wheel
 
 MOVES = "/apis/backup.windlass.dev/v1/volumemoves"
@@ -167,16 +167,10 @@ def move_volume(world, node):
     first = world.first
     target = "first" if retry(DATABASE.node, first) == node else node
     command = ("volumes", "move", DATABASE.claim, f"--to-node={target}")
-    output = world.interruptible(first, *command, midway="volumemove/", check=not world.interrupts)
-    # A move continues without its command, and the second command reports that.
-    assert any(text in output for text in ("has a new volume", "is moving the claim", f"{target} already")), output
-
-    def has_moved():
-        phases = {move.get("status", {}).get("phase") for move in by_name(first, MOVES).values()}
-        expect(phases <= {"Succeeded", "Failed"}, f"the moves are {phases}")
-        expect(DATABASE.node(first) == target, f"the database is not on {target}")
-
-    retry(has_moved)
+    world.interruptible(first, *command, midway="volumemove/")
+    phases = {move.get("status", {}).get("phase") for move in retry(by_name, first, MOVES).values()}
+    assert phases == {"Succeeded"}, f"the moves are {phases}"
+    assert retry(DATABASE.node, first) == target, f"the database is not on {target}"
 
 
 @contextmanager

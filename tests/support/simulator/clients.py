@@ -33,6 +33,8 @@ def retry(function, *arguments):
             return [function(*arguments)]
         except NotYetError as error:
             problems.append(error)
+            if len(problems) % 30 == 0:
+                print(f"still waiting: {error}")
             return []
 
     return wait_until(attempt, HEALING_SECONDS, interval=1, details=lambda: problems[-1])[0]

@@ -1,5 +1,6 @@
 """Runs a sequence of steps."""
 
+import time
 from contextlib import nullcontext, suppress
 
 from tests.support.environments import make_environment
@@ -17,7 +18,7 @@ def simulate(root, names):
             # Otherwise the machines run this checkout, whose commands the fork server makes cheaper.
             world.installation = make_environment(root / "environment").parents[1]
         for count, name in enumerate(names, start=1):
-            print(f"=== step {count} of {len(names)}: {name}")
+            print(f"=== step {count} of {len(names)}: {name}, at {time.strftime('%H:%M:%S')}")
             try:
                 take_step(world, name)
             except BaseException as error:

@@ -81,11 +81,11 @@ class World:
         machine.sync()
         machine.python = prefix / "bin/python"
 
-    def interruptible(self, machine, *arguments, midway, check=True):
+    def interruptible(self, machine, *arguments, midway):
         """Run a command. In a step `interrupt:X`, it is killed when it prints `midway`, and then repeated."""
         if self.interrupts:
             machine.windlass(*arguments, kill_at=midway)
-        return machine.windlass(*arguments, check=check)
+        return machine.windlass(*arguments)
 
     @contextmanager
     def firewall(self, *rules):

@@ -7,12 +7,13 @@ from datetime import UTC, datetime
 
 import click
 
-from windlass import ApiError, ForbiddenError, NotFoundError, WindlassError
+from windlass import ApiError, ForbiddenError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.client import Client
 from windlass.commands import Connection, confirm, is_interactive
 from windlass.objects import annotations_of
 from windlass_backups.commands import session
+from windlass_backups.commands.earlier_moves import completed_move, is_for, running_moves
 from windlass_backups.commands.moving import Group, find_groups, run_moves
 from windlass_backups.last_good import last_good
 from windlass_backups.lookups import by_name, find, items
@@ -69,25 +70,63 @@ async def move(  # noqa: PLR0913 - one per option
         raise click.UsageError("--storage-class applies to one claim; name it instead of --from-node")
     if not await items(client, REPOSITORIES, metadata_only=True):
         raise WindlassError("volumes move through a backup repository; add one with `windlass volumes repository add`")
+    options: Obj = {"nodeName": to_node, "storageClassName": storage_class, "fromBackup": from_backup, "force": force}
     if claim:
-        groups = [await _group_of(client, session.namespace_of(connection, namespace), claim, storage_class)]
+        moves = await _moves_of_claim(client, session.namespace_of(connection, namespace), claim, options)
     else:
-        groups = [group for group in await find_groups(client) if group.node == from_node]
-    if not groups:
-        await client.get(NODES, from_node)
-        click.echo(f"node/{from_node} has no volume of a claim")
-        return
-    if from_backup and not force:
+        moves = await _moves_of_node(client, from_node, options)
+    await run_moves(client, moves, timeout_seconds)
+
+
+async def _moves_of_claim(client: Client, namespace: str, claim: str, options: Obj) -> list[Obj]:
+    running = await running_moves(client, namespace, options)
+    # This comes first, because the claim does not exist while its move replaces it.
+    resumed = [move for move in running if is_for(move, namespace, claim)]
+    if resumed:
+        return resumed[:1]
+    storage_class = options["storageClassName"]
+    if (options["nodeName"] or storage_class) and not options["fromBackup"]:
+        completed = await completed_move(client, namespace, claim, options)
+        if completed:
+            click.echo(
+                f"persistentvolumeclaim/{claim} was moved already, by volumemove/{completed['metadata']['name']}"
+            )
+            return []
+    group = await _group_of(client, namespace, claim, storage_class)
+    if storage_class:
+        options = options | {"claimName": claim}
+    return await _requests(client, [group], options)
+
+
+async def _moves_of_node(client: Client, node: str, options: Obj) -> list[Obj]:
+    running = await running_moves(client, "", options)
+    resumed = [move for move in running if (move.get("status") or {}).get("sourceNode") == node]
+    groups = [
+        group
+        for group in await find_groups(client)
+        if group.node == node
+        and not any(is_for(move, group.namespace, group.claims[0]["metadata"]["name"]) for move in resumed)
+    ]
+    if groups:
+        return resumed + await _requests(client, groups, options)
+    if not resumed:
+        await client.get(NODES, node)
+        click.echo(f"node/{node} has no volume of a claim")
+    return resumed
+
+
+async def _requests(client: Client, groups: Sequence[Group], options: Obj) -> list[Obj]:
+    """Return the moves for groups of one node. Raises WindlassError unless the user accepts what they lose."""
+    from_backup = options["fromBackup"]
+    if from_backup and not options["force"]:
         await _check_not_running(client, groups[0])
     if from_backup or (groups[0].node and not groups[0].is_node_ready):
         losses = await _describe_losses(client, groups)
         click.echo(losses, err=True)
         if not from_backup:
             _confirm(groups[0].node, losses)
-        from_backup = True
-    change = {"claimName": claim, "storageClassName": storage_class} if storage_class else {}
-    requests = [group.request(nodeName=to_node, fromBackup=from_backup, force=force, **change) for group in groups]
-    await run_moves(client, requests, timeout_seconds)
+        options = options | {"fromBackup": True}
+    return [group.request(**options) for group in groups]
 
 
 async def _group_of(client: Client, namespace: str, claim: str, storage_class: str) -> Group:

@@ -22,6 +22,7 @@ from windlass.client import Client
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_backups.commands import session
 from windlass_backups.commands.docker_volumes import wait_for_docker
+from windlass_backups.commands.earlier_moves import running_moves
 from windlass_backups.lookups import by_name, items
 from windlass_backups.moves.groups import Inventory
 from windlass_backups.moves.model import MovePhase, claim_names, phase_of, volumes_of
@@ -84,7 +85,10 @@ def _groups_of(namespace: str, inventory: Inventory) -> Iterator[Group]:
 
 
 async def run_moves(client: Client, requests: Sequence[Obj], timeout_seconds: float | None) -> None:
-    """Run moves at the same time, with progress. Raises WindlassError, once all have ended, if any has failed."""
+    """Run moves at the same time, with progress. Raises WindlassError, once all have ended, if any has failed.
+
+    A request may be a move that exists.
+    """
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(_failure_of(client, request, timeout_seconds)) for request in requests]
     if failures := [task.result() for task in tasks if task.result()]:
@@ -95,7 +99,7 @@ async def _failure_of(client: Client, request: Obj, timeout_seconds: float | Non
     """Run a move, and return why it failed, or ''."""
     subject = f"claim {request['metadata']['namespace']}/{request['spec']['claimName']}"
     try:
-        move = await session.follow_task(client, MOVES, await _create(client, request), timeout_seconds)
+        move = await session.follow_task(client, MOVES, await _start(client, request), timeout_seconds)
         if phase_of(move) == MovePhase.FAILED:
             return f"{subject} did not get a new volume: {move['status'].get('message')}"
         for entry in volumes_of(move):
@@ -112,7 +116,13 @@ async def _failure_of(client: Client, request: Obj, timeout_seconds: float | Non
     return ""
 
 
-async def _create(client: Client, request: Obj) -> Obj:
+async def _start(client: Client, request: Obj) -> Obj:
+    """Create a move, unless an interrupted command has done so."""
+    if "uid" in request["metadata"]:
+        return request
+    for running in await running_moves(client, request["metadata"]["namespace"], request["spec"]):
+        if running["spec"]["claimName"] == request["spec"]["claimName"]:
+            return running
     move = await client.create(MOVES, request)
     if move["spec"].get("storageClassName") != request["spec"].get("storageClassName"):
         await client.delete(MOVES, move["metadata"]["name"], move["metadata"]["namespace"])

@@ -9,8 +9,10 @@ from windlass import ForbiddenError, Obj, WindlassError
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, STORAGECLASSES
 from windlass.client import Client
 from windlass.commands import Connection
+from windlass.objects import annotations_of, is_being_deleted
 from windlass_backups.commands import session
 from windlass_backups.commands.docker_volumes import wait_for_docker
+from windlass_backups.commands.earlier_moves import is_for, running_moves
 from windlass_backups.commands.moving import move_request, run_moves
 from windlass_backups.docker_volumes import moving_in
 from windlass_backups.last_good import last_good
@@ -19,7 +21,7 @@ from windlass_backups.names import BACKUPS, GROUP, RESTORE_NOW, RESTORES, Phase,
 from windlass_backups.state import backups_of
 from windlass_backups.storage_classes import access_modes_in
 from windlass_backups.wording import describe_backup, describe_task
-from windlass_kinds.objects.volumes import is_bound, is_owned
+from windlass_kinds.objects.volumes import is_bound, is_owned, requested
 
 ADVICE = "`windlass volumes list -n {}` shows the backups"
 FORMER_NAMESPACE = "If the namespace was created again, see `kubectl explain backuprepository.spec.formerNamespaces`"
@@ -58,22 +60,28 @@ async def restore(  # noqa: PLR0913 - one per option
         backup = await _named_backup(client, namespace, claim, backup_name)
     else:
         backup = await _last_good_backup(client, namespace, claim)
-    exists = await find(client, PERSISTENTVOLUMECLAIMS, target, namespace) is not None
+    options = {"backupName": backup["metadata"]["name"]}
+    # The claim does not exist while its move replaces it.
+    resumed = [move for move in await running_moves(client, namespace, options) if is_for(move, namespace, target)]
+    found = await find(client, PERSISTENTVOLUMECLAIMS, target, namespace)
+    exists = bool(resumed or found)
+    if found and not is_bound(found) and not resumed:
+        exists = not _is_being_restored(found, _new_claim(backup, target, storage_class, size, lazy=lazy))
     if exists and not overwrite:
         raise WindlassError(f"claim {target} exists, and was not changed; give another name, or use --overwrite")
     if exists and (storage_class or size or lazy):
         raise click.UsageError("--storage-class, --size and --lazy apply only to a new claim")
     click.echo(f"restoring {describe_backup(backup, datetime.now(UTC))}", err=True)
     if exists:
-        spec = {"claimName": target, "backupName": backup["metadata"]["name"]}
-        await run_moves(client, [move_request(namespace, spec)], timeout_seconds)
+        request = move_request(namespace, {"claimName": target, **options})
+        await run_moves(client, resumed[:1] or [request], timeout_seconds)
         return
     wanted = _new_claim(backup, target, storage_class, size, lazy=lazy)
     if storage_class:
         with suppress(ForbiddenError):
             described = await find(client, STORAGECLASSES, storage_class)
             wanted["spec"]["accessModes"] = access_modes_in(described or {}, wanted["spec"]["accessModes"])
-    created = await client.create(PERSISTENTVOLUMECLAIMS, wanted)
+    created = found or await client.create(PERSISTENTVOLUMECLAIMS, wanted)
     if lazy:
         click.echo(f"persistentvolumeclaim/{target} created")
         return
@@ -120,6 +128,16 @@ def _new_claim(backup: Obj, name: str, storage_class: str, size: str, *, lazy: b
     if class_name := storage_class or former.get("storageClassName"):
         spec["storageClassName"] = class_name
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}
+
+
+def _is_being_restored(claim: Obj, wanted: Obj) -> bool:
+    """Return whether an interrupted run of the same command has created an unbound claim."""
+    if is_being_deleted(claim) or requested(claim) != requested(wanted):
+        return False
+    if RESTORE_NOW not in annotations_of(claim) or RESTORE_NOW not in annotations_of(wanted):
+        return False
+    fields = wanted["spec"].keys() & {"dataSourceRef", "storageClassName"}
+    return all(claim["spec"].get(field) == wanted["spec"][field] for field in fields)
 
 
 async def _wait_until_restored(client: Client, claim: Obj, timeout_seconds: float | None) -> None:

@@ -283,6 +283,39 @@ def test_disruption_budget_is_respected(user):
     user.wait("volumemoves", "move", lambda move: move["status"]["phase"] == "Succeeded")
 
 
+@pytest.mark.parametrize(
+    "command",
+    ["move data-db-0 --to-node {other}", "move --from-node {node}", "restore data-db-0 --to data-db-0 --overwrite"],
+)
+def test_repeated_command_follows_its_move(user, command):
+    node = start_database(user)
+    [other] = {"node1", "node2"} - {node}
+    line = f"volumes {command.format(node=node, other=other)}"
+    user.ok("volumes backup data-db-0")
+    user.cluster.patch("persistentvolumeclaims", "data-db-0", {"metadata": {"finalizers": ["a.b/c"]}}, user.namespace)
+    assert "and continues" in user(f"{line} --timeout 0.01").err
+    assert "and continues" in user(f"{line} --timeout 0.01").err
+    [move] = user.cluster.list("volumemoves", user.namespace)
+    name = move["metadata"]["name"]
+    user.wait("volumemoves", name, lambda move: move.get("status", {}).get("reason") == "Finalizers")
+    assert f"volumemove/{name} is not finished" in user(f"{line} --timeout 0.01").err
+    user.cluster.patch("persistentvolumeclaims", "data-db-0", {"metadata": {"finalizers": None}}, user.namespace)
+    user.wait("volumemoves", name, lambda move: move["status"]["phase"] == "Succeeded")
+    if command.startswith("move"):
+        user.ok(line)
+    assert len(user.cluster.list("volumemoves", user.namespace)) == 1
+
+
+def test_repeated_restore_waits_for_its_new_claim(user):
+    start_database(user)
+    user.ok("volumes backup data-db-0")
+    line = "volumes restore data-db-0 --to copy --timeout 0.01"
+    assert "and continues" in user(line).err
+    assert "and continues" in user(line).err
+    for other_option in ("--size 2Mi", "--storage-class other", "--lazy"):
+        assert "claim copy exists" in user(f"{line} {other_option}").err
+
+
 @pytest.mark.long
 def test_a_terminal_is_asked_whether_the_node_is_lost(windlass_cluster, user, monkeypatch):
     windlass_cluster.apply(REPOSITORY)

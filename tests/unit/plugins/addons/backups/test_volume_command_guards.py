@@ -78,7 +78,8 @@ async def test_only_pending_pods_of_the_moved_claims_get_a_warning(capsys, monke
 
 
 async def test_rejected_move_is_a_failure():
-    client = SimpleNamespace(create=AsyncMock(side_effect=ForbiddenError("no")))
+    denied = AsyncMock(side_effect=ForbiddenError("no"))
+    client = SimpleNamespace(create=denied, list=denied)
     with pytest.raises(WindlassError, match="claim default/data: no"):
         await moving.run_moves(client, [moving.move_request("default", {"claimName": "data"})], None)
 

@@ -8,6 +8,7 @@ from windlass import ObjView
 from windlass.apis.resources import JOBS, NODES, PERSISTENTVOLUMECLAIMS, PODS
 from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
 from windlass.plugin.interfaces.scheduler import SchedulerHandle
+from windlass_kinds.objects.volumes import SELECTED_NODE
 from windlass_queues.jobs import admission_of, has_terminated, is_finishing, job_reference, unready_since
 from windlass_queues.members import is_member
 from windlass_queues.names import QUEUES, Reason, queue_name
@@ -143,6 +144,18 @@ class Tracker:
     def _on_node(self, _event: str, old: ObjView | None, new: ObjView | None) -> None:
         if old is None or new is None or _node_facts(old) != _node_facts(new):
             self._replan(has_new_capacity=True)
+        if old is not None and (new is None or old.get("spec") != new.get("spec")):
+            self._forget_models_on(old["metadata"]["name"])
+
+    def _forget_models_on(self, node: str) -> None:
+        """Drop the models with a claim on a node. Once that takes no pods, admission may give them another claim."""
+        claims = self._handle.informers.informer(PERSISTENTVOLUMECLAIMS)
+        for workload in self.workloads.values():
+            model = workload.model
+            found = [claims.get(model.namespace, name) for name in model.requirements.claims] if model else []
+            if any(claim and annotations_of(claim).get(SELECTED_NODE) == node for claim in found):
+                workload.model = None
+                self.mark(workload)
 
     def _on_volume_claim(self, _event: str, old: ObjView | None, _new: ObjView | None) -> None:
         if old is None:  # it often comes just after the Job or the pod that needs it

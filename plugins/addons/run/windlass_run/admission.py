@@ -1,13 +1,13 @@
-"""Keeps the directory of a rank or a trial after its pod is deleted, and gives it to the next attempt."""
+"""Gives each pod of a run what its Job's template cannot: above all, the directory of the attempt before it."""
 
-import copy
 from collections import defaultdict
 
-from windlass import AdmissionRequest, Obj, ObjectReader, ObjView
+from windlass import AdmissionRequest, ForbiddenError, Obj, ObjectReader, ObjView
 from windlass.aio import on_loop
 from windlass.apis.resources import JOBS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
-from windlass.objects import annotations_of, get_controller_of, is_being_deleted, is_condition_true, labels_of
-from windlass_run.names import DIRECTORY, INDEX, LABEL, SELECTED_NODE, VOLUME, WAITS
+from windlass.objects import annotations_of, get_controller_of, is_being_deleted, labels_of
+from windlass_run import fallback, names, placement
+from windlass_run.names import DIRECTORY, INDEX, LABEL, VOLUME, WAITS
 from windlass_run.retention import is_unfetched
 
 CLAIMS = PERSISTENTVOLUMECLAIMS.qualified
@@ -49,35 +49,42 @@ class RunOutput:
         self._claims = _ClaimNames()
 
     def admit(self, request: AdmissionRequest) -> None:
-        """Make the Job an owner of a new claim, and give a new pod the claim of its predecessor, unless that is lost."""
+        """Make the Job an owner of a new claim, and adapt a new pod to what has happened to its run."""
         obj = request.obj
-        if request.old or not obj or "metadata" not in obj or LABEL not in labels_of(obj):
+        if request.old or not obj or "metadata" not in obj:
             return
-        if request.kind == "Pod":
-            self._choose_claim(request, obj)
+        if LABEL not in labels_of(obj):
+            _reject_old_reader(request, obj)
+        elif request.kind == "Pod":
+            self._admit_pod(request, obj)
         else:
             _add_owner(request, obj)
 
-    def _choose_claim(self, request: AdmissionRequest, pod: Obj) -> None:
-        name = labels_of(pod)[LABEL]
+    def _admit_pod(self, request: AdmissionRequest, pod: Obj) -> None:
         volumes = (pod.get("spec") or {}).get("volumes") or ()
         volume = next((one for one in volumes if one.get("name") == VOLUME), None)
-        job = request.reader.get(JOBS.qualified, request.namespace, name)
-        if not (volume and job and DIRECTORY in annotations_of(job)):
+        job = request.reader.get(JOBS.qualified, request.namespace, labels_of(pod)[LABEL])
+        if not (volume and job):
             return
-        prefix = f"{name}-{annotations_of(pod).get(INDEX)}"
-        candidates = [*on_loop(self._claims.find, request.reader, request.namespace, prefix), f"{name}-{VOLUME}"]
-        claims = (request.reader.get(CLAIMS, request.namespace, candidate) for candidate in candidates)
+        annotations = annotations_of(job)
+        if fallback.reason_of(job):
+            fallback.remove_launcher(pod, annotations.get(names.FALLBACK, ""))
+            return
+        if names.FALLBACK in annotations:
+            _annotate(pod, names.FALLBACK, annotations[names.FALLBACK])
+        claim = self._earlier_claim(request, job, pod) if DIRECTORY in annotations else None
+        if claim:
+            _choose_claim(request.reader, job, pod, volume, claim)
+
+    def _earlier_claim(self, request: AdmissionRequest, job: ObjView, pod: Obj) -> ObjView | None:
+        """Return the claim of the last attempt. One without a volume has no files, so any other goes first."""
+        name = job["metadata"]["name"]
+        index = "0" if job["spec"].get("completions") == 1 else annotations_of(pod).get(INDEX)
+        found = on_loop(self._claims.find, request.reader, request.namespace, f"{name}-{index}")
+        claims = (request.reader.get(CLAIMS, request.namespace, one) for one in (*found, f"{name}-{VOLUME}"))
         earlier = [claim for claim in claims if claim and _belongs_to(claim, job)]
-        if not earlier:
-            return
-        claim = max(earlier, key=lambda claim: claim["metadata"]["creationTimestamp"])
-        if WAITS in annotations_of(job) or not _is_on_lost_node(request.reader, claim):
-            volume.pop("ephemeral", None)
-            volume["persistentVolumeClaim"] = {"claimName": claim["metadata"]["name"]}
-        elif volume.pop("persistentVolumeClaim", None):
-            spec = {key: copy.deepcopy(claim["spec"][key]) for key in ("accessModes", "resources", "volumeMode")}
-            volume["ephemeral"] = {"volumeClaimTemplate": {"metadata": {"labels": {LABEL: name}}, "spec": spec}}
+        used = [claim for claim in earlier if claim["spec"].get("volumeName")]
+        return max(used or earlier, key=lambda claim: claim["metadata"]["creationTimestamp"], default=None)
 
     def validate(self, request: AdmissionRequest) -> None:
         """Warn the user who deletes a run that has not been fetched."""
@@ -93,17 +100,39 @@ def _belongs_to(claim: ObjView, job: ObjView) -> bool:
     return job["metadata"]["uid"] in owners and not is_being_deleted(claim)
 
 
-def _is_on_lost_node(reader: ObjectReader, claim: ObjView) -> bool:
-    """Return whether only one node can mount a claim, and that is deleted or not ready."""
-    name = annotations_of(claim).get(SELECTED_NODE)
-    volume = reader.get(PERSISTENTVOLUMES.qualified, "", claim["spec"].get("volumeName", ""))
-    affinity = (volume["spec"].get("nodeAffinity") if volume else None) or {}
-    terms = (affinity.get("required") or {}).get("nodeSelectorTerms") or ()
-    rules = [rule for term in terms for key in ("matchExpressions", "matchFields") for rule in term.get(key) or ()]
-    if not name or not any(rule.get("values") == [name] for rule in rules):
-        return False
-    node = reader.get(NODES.qualified, "", name)
-    return not node or not is_condition_true((node.get("status") or {}).get("conditions"), "Ready")
+def _annotate(pod: Obj, key: str, value: str) -> None:
+    pod["metadata"]["annotations"] = {**annotations_of(pod), key: value}
+
+
+def _choose_claim(reader: ObjectReader, job: ObjView, pod: Obj, volume: Obj, earlier: ObjView) -> None:
+    stored = reader.get(PERSISTENTVOLUMES.qualified, "", earlier["spec"].get("volumeName", ""))
+    node = "" if WAITS in annotations_of(job) else placement.only_node_of(earlier, stored)
+    if node:
+        _annotate(pod, names.HOME_NODE, node)
+    if not node or placement.is_available(reader.get(NODES.qualified, "", node), pod):
+        volume.pop("ephemeral", None)
+        volume["persistentVolumeClaim"] = {"claimName": earlier["metadata"]["name"]}
+        return
+    placement.use_new_claim(volume, earlier, job["metadata"]["name"])
+    if INDEX in annotations_of(pod):  # otherwise it is a Queue's model, which must still fit when the node returns
+        placement.avoid_node(pod, node)
+
+
+def _reject_old_reader(request: AdmissionRequest, pod: Obj) -> None:
+    """Reject the pod with which version 0.4.0 fetches. It would take a launcher's whole volume for the output."""
+    owners = pod["metadata"].get("ownerReferences")
+    if not owners or not (pod["metadata"].get("name") or "").startswith("fetch-"):
+        return
+    job = request.reader.get(JOBS.qualified, request.namespace, owners[0].get("name", ""))
+    if not job or names.LAUNCHER not in annotations_of(job) or fallback.reason_of(job):
+        return
+    containers = (pod.get("spec") or {}).get("containers") or ()
+    mounts = [mount for container in containers for mount in container.get("volumeMounts") or ()]
+    is_reader = any(mount.get("mountPath", "").startswith(f"{names.CLAIMS_PATH}/") for mount in mounts)
+    if is_reader and all(mount.get("name") != names.PROGRAMS_VOLUME for mount in mounts):
+        raise ForbiddenError(
+            "a later version of Windlass has submitted this run; upgrade your `windlass` command first"
+        )
 
 
 def _add_owner(request: AdmissionRequest, claim: Obj) -> None:

@@ -12,7 +12,7 @@ from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass.commands import Scope
 from windlass.objects import annotations_of, is_being_deleted
-from windlass_run import names, retention, states
+from windlass_run import fallback, names, output, retention, states
 from windlass_run.launching import Layout, layout_of
 from windlass_run.programs import Report
 from windlass_run.relay import Relay
@@ -30,6 +30,10 @@ def session_of(scope: Scope, job: Obj, directory: Path | None) -> Session:
     """Return the session of a run that was submitted earlier. Raises WindlassError."""
     if layout_of(job):
         return LaunchedSession(scope, job, Record(job), directory)
+    if fallback.reason_of(job):
+        report(fallback.warning(fallback.reason_of(job)))
+        for place in Record(job).places[1:]:
+            output.remember_directory(job, place.local)
     return Session(scope, job, directory)
 
 
@@ -79,6 +83,11 @@ class LaunchedSession(Session):
             self._report("warning: you may not exec into the run's pods, so this is its log, and it gets no input")
             self.relay.prints = False
             await self._logs.follow(client, (), watcher.until)
+
+    @property
+    def has_lost_launcher(self) -> bool:
+        """Whether the cluster has taken the launcher out meanwhile, so that the run needs another session."""
+        return bool(fallback.reason_of(self._job))
 
     def launcher_failure(self) -> str:
         """Return why the launcher cannot work in the run's image, or ''. If so, no program has started."""
@@ -130,9 +139,11 @@ class LaunchedSession(Session):
             self._report(line)
         if failure:
             raise self._explained(WindlassError(f"the output is incomplete: {failure}")) from failure
-        if self.relay.has_skipped_attempts:
+        if self.relay.skipped_claims:
+            claim, *others = (one["metadata"]["name"] for one in self.relay.skipped_claims)
+            kept = f"the earlier files stay in the claim {claim}" + (f" and {len(others)} more" if others else "")
             self._report("warning: an attempt could not get the directory of the one before it, and started afresh")
-            self._report(f"hint: if the earlier one's node is available, `{self.command('fetch')}` gets its files")
+            self._report(f"hint: {kept}; while their node is up, `{self.command('fetch')}` gets them")
         elif self._record.places and states.is_finished(self._job):
             self._mark_fetched(self._delivery.paths())
             if self._goes_home:

@@ -13,7 +13,8 @@ from typing import NamedTuple
 from windlass import Obj, WindlassError
 from windlass.objects import annotations_of
 from windlass_run import names
-from windlass_run.manifests import KEEP_OUTPUT_SECONDS, SCRATCH, shared_claims
+from windlass_run.manifests import KEEP_OUTPUT_SECONDS, MAX_RESTARTS, SCRATCH, shared_claims
+from windlass_run.names import PROGRAMS_VOLUME
 from windlass_run.options import Options
 from windlass_run.workdir.places import Place, is_below
 
@@ -21,7 +22,6 @@ VOLUME_PATH = "/windlass/run"
 PROGRAMS_PATH = "/windlass/launcher"
 SEEDS_PATH = "/windlass/seeds"
 STATE_PATH = "/dev/shm/.windlass"  # noqa: S108 - the pod's own
-PROGRAMS_VOLUME = "launcher"
 INTERPRETERS = {"py": ["/venv/bin/python", "-I", "-S"], "sh": ["/bin/sh"]}
 TOOLS = "cat cp dd find grep head ls mkdir mkfifo mv readlink rm sleep sort stat tar tee uniq"
 """What the launcher needs in an existing image."""
@@ -33,6 +33,8 @@ LINGER_WITHOUT_CLAIM_SECONDS = 3600
 SHORT_LIMIT_SECONDS = 30
 """Waiting for a client could take a finished program past a time limit that is shorter than this."""
 SENDER_SECONDS = 60
+CHECK_FAILURES = (125, 126, 127, 128)
+"""The launcher's exit code for a missing tool, and those of runtimes for a missing shell."""
 
 
 class Storage(Enum):
@@ -66,12 +68,14 @@ class Launch:
     has_large_seeds: bool = False
     alias: str = ""
     """A second path for the first place."""
+    checks_image: bool = False
+    """Whether the cluster must find out if the launcher works in an existing image. See `fallback`."""
 
 
 def layout_of(job: Obj) -> Layout | None:
     """Return a run's layout, or None if it has no launcher. Raises WindlassError."""
     text = annotations_of(job).get(names.LAUNCHER)
-    if text is None:
+    if text is None or names.NO_LAUNCHER in annotations_of(job):
         return None
     try:
         values = json.loads(text)
@@ -114,7 +118,15 @@ def with_launcher(objects: Sequence[Obj], launch: Launch, options: Options) -> l
     settings = [f"{name}={value}" for name, value in _settings(launch, options).items()]
     container["command"] = command_of(language, "launcher", *settings, "--", *container["command"])
     if language == "py":
-        spec["initContainers"] = [_preparer(container, launch) | {"volumeMounts": copy.deepcopy(own_mounts)}]
+        seeds = SEEDS_PATH if launch.has_large_seeds else PROGRAMS_PATH
+        copying = command_of("py", "volume", "prepare", VOLUME_PATH, root, seeds)
+        spec["initContainers"] = [_preparer(container, copying, own_mounts)]
+    elif launch.checks_image and len(outputs) <= 1 and not options.include:  # more than that needs the launcher
+        spec["initContainers"] = [_preparer(container, command_of("sh", "launcher", *settings, "--"), own_mounts)]
+        job["metadata"]["annotations"][names.FALLBACK] = outputs[0] if outputs else ""
+        _survive_failed_check(job["spec"])
+    if outputs:  # without it, version 0.4.0 would attach, fetch nothing, and exit with 0
+        job["metadata"]["annotations"][names.OUTPUT] = "python" if language == "py" else "tar"
     template["metadata"]["annotations"] |= shared_claims(spec) | {names.DEFAULT_CONTAINER: names.CONTAINER}
     job["metadata"]["annotations"][names.LAUNCHER] = json.dumps(
         Layout(language, root, outputs, launch.streams)._asdict()
@@ -130,6 +142,15 @@ def with_launcher(objects: Sequence[Obj], launch: Launch, options: Options) -> l
         if options.user and not options.volumes:  # a node would also give the files of the user's claims to the group
             spec["securityContext"] |= {"fsGroup": options.user, "fsGroupChangePolicy": "OnRootMismatch"}
     return [job, *added, *objects[1:]]
+
+
+def _survive_failed_check(spec: Obj) -> None:
+    """Replace a pod whose check fails. The failure counts, so the run still ends on a cluster that has no fallback."""
+    if "podFailurePolicy" not in spec:  # a gang, which any other failure ends
+        spec["podFailurePolicy"] = {"rules": [{"action": "FailJob", "onPodConditions": [{"type": "PodScheduled"}]}]}
+        spec["backoffLimit"] = spec["completions"] * MAX_RESTARTS
+    codes = {"containerName": names.PREPARER, "operator": "In", "values": list(CHECK_FAILURES)}
+    spec["podFailurePolicy"]["rules"].insert(0, {"action": "Count", "onExitCodes": codes})
 
 
 def _add_volumes(job: Obj, launch: Launch, language: str) -> list[Obj]:
@@ -206,9 +227,8 @@ def _settings(launch: Launch, options: Options) -> dict[str, object]:
     return settings
 
 
-def _preparer(container: Obj, launch: Launch) -> Obj:
-    """Return the container that copies the code. The program's own container has the copy mounted over it."""
-    seeds = SEEDS_PATH if launch.has_large_seeds else PROGRAMS_PATH
+def _preparer(container: Obj, command: list[str], mounts: Sequence[object]) -> Obj:
+    """Return the container that checks the image, or copies the code, over which the program has the copy mounted."""
     preparer: Obj = {key: copy.deepcopy(container[key]) for key in ("image", "securityContext") if key in container}
     preparer["resources"] = {
         side: {key: amounts[key] for key in ("cpu", "memory") if key in amounts}
@@ -216,6 +236,7 @@ def _preparer(container: Obj, launch: Launch) -> Obj:
     }
     return preparer | {
         "name": names.PREPARER,
-        "command": command_of("py", "volume", "prepare", VOLUME_PATH, launch.places[0].remote, seeds),
+        "command": command,
+        "volumeMounts": copy.deepcopy(mounts),
         "terminationMessagePolicy": "FallbackToLogsOnError",
     }

@@ -17,7 +17,7 @@ from windlass_run import names, states
 from windlass_run.arrays import trial_number
 from windlass_run.extraction import Extraction
 from windlass_run.programs import Report
-from windlass_run.readers import CLAIMS_PATH, Readers, index_of
+from windlass_run.readers import Readers, index_of
 from windlass_run.workdir.records import record_path, remove_old_records
 
 PACK = "import sys, tarfile\nwith tarfile.open(fileobj=sys.stdout.buffer, mode='w|', bufsize=1 << 16) as tar: tar.add(sys.argv[1], '.')"
@@ -55,7 +55,7 @@ def fetch(scope: Scope, job: Obj, extraction: Extraction, report: Report) -> Non
             prefix = [str(trial_number(job, index_of(claim)))] if states.is_array(job) else []
             try:
                 pod = scope.run(partial(readers.pod_for, claim=name))
-                _copy(scope, pod, [*PACKING[language], f"{CLAIMS_PATH}/{name}"], extraction, prefix)
+                _copy(scope, pod, [*PACKING[language], f"{names.CLAIMS_PATH}/{name}"], extraction, prefix)
             except WindlassError as error:
                 failures.append(str(error))
     finally:

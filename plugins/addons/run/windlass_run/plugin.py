@@ -5,7 +5,14 @@ from pkgutil import resolve_name
 from typing import Any
 
 import windlass_kinds.objects  # noqa: F401 - on the core alone, fail now and not at the first use
-from windlass import CommandRegistration, DriverContext, DriverRegistration, hookimpl
+from windlass import (
+    CommandRegistration,
+    ControllerContext,
+    ControllerRegistration,
+    DriverContext,
+    DriverRegistration,
+    hookimpl,
+)
 from windlass_run.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
@@ -15,6 +22,16 @@ windlass_hookspec_versions = (1,)
 def register_commands() -> Sequence[CommandRegistration]:
     """Register `run` and `runs`."""
     return COMMANDS
+
+
+def _build_controller(context: ControllerContext) -> Any:
+    return resolve_name("windlass_run.controller:AttemptController")(context)
+
+
+@hookimpl
+def register_controllers() -> Sequence[ControllerRegistration]:
+    """Register the controller that replaces the pods of runs that cannot start."""
+    return [ControllerRegistration("windlass-run-attempts", _build_controller)]
 
 
 def _build_admission(_context: DriverContext) -> Any:

@@ -19,7 +19,7 @@ from windlass_run.options import Options
 from windlass_run.programs import APP, Package, Report, package
 from windlass_run.workdir.places import Place, is_below, is_shared_with_user, remote_path, shown
 from windlass_run.workdir.seeds import Seed, Seeds, earlier_results, empty_directories, included, newest_within
-from windlass_run.workdir.tracked import ignored_and_unsent, tracked_but_unsent
+from windlass_run.workdir.tracked import ListingError, ignored_and_unsent, tracked_but_unsent
 
 MEBIBYTE = 1 << 20
 MAX_SEED_BYTES = 2 << 30
@@ -85,7 +85,11 @@ class Preparation:
         self.seeds.add_code(files)
         paths = [Path(seed.remote.removeprefix(f"{APP}/")) for seed in self._pack()]
         sent = {*names, *(str(one) for path in paths for one in (path, *path.parents))}
-        self._report_unsent_files(sent)
+        try:
+            self._report_unsent_files(sent)
+        except ListingError as error:
+            self.report(f"warning: cannot name the files that are not sent: {error}")
+            self.report("hint: whatever matches .gitignore is left out; --include sends a file or a directory")
         return sent
 
     def _report_unsent_files(self, sent: Collection[str]) -> None:
@@ -97,7 +101,7 @@ class Preparation:
             self.report(f"hint: {cause}; --include sends a file or a directory")
         ignored = ignored_and_unsent(self.program.root, sent, hidden) if self.program.root else []
         if ignored:
-            self.report(f"leaving out what git ignores: {shown(*ignored)}")
+            self.report(f"leaving out what git ignores: {shown(*ignored)} (--include sends a file or a directory)")
 
     def complete(self, image: Image) -> Image:
         """Add the seeds to a built image, unless they are small. In their own layer, an edit does not send them again."""
@@ -160,11 +164,17 @@ class Preparation:
             self.report(f"warning: the run neither has {path} nor brings it back; write {relative} instead")
 
     def _warn_of_unsent_arguments(self) -> None:
-        for word in self.program.command:
-            path = self.program.cwd / word
-            is_local = not word.startswith(("/", "../")) and os.path.isfile(path)  # noqa: PTH113 - it may be too long
-            if is_local and path.resolve() != self.program.script and str(path) not in self.seeds.sent:
-                self.report(f"warning: not sent: {word}\nhint: if the run needs it, add --include {shlex.quote(word)}")
+        provided = [*self.seeds.mounts, *(place.remote for place in self.places[1:])]
+        for at, word in enumerate(self.program.command):
+            name = os.path.normpath(word.rpartition("=")[2] if word.startswith("-") else word)
+            path = self.program.cwd / name
+            exists = os.path.exists(path) if at else os.path.isfile(path)  # noqa: PTH110, PTH113 - it may be too long
+            if not exists or name.partition("/")[0] in ("", ".", "..") or path.resolve() == self.program.script:
+                continue
+            remote = remote_path(self.program, self.options, name)
+            is_sent = str(path) in self.seeds.sent or str(path.resolve()) in self.seeds.sent
+            if not (is_sent or any(is_below(remote, other) for other in provided)):
+                self.report(f"warning: not sent: {name}\nhint: if the run needs it, add --include {shlex.quote(name)}")
 
     def _are_seeds_large(self) -> bool:
         size = sum(path.stat().st_size for path in self.seeds.files().values())

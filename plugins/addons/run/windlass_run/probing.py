@@ -1,4 +1,4 @@
-"""Finds out whether an existing image can run the launcher. A detached run has no client that could submit it again."""
+"""Finds out whether an existing image can run the launcher. Unlike `fallback`, this warns a user who detaches."""
 
 import asyncio
 import hashlib
@@ -20,8 +20,8 @@ LACKING = 3
 CHECK = f"PATH=$PATH:/usr/bin:/bin; for tool in {TOOLS}; do command -v $tool >/dev/null || exit {LACKING}; done"
 
 
-async def lacks_tools(client: Client, job: Obj) -> bool:
-    """Return whether a small pod shows that a Job's image lacks a shell or a tool. A good image is tried only once."""
+async def lacks_tools(client: Client, job: Obj) -> bool | None:
+    """Return whether a Job's image lacks a shell or a tool, or None if that is unknown. A good one is tried only once."""
     pod = _manifest(job)
     name = pod["metadata"]["name"]
     namespace = pod["metadata"]["namespace"]
@@ -36,7 +36,7 @@ async def lacks_tools(client: Client, job: Obj) -> bool:
                 await asyncio.sleep(POLL_SECONDS)
                 pod = await client.get(PODS, name, namespace)
     except (ApiError, TimeoutError):  # the run itself reports what keeps it from starting
-        return False
+        return None
     finally:
         with suppress(ApiError):
             await client.delete(PODS, name, namespace)
@@ -45,7 +45,8 @@ async def lacks_tools(client: Client, job: Obj) -> bool:
         with suppress(OSError):
             marker.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             marker.touch()
-    return code in (LACKING, states.NOT_FOUND)
+        return False
+    return True if code in (LACKING, states.NOT_FOUND) else None
 
 
 def _manifest(job: Obj) -> Obj:

@@ -11,12 +11,11 @@ from windlass.apis.resources import PODS
 from windlass.client import Client
 from windlass.objects import annotations_of
 from windlass_run import names, states
-from windlass_run.launching import PROGRAMS_VOLUME
 from windlass_run.manifests import new_name, shared_claims
+from windlass_run.names import CLAIMS_PATH, PROGRAMS_VOLUME
 from windlass_run.programs import Report
 from windlass_run.submission import owned_by
 
-CLAIMS_PATH = "/windlass/output"
 CLAIMS_PER_POD = 50
 READER_SECONDS = 12 * 3600
 """It ends the pod of a command that was killed."""

@@ -15,7 +15,7 @@ from windlass import ApiError, ForbiddenError, Obj, WindlassError
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.client import Client
 from windlass.objects import annotations_of
-from windlass_run import names, readers, results, states
+from windlass_run import fallback, names, readers, results, states
 from windlass_run.arrays import trial_number
 from windlass_run.launching import STATE_PATH, VOLUME_PATH, Layout, command_of
 from windlass_run.programs import Report
@@ -58,7 +58,7 @@ class Relay:
         self.input: Input | None = None
         self.seeds: Seeds | None = None
         self.prints = True
-        self.has_skipped_attempts = False
+        self.skipped_claims: list[Obj] = []
         self.pipe_closed = asyncio.Event()
         self._job = job
         self._layout = layout
@@ -110,7 +110,7 @@ class Relay:
             catching_up = group.create_task(self._catch_up(client, earlier))
             watcher.on_pod = observe
             try:
-                await watcher.until()
+                await watcher.until(lambda: bool(fallback.reason_of(watcher.job)))
             finally:
                 watcher.on_pod = None
                 for task in (catching_up, *self._tasks.values()):
@@ -201,7 +201,7 @@ class Relay:
     async def collect(self, client: Client, pods: Sequence[Obj], *, is_final: bool, all_attempts: bool) -> None:
         """Read what has not been read yet. Raises WindlassError if a part cannot be, after reading the others.
 
-        An attempt gets a new claim if the last one's node is lost. Reading that may take long, so it needs `all_attempts`.
+        An attempt gets a new claim if the last one's node is unavailable. Reading that may be slow, so it needs `all_attempts`.
         """
         latest = [pod for pod in results.latest_pods(pods).values() if "status" in pod]
         done = {states.claim_of(pod) for pod in latest if self._volume_of(pod).final_pod == pod["metadata"]["uid"]}
@@ -218,7 +218,7 @@ class Relay:
         for claim in abandoned:
             volume = self._volume(claim["metadata"]["name"], readers.index_of(claim))
             volume.origin = volume.origin._replace(is_abandoned=True)
-        self.has_skipped_attempts = bool(abandoned) and not all_attempts
+        self.skipped_claims = [] if all_attempts else abandoned
         unread = [claim for claim in newest.values() if claim["metadata"]["name"] not in done]
         await self._read_claims(client, unread + abandoned if all_attempts else unread, running, is_final=is_final)
         missing = {states.index_of(pod) for pod in latest if states.has_run(pod) and states.claim_of(pod) not in done}
@@ -243,7 +243,7 @@ class Relay:
             if name in running:
                 with suppress(ApiError, LinkLostError):
                     return await self._read(self._open(client, running[name]), volume, is_final=is_final)
-            connect = partial(self._open, client, await pods.pod_for(client, name), f"{readers.CLAIMS_PATH}/{name}")
+            connect = partial(self._open, client, await pods.pod_for(client, name), f"{names.CLAIMS_PATH}/{name}")
             for _ in range(READ_ATTEMPTS - 1):
                 with suppress(ApiError, LinkLostError):
                     return await self._read(connect(), volume, is_final=is_final)

@@ -13,9 +13,10 @@ from windlass.clock import parse_rfc3339
 from windlass.commands import Columns, Scope, all_namespaces_option, scoped_command
 from windlass.objects import annotations_of, labels_of
 from windlass_run import names, results, retention, states
-from windlass_run.launched_sessions import session_of
+from windlass_run.launched_sessions import LaunchedSession, session_of
+from windlass_run.launching import layout_of
 from windlass_run.run_command import AttachingCommand
-from windlass_run.sessions import report
+from windlass_run.sessions import Session, report
 from windlass_run.submission import cancel
 from windlass_run.workdir.places import check_directory
 
@@ -89,6 +90,13 @@ def attach(scope: Scope, name: str, directory: Path | None) -> None:
     job = _job(scope, name)
     if directory:
         _check(job, directory)
+    session = _follow(scope, job, directory)
+    if isinstance(session, LaunchedSession) and session.has_lost_launcher:
+        session = _follow(scope, _job(scope, name), directory)
+    click.get_current_context().exit(session.finish())
+
+
+def _follow(scope: Scope, job: Obj, directory: Path | None) -> Session:
     session = session_of(scope, job, directory)
     try:
         session.print_earlier_output()
@@ -96,7 +104,7 @@ def attach(scope: Scope, name: str, directory: Path | None) -> None:
     except KeyboardInterrupt:
         report(f"hint: the run goes on; `{session.command('cancel')}` stops it")
         raise
-    click.get_current_context().exit(session.finish())
+    return session
 
 
 @scoped_command("fetch")
@@ -112,7 +120,7 @@ def fetch(scope: Scope, name: str, directory: Path | None) -> None:
 
 
 def _check(job: Obj, directory: Path | None) -> None:
-    if not annotations_of(job).keys() & {names.OUTPUT, names.LAUNCHER}:
+    if names.OUTPUT not in annotations_of(job) and not layout_of(job):
         raise WindlassError(f"{job['metadata']['name']} was submitted without --output, so it has no files")
     if directory:
         check_directory(directory)

@@ -15,9 +15,9 @@ from windlass.client import Client
 from windlass.commands import Scope
 from windlass.plugin.hostfs.files import staging_directory
 from windlass_images.public import Program
-from windlass_run import output, retention
+from windlass_run import fallback, output, retention
 from windlass_run.launched_sessions import LaunchedSession
-from windlass_run.launching import TOOLS, Storage, with_launcher
+from windlass_run.launching import TOOLS, Launch, Storage, with_launcher
 from windlass_run.options import Options
 from windlass_run.preparation import Preparation
 from windlass_run.probing import lacks_tools
@@ -31,10 +31,6 @@ from windlass_run.workdir.places import places_of
 from windlass_run.workdir.records import Record, record_path
 
 STDIN = 0
-WITHOUT_LAUNCHER = (
-    "hint: it gets no standard input, its output is a log, only its first process gets SIGTERM, "
-    "and only the files of --output come back"
-)
 
 
 class _NoLauncherError(Exception):
@@ -69,7 +65,7 @@ class NewRun:
                 with ExitStack() as stack:
                     return await self._start_with_launcher(client, stack)
             except _NoLauncherError as error:
-                self.report(f"warning: the run starts without the launcher, because {error}\n{WITHOUT_LAUNCHER}")
+                self.report(fallback.warning(str(error)))
         return await self._start_without_launcher(client)
 
     async def _start_with_launcher(self, client: Client, stack: ExitStack) -> Session | None:
@@ -96,10 +92,10 @@ class NewRun:
         elif is_followed and are_merged():
             launch = replace(launch, streams="merged")
         if self.is_dry_run:
-            _print(with_launcher(objects, launch, self.options))
+            _print(with_launcher(objects, replace(launch, checks_image=True), self.options))
             return None
-        if self.is_detached and self.options.image and await lacks_tools(client, objects[0]):
-            raise _NoLauncherError(f"its image lacks /bin/sh or one of: {TOOLS}")
+        if self.is_detached and self.options.image:
+            launch = await _after_probe(client, objects[0], launch)
         await remind(client, self.scope.namespace, places[0].local, self.report)
         launch = await preparation.checked(client, self.scope.namespace, launch, pods)
         stdin = None
@@ -153,6 +149,13 @@ class NewRun:
             self.report(f"hint: unless it was deleted, the run goes on; see `{session.command('attach')}`{period}")
             raise
         return session
+
+
+async def _after_probe(client: Client, job: Obj, launch: Launch) -> Launch:
+    is_lacking = await lacks_tools(client, job)
+    if is_lacking:
+        raise _NoLauncherError(f"its image lacks /bin/sh or one of: {TOOLS}")
+    return replace(launch, checks_image=is_lacking is None)
 
 
 async def _submit_with_launcher(client: Client, objects: Sequence[Obj]) -> Obj:

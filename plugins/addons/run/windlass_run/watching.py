@@ -10,7 +10,7 @@ from windlass.aio import first
 from windlass.apis.resources import EVENTS, JOBS, PODS
 from windlass.client import Client
 from windlass.objects import is_being_deleted
-from windlass_run import names, results, states
+from windlass_run import names, placement, results, states
 from windlass_run.arrays import trial_number
 from windlass_run.programs import Report
 
@@ -98,9 +98,13 @@ class Watcher:
         if is_array or states.size_of(self.job) > 1:
             subject += f": {'trial' if is_array else 'rank'} {trial_number(self.job, states.index_of(pod))}"
         has_stopped = states.has_ended(pod) or is_being_deleted(pod)
-        if states.is_running(pod) and not (uid in self._started or has_stopped or is_array):
+        if states.is_running(pod) and not (uid in self._started or has_stopped):
             self._started.add(uid)
-            self._report(f"{subject} runs on {pod['spec']['nodeName']}")
+            if not is_array:
+                self._report(f"{subject} runs on {pod['spec']['nodeName']}")
+            node = placement.abandoned_node(pod)
+            if node:
+                self._report(f"warning: {subject} starts afresh; its earlier files stay on {node}, which takes no pods")
         if has_stopped and uid not in self._stopped:
             self._stopped.add(uid)
             self.pods.pop(uid, None)
@@ -141,6 +145,9 @@ class Watcher:
         node = next(filter(None, (nodes.get(states.claim_of(pod)) for pod in waiting)), "")
         if node and re.search("volume.* node affinity", reason, re.IGNORECASE):
             return f"its directory is on {node}. To continue elsewhere, cancel the run and repeat the command"
+        node = next((placement.abandoned_node(pod) for pod in waiting if not pod["spec"].get("nodeName")), "")
+        if node and reason:
+            return f"its directory is on {node}, which takes no pods, and it cannot start elsewhere: {reason}"
         return reason
 
     async def _event(self, waiting: list[Obj], reason: str = "") -> str:

@@ -241,6 +241,7 @@ _started=$_now
 _attempt=$$-$_now-
 _ended=exited
 check_image
+[ $# -gt 0 ] || exit 0 # without a command, it only checks
 mkdir -p "$_state"
 true >>"$_volume/stdout"
 true >>"$_volume/stderr"

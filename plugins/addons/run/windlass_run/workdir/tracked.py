@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from windlass import WindlassError
 from windlass_images.public import NEVER_SENT
 from windlass_run.workdir.local_files import is_directory
 
@@ -13,8 +14,15 @@ GIT_SECONDS = 10
 IGNORED = ("--ignored", "--exclude-per-directory=.gitignore")
 
 
+class ListingError(WindlassError):
+    """git cannot list the files of a repository."""
+
+
 def tracked_but_unsent(directory: Path, sent: Collection[str], hidden: Sequence[Path]) -> list[Path]:
-    """Return the visible files that git tracks in a directory, except those in `sent` or below `hidden`. Blocks."""
+    """Return the visible files that git tracks in a directory, except those in `sent` or below `hidden`.
+
+    Blocks. Raises ListingError.
+    """
     options = IGNORED if (directory / ".dockerignore").exists() else ()  # that leaves files out on purpose
     names = _list_files(directory, "--cached", *options)
     return [path for path in _unsent(directory, names, sent, hidden) if path.is_file()]
@@ -37,8 +45,13 @@ def _list_files(directory: Path, *options: str) -> list[str]:
     command = ["git", "-c", "core.fsmonitor=", "ls-files", "-z", *options]
     try:
         listed = subprocess.run(command, cwd=directory, capture_output=True, timeout=GIT_SECONDS, check=True)  # noqa: S603
-    except (OSError, subprocess.SubprocessError):
-        return []
+    except subprocess.CalledProcessError as error:
+        cause = error.stderr.decode(errors="replace").strip().partition("\n")[0]
+        raise ListingError(f"`git ls-files` exited with {error.returncode}: {cause}".removesuffix(": ")) from error
+    except subprocess.TimeoutExpired as error:
+        raise ListingError(f"`git ls-files` took more than {GIT_SECONDS} seconds") from error
+    except OSError as error:
+        raise ListingError(f"cannot run git: {error.strerror}") from error
     return [name.removesuffix("/") for name in os.fsdecode(listed.stdout).split("\0")[:-1]]
 
 

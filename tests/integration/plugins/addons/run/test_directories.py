@@ -1,15 +1,19 @@
 """The claims of runs with a launcher, with real controllers."""
 
+from functools import partial
+from operator import methodcaller
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from tests.support.queues import Lab
+from tests.support.queues import Lab, queue
+from windlass import ForbiddenError
+from windlass.apis.resources import PODS
 from windlass_images.public import Program
-from windlass_run import capacity, manifests, names, retention, states
+from windlass_run import capacity, fallback, manifests, names, placement, readers, retention, states
 from windlass_run.admission import RunOutput
-from windlass_run.launching import Launch, Storage, with_launcher
+from windlass_run.launching import Launch, Storage, layout_of, with_launcher
 from windlass_run.options import Options, Volume
 from windlass_run.preparation import Preparation
 from windlass_run.programs import Package
@@ -27,6 +31,21 @@ def lab(windlass_module_cluster):
     lab.cluster.wait_for("serviceaccounts", "default", bool, namespace=lab.namespace)
     yield lab
     lab.cluster.delete("namespaces", lab.namespace)
+    for node in lab.cluster.list("nodes"):
+        cordon(lab, node["metadata"]["name"], is_cordoned=False)
+
+
+def cordon(lab, node, *, is_cordoned=True):
+    lab.cluster.patch("nodes", node, {"spec": {"unschedulable": is_cordoned}})
+
+
+def eventually(lab, find):
+    for _ in range(100):
+        found = find()
+        if found:
+            return found
+        lab.cluster.advance(3)
+    raise AssertionError([pod["status"] for pod in lab.pods()])
 
 
 def objects(namespace, name="r", pods=1, outputs=(), **given):
@@ -76,6 +95,79 @@ def test_a_run_without_an_output_does_not_wait_for_a_lost_node(lab, outputs, sou
     [pod] = lab.pods()
     RunOutput().admit(SimpleNamespace(obj=pod, old=None, kind="Pod", namespace=lab.namespace, reader=reader))
     assert [set(one) for one in pod["spec"]["volumes"] if one["name"] == names.VOLUME] == [{"name", source}]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("moves", [True, False], ids=["moves", "resumes"])
+@pytest.mark.parametrize(("pods", "queue_name"), [(1, ""), (2, ""), (1, "q")], ids=["run", "trial", "queued"])
+def test_a_drained_run_takes_the_first_node_that_is_available(lab, pods, queue_name, moves):
+    lab.cluster.apply(queue("q"))
+    start(lab, pods=pods, queue=queue_name)
+    lab.wait("r", lambda it: it["status"].get("ready") == pods)
+    before = lab.pods()
+    home = before[0]["spec"]["nodeName"]
+    [other] = {node["metadata"]["name"] for node in lab.cluster.list("nodes")} - {home}
+    cordon(lab, home)
+    cordon(lab, other)
+    lab.cluster.run(lambda client: client.evict(lab.namespace, before[0]["metadata"]["name"]))
+    if queue_name:
+        eventually(lab, lambda: not lab.bound("r"))
+    else:
+        eventually(lab, lambda: any(map(placement.abandoned_node, lab.pods())))
+
+    cordon(lab, other if moves else home, is_cordoned=False)
+
+    known = [pod["metadata"]["uid"] for pod in before]
+    [pod] = eventually(lab, lambda: [one for one in lab.bound("r") if one["metadata"]["uid"] not in known])
+    assert (pod["spec"]["nodeName"], placement.abandoned_node(pod)) == ((other, home) if moves else (home, ""))
+    claims = set(map(states.claim_of, [*before, pod]))
+    assert len(claims) == (pods + 1 if moves else pods)
+    stored = partial(lab.cluster.list, "persistentvolumeclaims", lab.namespace)
+    eventually(lab, lambda: {claim["metadata"]["name"] for claim in stored()} == claims)
+    assert lab.wait("r", bool)["status"].get("failed", 0) <= 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("pods", "outputs"), [(1, []), (2, ["/work/out"])], ids=["run", "gang"])
+def test_the_cluster_takes_out_a_launcher_that_cannot_work(lab, pods, outputs):
+    options = Options(image="bare:1", node_selector={"no": "node"})
+    job = manifests.job("r", lab.namespace, Package("bare:1", ""), ["x", "--"], options, pods=pods, is_gang=pods > 1)
+    places = [Place(path, Path()) for path in ("/work", *outputs)]
+    launch = Launch(places=places, storage=Storage.CLAIM_FOR_EACH_POD, size="1Mi", checks_image=True)
+    lab.cluster.run(lambda client: submit(client, with_launcher([job], launch, options)))
+    lab.wait("r", lambda it: it["status"].get("active") == pods)
+    state = {"terminated": {"exitCode": 128, "reason": "StartError", "message": "/bin/sh: no such file"}}
+    check = {"name": names.PREPARER, "state": state, "image": "", "imageID": "", "ready": False, "restartCount": 0}
+    patch = {"status": {"phase": "Failed", "initContainerStatuses": [check]}}
+
+    def fail_checks():
+        """A pod can be replaced before its Job is marked, so there may be a second round."""
+        for pod in lab.pods():
+            if pod["spec"].get("initContainers") and not states.has_ended(pod):
+                arguments = (PODS, pod["metadata"]["name"], patch, lab.namespace)
+                lab.cluster.run(methodcaller("patch", *arguments, subresource="status"))
+        lab.wait("r", fallback.reason_of)
+        return [pod["spec"]["containers"][0]["command"] for pod in lab.pods()] == [["x", "--"]] * pods
+
+    eventually(lab, fail_checks)
+
+    spec = lab.pods()[0]["spec"]
+    assert not spec.get("initContainers")
+    assert [one["mountPath"] for one in spec["containers"][0]["volumeMounts"] if one["name"] == names.VOLUME] == outputs
+    job = lab.wait("r", bool)
+    assert (layout_of(job), retention.is_unfetched(job), states.failure_of(job)) == (None, bool(outputs), {})
+
+
+def test_the_command_of_0_4_0_cannot_mistake_the_volume_for_the_output(lab):
+    job = start(lab, outputs=["/app/out"])
+    lab.wait("r", lambda it: it["status"].get("ready"))
+    assert job["metadata"]["annotations"][names.OUTPUT] == "python"  # or it would not even try
+    pod = readers._manifest(job, ["r-output"], ["sleep"])
+    lab.cluster.run(lambda client: client.create(PODS, pod))
+    pod["metadata"]["name"] += "-old"
+    del pod["spec"]["containers"][0]["volumeMounts"][0]
+    with pytest.raises(ForbiddenError, match="upgrade your `windlass` command"):
+        lab.cluster.run(lambda client: client.create(PODS, pod))
 
 
 @pytest.mark.parametrize(("given", "size"), [({}, "1Mi"), ({"output": "out"}, "1Gi"), ({"output_size": "5Gi"}, "5Gi")])

@@ -67,12 +67,14 @@ class RunOutput:
         if not (volume and job):
             return
         annotations = annotations_of(job)
+        has_claim = DIRECTORY in annotations
         if fallback.reason_of(job):
-            fallback.remove_launcher(pod, annotations.get(names.FALLBACK, ""))
-            return
-        if names.FALLBACK in annotations:
+            output = annotations.get(names.FALLBACK, "")
+            fallback.remove_launcher(pod, output)
+            has_claim = bool(output)  # that of the failed check, since a quota may allow no second one
+        elif names.FALLBACK in annotations:
             _annotate(pod, names.FALLBACK, annotations[names.FALLBACK])
-        claim = self._earlier_claim(request, job, pod) if DIRECTORY in annotations else None
+        claim = self._earlier_claim(request, job, pod) if has_claim else None
         if claim:
             _choose_claim(request.reader, job, pod, volume, claim)
 

@@ -31,7 +31,8 @@ def result_of(job: Obj, pods: Sequence[Obj]) -> Result:
     failure = states.failure_of(job)
     if states.is_cancelled(job):
         return Result(states.CANCELLED, "was cancelled")
-    if not failure and names.LAUNCHER not in annotations_of(job):  # nothing has turned the 0 into a failure
+    has_launcher = names.LAUNCHER in annotations_of(job) and names.NO_LAUNCHER not in annotations_of(job)
+    if not (failure or has_launcher):  # nothing has turned the 0 into a failure
         for pod in latest_pods(pods).values():
             if pod.get("status", {}).get("phase") == "Succeeded" and states.outcome(pod).is_disruption:
                 return Result(states.NOT_RUN, f"exited with 0, but may be unfinished: it {states.outcome(pod)}")

@@ -17,7 +17,8 @@ def is_unfetched(job: Obj) -> bool:
         return False
     # Version 0.4.0 marks a fetch only by shortening the time.
     is_old_and_unfetched = names.OUTPUT in annotations and job["spec"].get("ttlSecondsAfterFinished") != DAY_SECONDS
-    return names.DIRECTORY in annotations or is_old_and_unfetched
+    has_directory = names.DIRECTORY in annotations and names.NO_LAUNCHER not in annotations
+    return has_directory or is_old_and_unfetched
 
 
 def expiry_of(job: Obj) -> datetime | None:

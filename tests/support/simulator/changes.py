@@ -76,7 +76,7 @@ def remove_worker(world):
         world.first.windlass("volumes", "move", "--from-node=worker", "--to-node=first")
         world.first.windlass("drain", "worker", "--ignore-daemonsets")
         worker.windlass("down", "--purge")
-        world.first.windlass("remove", "worker")
+        assert DATABASE.claim not in world.first.windlass("remove", "worker"), "it reports a moved claim as lost"
     worker.destroy()
 
 

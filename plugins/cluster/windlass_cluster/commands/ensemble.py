@@ -43,10 +43,10 @@ def remove(node: str, data_dir: DataDir) -> None:
         raise ConfigError(
             f"{node} is on this machine; run the command on another control plane, or run `windlass down`"
         )
-    claims: list[str] = []
+    volumes: list[Obj] = []
 
     def delete_node() -> bool:
-        claims[:] = _local_claims(cluster, data_dir, node)  # not earlier: `remove_member` explains a missing quorum
+        volumes[:] = _local_volumes(cluster, data_dir, node)  # not earlier: `remove_member` explains a missing quorum
         return _delete_node(cluster, data_dir, node)
 
     if cluster.has_member and remove_member(data_dir, node, before=delete_node):
@@ -54,7 +54,7 @@ def remove(node: str, data_dir: DataDir) -> None:
     elif not delete_node():
         raise ConfigError(f"the cluster has no machine named {node}; `windlass get nodes` lists them")
     click.echo(f"{node} is removed. If it still runs, stop its pods with `windlass down` on it")
-    _warn_about_claims(node, claims)
+    _warn_about_volumes(node, volumes)
 
 
 @click.command()
@@ -81,9 +81,9 @@ def recover(data_dir: DataDir, *, yes: bool) -> None:
         up.invoke(context)
     dropped = _node_names(dropped, _list_objects(cluster, data_dir, "nodes", "NODE"))
     for node in dropped:
-        claims = _local_claims(cluster, data_dir, node)
+        volumes = _local_volumes(cluster, data_dir, node)
         _delete_node(cluster, data_dir, node)
-        _warn_about_claims(node, claims)
+        _warn_about_volumes(node, volumes)
     click.echo(f"Removed {', '.join(dropped)}. To add control planes, run `windlass token create --control-plane`")
 
 
@@ -106,19 +106,29 @@ def _node_names(members: list[str], nodes: list[Obj]) -> list[str]:
     return list(dict.fromkeys(by_address.get(member, member) for member in members))
 
 
-def _warn_about_claims(node: str, claims: list[str]) -> None:
+def _warn_about_volumes(node: str, volumes: list[Obj]) -> None:
+    claims = []
+    released = []
+    for volume in volumes:
+        claim = volume["spec"]["claimRef"]
+        # A released volume still names its former claim. After a move, that name belongs to the current data.
+        if volume.get("status", {}).get("phase") in ("Released", "Failed"):
+            released.append(volume["metadata"]["name"])
+        else:
+            claims.append(f"{claim.get('namespace', '')}/{claim.get('name', '')}")
     if claims:
         warn(
-            f"these claims have their data on {node}: {', '.join(claims)}. Join that machine again to use it, or delete "
-            "the claims to get new, empty volumes"
+            f"these claims have their data on {node}: {', '.join(sorted(claims))}. Join that machine again to use it, "
+            "or delete the claims to get new, empty volumes"
         )
+    if released:
+        warn(f"these volumes, which no claim uses any more, have their data on {node}: {', '.join(sorted(released))}")
 
 
-def _local_claims(cluster: Cluster, data_dir: DataDir, node: str) -> list[str]:
-    """Return the claims, as NAMESPACE/NAME, whose volumes only this Node can mount. Raises WindlassError."""
-    specs = [volume["spec"] for volume in _list_objects(cluster, data_dir, "persistentvolumes", node)]
-    claims = (spec["claimRef"] for spec in specs if "claimRef" in spec and _is_pinned_to(spec, node))
-    return sorted(f"{claim.get('namespace', '')}/{claim.get('name', '')}" for claim in claims)
+def _local_volumes(cluster: Cluster, data_dir: DataDir, node: str) -> list[Obj]:
+    """Return the volumes that have had a claim, and that only this Node can mount. Raises WindlassError."""
+    volumes = _list_objects(cluster, data_dir, "persistentvolumes", node)
+    return [volume for volume in volumes if "claimRef" in volume["spec"] and _is_pinned_to(volume["spec"], node)]
 
 
 def _list_objects(cluster: Cluster, data_dir: DataDir, resource: str, node: str) -> list[Obj]:

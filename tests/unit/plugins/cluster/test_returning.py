@@ -113,14 +113,15 @@ def remove(data_dir, monkeypatch):
     monkeypatch.setattr(ensemble, "remove_member", lambda *_, before: False)
     monkeypatch.setattr(ensemble, "RETRY_SECONDS", 0)
 
-    def remove(*codes):
+    def remove(*codes, phase="Bound"):
+        volume = {"metadata": {"name": "pvc-1"}, "spec": spec, "status": {"phase": phase}}
         remaining, deleted = iter(codes), []
 
         def fetch(_api, path, method="GET", **_):
             if method == "DELETE":
                 deleted.append(path)
                 return 200, b"{}"
-            return next(remaining), json.dumps({"items": [{"spec": spec}], "message": "no quorum"}).encode()
+            return next(remaining), json.dumps({"items": [volume], "message": "no quorum"}).encode()
 
         monkeypatch.setattr(Api, "fetch", fetch)
         return run_windlass(["remove", "m3", "--data-dir", str(data_dir.root)]), deleted
@@ -132,6 +133,11 @@ def test_remove_names_the_claims_although_the_lost_machine_caused_an_election(re
     result, deleted = remove(503, 503, 200)
     assert "these claims have their data on m3: a/b" in result.stderr
     assert deleted == ["/api/v1/nodes/m3"]
+
+
+def test_remove_does_not_advise_deleting_a_claim_that_has_moved(remove):
+    result, _ = remove(200, phase="Released")
+    assert result.stderr == "warning: these volumes, which no claim uses any more, have their data on m3: pvc-1\n"
 
 
 def test_remove_deletes_nothing_while_the_api_server_is_unavailable(remove, monkeypatch):

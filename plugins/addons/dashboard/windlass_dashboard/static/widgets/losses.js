@@ -108,7 +108,10 @@ export const podLosses = ({ unmanaged, withLocalData }) => [
 async function nodeVolumes(node) {
   const volumes = (await list("persistentvolumes")).filter((volume) => isOnlyOn(volume, node));
   if (volumes.length === 0) return h("p", "No volume is stored on it.");
-  const claims = volumes.map(({ metadata, spec }) => ({ metadata: spec.claimRef ?? metadata }));
+  // A released volume still names its former claim, whose data may have moved to another node.
+  const claims = volumes.map(({ metadata, spec, status }) => ({
+    metadata: status?.phase === "Released" ? metadata : spec.claimRef ?? metadata,
+  }));
   return callout("bad",
     h("strong", `${count(volumes.length, "volume")} on this node will be unavailable: `),
     `${namesOf(claims)}. The data stays on the machine. `,

@@ -7,6 +7,7 @@ import pytest
 from tests.support.restores import has, item, planned
 from windlass.apis import resources as api
 from windlass_api.node_revocation.restoring import RECORDS
+from windlass_auth.rbac.builders import BOOTSTRAPPING
 from windlass_cluster.restoring.wording import describe_plan
 from windlass_queues.members import MEMBER
 from windlass_queues.names import QUEUES
@@ -170,3 +171,20 @@ def test_what_a_rotation_revokes_stays_revoked_without_the_store():
 def test_a_name_cannot_add_lines_to_the_plan():
     restore = planned([binding("edit", {"kind": "User", "name": "a\n\x1b[2J"})], None)
     assert describe_plan(restore)[1:] == [r"  user a\n\x1b[2J, as edit in namespace shop"]
+
+
+def test_a_role_that_gets_its_earlier_rules_is_reported():
+    restore = planned([role("get", "delete")], [role("get")], allows_revoked_access=True)
+    assert restore.access == ["the holders of the role shop/reader, with its earlier rules"]
+
+
+def test_only_the_added_subjects_of_a_default_binding_are_reported():
+    default = binding("cluster-admin", {"kind": "Group", "name": "system:masters"}, ANN, path="cluster-admin")
+    default[1]["metadata"]["labels"] = {BOOTSTRAPPING: "rbac-defaults"}
+    assert planned([default], None).access == ["user ann, as cluster-admin in the whole cluster"]
+
+
+def test_only_the_tokens_of_replaced_accounts_are_reported():
+    unchanged = item(api.SERVICEACCOUNTS, "shop/web")
+    restore = planned([unchanged, item(api.SERVICEACCOUNTS, "shop/ci")], [unchanged], allows_revoked_access=True)
+    assert restore.access == ["the tokens of serviceaccount shop/ci"]

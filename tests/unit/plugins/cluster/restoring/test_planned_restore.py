@@ -28,7 +28,7 @@ from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.restoring.contents import encode_backup
 from windlass_cluster.rollouts import wire
 from windlass_cluster.rollouts.model import Plugin, Rollout
-from windlass_cluster.store.keys import REPLACED_FILE
+from windlass_cluster.store.keys import REPLACED_FILE, TOKEN_KEY_FILE
 from windlass_history.server.database import Database
 from windlass_history.server.recorder import FILE
 from windlass_history.server.tables import Entry, Kind, Tables
@@ -163,6 +163,24 @@ def test_replaced_keys_are_not_installed_alone_or_in_place_of_lost_ones(machine)
     shutil.rmtree(machine.pki)
     with pytest.raises(BackupError, match="--allow-old-keys"):
         machine.run("restore", "--force")
+
+
+def test_force_replaces_the_keys_of_a_directory_that_never_had_a_store(machine):
+    own = machine.authorities()
+    machine.generate_keys()
+    machine.stored({})
+    (machine.root / "used-stores").unlink()
+    machine.run("restore", "--force")
+    assert machine.authorities() == own
+
+
+def test_a_newer_token_key_stays_after_the_loss_of_the_store(machine):
+    (machine.root / TOKEN_KEY_FILE).unlink()
+    newer = load_or_create(machine.pki).key_id
+    machine.stored({})
+    (machine.root / "used-stores").unlink()
+    machine.run("restore", "--force")
+    assert load_or_create(machine.pki).key_id == newer
 
 
 @pytest.mark.parametrize("has_other_cluster", [False, True])

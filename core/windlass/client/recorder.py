@@ -1,8 +1,8 @@
 """Records Events in the background, so that callers never wait for them.
 
-A repeated event increments the count of the existing Event. Each object may have a burst of 25 different events, and
-then one more every five minutes. The same rate applies to updates of one Event's count. Events that do not fit in the
-queue are dropped and counted.
+A repeated event increments the count of the existing Event. Each object or container may have a burst of 25 different
+events of each type, and then one more every five minutes. The same rate applies to updates of one Event's count. Events
+that do not fit in the queue are dropped and counted.
 """
 
 import asyncio
@@ -30,6 +30,12 @@ KNOWN_SECONDS = 3600.0
 BURST = 25  # this and the refill rate are client-go's
 REFILL_SECONDS = 300.0
 ATTEMPTS = 3
+BUSY_ATTEMPTS = 15
+"""About two minutes, as in client-go. Other errors may concern only one Event, which must not delay the rest."""
+BUSY_CODES = (429, 503, 504)
+MAX_RETRY_SECONDS = 10.0
+OVERDUE_SECONDS = 30.0
+"""There is no pause before an Event that has waited this long. Under steady load, the queue would grow until it is full."""
 PAUSE_PER_WRITE, MAX_PAUSE_SECONDS = 4.0, 1.0
 """The pause after a write, as a multiple of its duration, and its limit. A busy API server thus gets fewer Events."""
 DROPPED = Counter("windlass_events_dropped", "Events that were not written, by reason", ["component", "reason"])
@@ -67,6 +73,7 @@ class _Record:
     count: int = 1
     written: int = 0
     queued: bool = False
+    queued_at: float = 0.0
 
 
 class EventRecorder:
@@ -88,7 +95,8 @@ class EventRecorder:
         """Queue an Event about an object. `event_type` is Normal or Warning. Never blocks."""
         reference = _reference(obj)
         about = (reference.get("uid") or "", reference.get("namespace") or "", reference.get("name") or "")
-        key = (*about, reference.get("fieldPath") or "", event_type, reason, message)
+        source = (*about, reference.get("fieldPath") or "", event_type)
+        key = (*source, reason, message)
         self._counts["recorded"] += 1
         record = self._records.get(key)
         if record is None and len(self._queue) >= QUEUE:
@@ -97,7 +105,7 @@ class EventRecorder:
         now, wall = self._clock.monotonic(), self._clock.now()
         if record is None:
             self._forget_before(now - KNOWN_SECONDS)
-            if not self._bucket(about, now).take(now):
+            if not self._bucket(source, now).take(now):
                 self._drop("rate")
                 return
             record = self._records[key] = _Record(
@@ -120,9 +128,10 @@ class EventRecorder:
                 self._has_pending.clear()
                 await self._has_pending.wait()
             started = self._clock.monotonic()
-            await self._write(self._dequeue())
-            took = self._clock.monotonic() - started
-            await self._clock.sleep(min(MAX_PAUSE_SECONDS, PAUSE_PER_WRITE * took))
+            await self._write(self._dequeue(), BUSY_ATTEMPTS)
+            now = self._clock.monotonic()
+            is_behind = self._queue and now - self._queue[0].queued_at > OVERDUE_SECONDS
+            await self._clock.sleep(0 if is_behind else min(MAX_PAUSE_SECONDS, PAUSE_PER_WRITE * (now - started)))
 
     async def flush(self) -> None:
         """Write the Events that are queued now, and return."""
@@ -155,6 +164,7 @@ class EventRecorder:
             self._drop("queue")
             return
         record.queued = True
+        record.queued_at = self._clock.monotonic()
         self._queue.append(record)
         self._has_pending.set()
 
@@ -184,20 +194,20 @@ class EventRecorder:
             "firstTimestamp": rfc3339(record.first),
         }
 
-    async def _write(self, record: _Record) -> None:
-        for attempt in range(ATTEMPTS):
+    async def _write(self, record: _Record, busy_attempts: int = ATTEMPTS) -> None:
+        for attempt in range(busy_attempts):
             try:
                 await self._write_once(record)
             except ApiError as error:
                 if error.namespace_is_going:  # its Events are about to be deleted
                     self._drop("namespace_going")
                     return
-                last = attempt == ATTEMPTS - 1
+                last = attempt + 1 >= (busy_attempts if error.code in BUSY_CODES else ATTEMPTS)
                 if last or (error.code < 500 and error.code != 429):
                     self._drop("refused")
                     log.warning("event_not_written", reason=record.key[-2], error=str(error))
                     return
-                await self._clock.sleep(jittered(2.0**attempt))
+                await self._clock.sleep(jittered(min(2.0**attempt, MAX_RETRY_SECONDS)))
             else:
                 self._counts["written"] += 1
                 return

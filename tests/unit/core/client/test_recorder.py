@@ -3,7 +3,15 @@ import asyncio
 import pytest
 from prometheus_client import REGISTRY
 
-from windlass.client.recorder import BURST, KNOWN_SECONDS, MAX_PAUSE_SECONDS, PAUSE_PER_WRITE, QUEUE, EventRecorder
+from windlass.client.recorder import (
+    BURST,
+    KNOWN_SECONDS,
+    MAX_PAUSE_SECONDS,
+    OVERDUE_SECONDS,
+    PAUSE_PER_WRITE,
+    QUEUE,
+    EventRecorder,
+)
 
 POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web", "namespace": "default", "uid": "u1"}}
 WHERE = "/api/v1/namespaces/default/events"
@@ -108,7 +116,7 @@ async def test_two_components_report_on_one_object_at_the_same_moment(api, recor
     assert [event["source"]["component"] for event in written(api)] == ["tester", "another"]
 
 
-@pytest.mark.parametrize(("took", "rest"), [(0.1, 0.1 * PAUSE_PER_WRITE), (60.0, MAX_PAUSE_SECONDS)])
+@pytest.mark.parametrize(("took", "rest"), [(0.1, 0.1 * PAUSE_PER_WRITE), (10.0, MAX_PAUSE_SECONDS)])
 async def test_the_recorder_pauses_after_each_write_to_a_slow_server(api, recorder, clock, took, rest):
     answer = api.request
 
@@ -135,3 +143,42 @@ async def test_events_that_have_not_occurred_for_an_hour_are_forgotten(recorder,
         clock.move(KNOWN_SECONDS * 0.6)
     assert [record.count for record in recorder._records.values()] == [1, 1, 4]
     assert len(recorder._buckets) == 2
+
+
+async def test_overdue_events_are_written_without_pauses(api, recorder, clock):
+    respond = api.request
+
+    async def slowly(request):
+        clock.move(0.5)
+        return await respond(request)
+
+    api.request = slowly
+    for reason in ("Pulled", "Created", "Started"):
+        recorder.event(POD, "Normal", reason, "x")
+    clock.move(OVERDUE_SECONDS)
+    running = asyncio.create_task(recorder.run())
+    await clock.settle()
+    assert len(written(api)) == 3
+    running.cancel()
+
+
+@pytest.mark.parametrize(("code", "count"), [(429, 1), (503, 1), (504, 1), (500, 0)])
+async def test_an_event_outlasts_a_busy_server(api, recorder, clock, code, count):
+    api.refuse[("POST", WHERE)] = (code, "")
+    recorder.event(POD, "Normal", "Started", "x")
+    running = asyncio.create_task(recorder.run())
+    await clock.advance(45)
+    api.refuse.clear()
+    await clock.advance(45)
+    assert len(written(api)) == count
+    running.cancel()
+
+
+async def test_warnings_and_other_containers_do_not_suppress_an_event(api, recorder):
+    main = {"kind": "Pod", "name": "web", "fieldPath": "spec.containers{main}"}
+    for number in range(BURST):
+        recorder.event(main, "Warning", "Failed", f"{number}")
+        recorder.event({**main, "fieldPath": "spec.containers{other}"}, "Normal", "Pulled", f"{number}")
+    recorder.event(main, "Normal", "Started", "x")
+    await recorder.flush()
+    assert written(api)[-1]["reason"] == "Started"

@@ -1,7 +1,7 @@
 """Plans the fewest writes that bring EndpointSlices to their desired state. Pure.
 
 Endpoints stay in their slice. New endpoints fill slices that are written anyway, then those with free space, then new
-ones. Empty slices are deleted, except that a Service with a selector keeps one as a placeholder.
+ones. Empty slices are reused or deleted, except that a Service with a selector keeps one as a placeholder.
 """
 
 from collections.abc import Mapping, Sequence
@@ -11,6 +11,7 @@ from typing import Any
 from windlass import Obj
 from windlass.objects import labels_of, new_controller_ref
 from windlass_controllers.endpointslice.desired import Desired, PortSet
+from windlass_controllers.ownership import is_owned_by
 
 MAX_ENDPOINTS = 100  # kube-controller-manager's default
 SERVICE_NAME = "kubernetes.io/service-name"
@@ -98,7 +99,20 @@ def plan_slices(owner: SliceOwner, desired: Desired, existing: Sequence[Obj], fa
         _plan_group(owner, key, list(desired.get(key, ())), groups.get(key, []), plan)
     for family in families:
         _keep_placeholder(owner, family, [one for one in existing if one["addressType"] == family], plan)
+    _reuse_obsolete(owner, plan)
     return plan
+
+
+def _reuse_obsolete(owner: SliceOwner, plan: SlicePlan) -> None:
+    """Turn a create and a delete into one update, so that no client sees both slices."""
+    # The garbage collector is about to delete the slices of an earlier owner with the same name.
+    obsolete = [one for one in plan.delete if is_owned_by(one, owner.obj)]
+    for old in obsolete:
+        new = next((one for one in plan.create if one["addressType"] == old["addressType"]), None)
+        if new is not None:
+            plan.create.remove(new)
+            plan.delete.remove(old)
+            plan.update.append({**new, "metadata": owner.marked(old["metadata"])})
 
 
 def _plan_group(

@@ -256,3 +256,16 @@ def test_the_ports_of_a_service_are_resolved_once_for_equal_pods():
     with patch("windlass_controllers.endpointslice.desired.ports_of", wraps=ports_of) as resolving:
         desired = desired_endpoints(service(), pods, {})
     assert (resolving.call_count, len(desired["IPv4", HTTP])) == (1, 49)
+
+
+@pytest.mark.parametrize(
+    ("family", "uid", "writes"), [("IPv4", "s", (0, 1, 0)), ("IPv6", "s", (1, 0, 1)), ("IPv4", "earlier", (1, 0, 1))]
+)
+def test_the_first_pod_fills_the_services_own_placeholder(family, uid, writes):
+    owner = service_owner(service())
+    (empty,) = plan_slices(owner, {}, [], [family]).create
+    empty["metadata"]["ownerReferences"][0]["uid"] = uid
+    plan = plan_slices(owner, desired_endpoints(service(), [pod("a")], {}), [empty], ["IPv4"])
+    assert (len(plan.create), len(plan.update), len(plan.delete)) == writes
+    (filled,) = plan.create + plan.update
+    assert (filled["ports"], len(filled["endpoints"])) == (HTTP.as_wire(), 1)

@@ -69,9 +69,15 @@ def new_revision(owner: Mapping[str, Any], number: int, collisions: int) -> Obj:
             "annotations": dict(annotations_of(owner)),
             "ownerReferences": [new_controller_ref(owner)],
         },
-        "data": snapshot(owner),
+        "data": _with_sorted_keys(snapshot(owner)),
         "revision": number,
     }
+
+
+def _with_sorted_keys(data: Obj) -> Obj:
+    """Order keys as Go's encoder does, because kubectl finds the current revision by comparing bytes."""
+    ordered: Obj = orjson.loads(orjson.dumps(data, option=orjson.OPT_SORT_KEYS))
+    return ordered
 
 
 def hash_of(revision: Mapping[str, Any]) -> str:
@@ -94,7 +100,9 @@ def plan_revisions(
     if same:
         found = same[-1]
         old = int(found.get("revision") or 0) < highest
-        plan = RevisionPlan({**found, "revision": highest + 1} if old else found, renumber=old)
+        if old:
+            found = {**found, "data": _with_sorted_keys(found["data"]), "revision": highest + 1}
+        plan = RevisionPlan(found, renumber=old)
     else:
         plan = RevisionPlan(new_revision(owner, highest + 1, collisions), create=True)
     name = plan.current["metadata"]["name"]

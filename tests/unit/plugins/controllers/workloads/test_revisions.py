@@ -1,5 +1,7 @@
 """Snapshots of templates: found, made, renumbered, dropped."""
 
+import json
+
 from windlass_controllers.revisions import HASH_LABEL, hash_of, new_revision, plan_revisions, snapshot, template_hash
 
 
@@ -52,3 +54,13 @@ def test_old_revisions_are_deleted_unless_in_use():
 def test_a_collision_gives_another_name():
     assert template_hash(owner(), 0) != template_hash(owner(), 1)
     assert template_hash(owner(), 0) == template_hash(owner(), 0)
+
+
+def test_the_data_has_gos_order_of_keys():
+    assert json.dumps(revision("a:1", 1)["data"]) == json.dumps(snapshot(owner()), sort_keys=True)
+
+
+def test_an_earlier_releases_order_of_keys_starts_no_rollout():
+    stored = {**revision("a:1", 1), "data": snapshot(owner())}
+    plan = plan_revisions(owner(), [stored], set(), 0, 10)
+    assert (plan.current, plan.create, plan.renumber) == (stored, False, False)

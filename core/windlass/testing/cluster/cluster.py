@@ -163,7 +163,8 @@ class InProcessCluster:
     def apply(self, *manifests: Mapping[str, Any] | str | Path) -> "list[Obj]":
         """Create or patch the objects of mappings, YAML texts or files, and return them. Each may be a `List`.
 
-        The default namespace is `default`. A field that an earlier call set and this one omits is removed.
+        The default namespace is `default`. A field that an earlier call set and this one omits is removed. What
+        the cluster has added to a built-in object's lists stays, such as a pod's token volume.
         """
         wanted = [obj for manifest in manifests for obj in objects.objects_of(manifest)]
         return self.run(lambda client: objects.apply_all(client, wanted, self._last_applied))

@@ -21,8 +21,8 @@ from windlass.client.client import Client
 from windlass.client.discovery import DiscoveredResource, discover
 from windlass.errors import AlreadyExistsError, NotFoundError
 from windlass.testing.cluster.idle import SkippingClock
+from windlass.testing.cluster.merging import patch_for
 
-SHARED_MAPS = ("labels", "annotations")
 ESTABLISHED_SECONDS = 60.0
 STEP_SECONDS = 0.5
 """How far a virtual clock advances between two polls."""
@@ -130,20 +130,8 @@ async def _apply(client: Client, manifest: Obj, last_applied: Mapping[str, Obj])
     except AlreadyExistsError:
         current = await client.get(resource, metadata["name"], namespace)
     previous = last_applied.get(current["metadata"]["uid"], {})
-    changes = _with_removals(previous, {**manifest, "metadata": {**metadata, "namespace": namespace}})
+    changes = patch_for(previous, {**manifest, "metadata": {**metadata, "namespace": namespace}}, current)
     return await client.patch(resource, metadata["name"], changes, namespace)
-
-
-def _with_removals(previous: Mapping[str, Any], wanted: Mapping[str, Any]) -> Obj:
-    """Return a merge patch that sets `wanted` and removes the keys that only `previous` has."""
-    changes = dict(wanted)
-    for key, before in previous.items():
-        if isinstance(before, Mapping) and isinstance(wanted.get(key), Mapping):
-            changes[key] = _with_removals(before, wanted[key])
-        elif key not in wanted:
-            # Others may have added keys to a map such as `labels`.
-            changes[key] = dict.fromkeys(before) if key in SHARED_MAPS and before else None
-    return changes
 
 
 async def patch(client: Client, plural: str, name: str, changes: Mapping[str, Any], namespace: str) -> Obj:

@@ -54,6 +54,8 @@ class Body:
     value: Any
     duplicates: Sequence[str] = ()
     large: bool = False
+    duplicate_lines: Sequence[tuple[int, str]] = ()
+    """The line and the name of each key that a YAML body repeats."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -73,7 +73,7 @@ def _parse_protobuf(raw: bytes) -> Body:
 
 def _parse_yaml(raw: bytes) -> Body:
     parsed = parse_yaml(raw)
-    return Body(parsed.value, tuple(parsed.duplicates), _is_large_value(parsed.value))
+    return Body(parsed.value, tuple(parsed.duplicates), _is_large_value(parsed.value), parsed.duplicate_lines)
 
 
 def _is_large_value(value: Any) -> bool:

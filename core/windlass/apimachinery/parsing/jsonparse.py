@@ -38,6 +38,8 @@ class Parsed:
 
     value: Any
     duplicates: list[str] = field(default_factory=list)
+    duplicate_lines: tuple[tuple[int, str], ...] = ()
+    """The line and the name of each repeated key. Only YAML has them."""
 
 
 def parse_object(body: bytes, *, find_duplicates: bool = True) -> Parsed:

@@ -53,6 +53,8 @@ class Document(NamedTuple):
     value: Any
     position: Position
     duplicates: list[str]
+    duplicate_lines: tuple[tuple[int, str], ...] = ()
+    """The line and the name of each repeated key."""
 
 
 @dataclass(slots=True)
@@ -82,7 +84,7 @@ def parse_yaml(body: bytes) -> Parsed:
             f"line {second.position.line}: found a second YAML document where only one is allowed; "
             "`windlass apply` and /apis/windlass.dev/v1/manifests accept several"
         )
-    return Parsed(first.value, first.duplicates)
+    return Parsed(first.value, first.duplicates, first.duplicate_lines)
 
 
 def parse_documents(text: str, budget: Budget) -> Iterator[Document]:
@@ -183,13 +185,14 @@ class _Builder:
         self._budget = budget
         self._anchors: dict[str, _Anchor] = {}
         self._duplicates: list[str] = []
+        self._duplicate_lines: list[tuple[int, str]] = []
 
     def document(self) -> Document:
         """Read the root node."""
         root = self._node(next(self._events), "", 0)
         # Callers change values in place, so an alias must not share its value with the anchor.
         value = orjson.loads(orjson.dumps(root.value)) if self._anchors else root.value
-        return Document(value, root.position, sorted(self._duplicates))
+        return Document(value, root.position, sorted(self._duplicates), tuple(self._duplicate_lines))
 
     def _node(self, event: Any, path: str, depth: int) -> _Node:
         if isinstance(event, yaml.AliasEvent):
@@ -257,11 +260,11 @@ class _Builder:
                     name: one for source in reversed(_merge_sources(event, node.value)) for name, one in source.items()
                 }
                 for name in (name for name in merged if name in positions and merged[name] != values[name]):
-                    self._note_duplicate(f"{path}.{name}" if path else name)
+                    self._note_duplicate(event, name, f"{path}.{name}" if path else name)
                 values |= merged
                 continue
             if key in positions:
-                self._note_duplicate(inner)
+                self._note_duplicate(event, key, inner)
             values[key] = node.value
             positions[key] = Position(event.start_mark.line + 1, node.position.members, node.position.text)
         return _Node(values, Position(start.start_mark.line + 1, positions), height + 1)
@@ -271,9 +274,10 @@ class _Builder:
             raise _invalid(start, f"the tag {start.tag!r} is not supported")
         return ""
 
-    def _note_duplicate(self, path: str) -> None:
+    def _note_duplicate(self, event: Any, key: str, path: str) -> None:
         if len(self._duplicates) < MAX_DUPLICATES:
             self._duplicates.append(path)
+            self._duplicate_lines.append((event.start_mark.line + 1, key))
 
 
 class _UntypedBuilder(_Builder):

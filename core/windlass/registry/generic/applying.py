@@ -187,7 +187,7 @@ def _decode(context: RequestContext, target: Target, body: Body) -> Obj:
     if (sent.get("metadata") or {}).get("managedFields") is not None:
         raise BadRequestError("metadata.managedFields must be nil")
     decoded = decode_as_sent(kind.schema, sent)
-    report_unknown(kind, [], list(body.duplicates), context)
+    report_unknown(kind, [], body, context)
     check_types(kind, decoded.errors)
     wrong = [f".{path}: field not declared in schema" for path in decoded.unknown]
     config: Obj = _without_defaults(decoded.obj, sent)

@@ -59,7 +59,7 @@ def decode_body(
     """
     decoded = decode_over(kind, check_kind(kind, body.value), old)
     if decoded.unknown or body.duplicates or decoded.errors:
-        report_unknown(kind, decoded.unknown, list(body.duplicates), context)
+        report_unknown(kind, decoded.unknown, body, context)
         check_types(kind, decoded.errors)
     return decoded.obj, decoded.errors
 
@@ -76,12 +76,13 @@ async def decode_whole(
     return obj, errors
 
 
-def report_unknown(kind: KindDefinition, unknown: list[str], duplicates: list[str], context: RequestContext) -> None:
+def report_unknown(kind: KindDefinition, unknown: list[str], body: Body, context: RequestContext) -> None:
     """Reject or warn about unknown and repeated fields."""
-    found = [f'unknown field "{path}"' for path in unknown] + [f'duplicate field "{path}"' for path in duplicates]
+    found = [f'unknown field "{path}"' for path in unknown] + [f'duplicate field "{path}"' for path in body.duplicates]
     if not found or context.field_validation == "Ignore":
         return
     if context.field_validation == "Strict":
+        found += [f'line {line}: key "{key}" already set in map' for line, key in body.duplicate_lines]
         raise cannot_handle(kind, f"strict decoding error: {', '.join(found)}")
     context.warnings += found
 

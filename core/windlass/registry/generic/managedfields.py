@@ -1,6 +1,7 @@
 """Record who owns which field: `metadata.managedFields`, at every create, update and patch."""
 
 from collections.abc import Callable
+from dataclasses import replace
 from functools import lru_cache
 from typing import Any
 
@@ -133,4 +134,4 @@ def split_managers(body: Body) -> tuple[Body, Any]:
     if not isinstance(metadata, dict) or not isinstance(metadata.get("managedFields"), list):
         return body, None
     rest = {key: item for key, item in metadata.items() if key != "managedFields"}
-    return Body({**value, "metadata": rest}, body.duplicates, body.large), metadata["managedFields"]
+    return replace(body, value={**value, "metadata": rest}), metadata["managedFields"]

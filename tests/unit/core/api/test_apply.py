@@ -212,6 +212,12 @@ async def test_an_item_may_be_there_once(ssa, make):
     assert '.spec.containers: duplicate entries for key [name="a"]' in refused["message"]
 
 
+async def test_strict_names_the_line_of_a_repeated_key(ssa):
+    twice = b"\napiVersion: v1\nkind: ConfigMap\ndata:\n  a: one\n  a: two"
+    rejected = await ssa(f"{CMS}/one", twice, query="&fieldValidation=Strict", status=400)
+    assert 'line 6: key "a" already set in map' in rejected["message"]
+
+
 async def test_strict_rejects_repeated_keys(ssa):
     twice = b'{"apiVersion":"v1","kind":"ConfigMap","data":{"a":"1","a":"2"}}'
     refused = await ssa(f"{CMS}/one", twice, query="&fieldValidation=Strict", status=400)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from windlass.admission.chain import AdmissionChain
 from windlass.aio.fairness import on_loop, spend
-from windlass.apimachinery.scheme import Resource, Scheme, Strategy
+from windlass.apimachinery.scheme import KindDefinition, Resource, Scheme, Strategy
 from windlass.apimachinery.selectors import parse_field_selector
 from windlass.apimachinery.types import Obj
 from windlass.auth.chain import AuthorizerChain
@@ -104,6 +104,14 @@ class CacheReader:
         """Return the collection of a kind, None when it is not served."""
         found = self._scheme.by_kind(api_version, kind)
         return None if found is None else found.resource
+
+    def versions_of(self, resource: str) -> Sequence[KindDefinition]:
+        """Return the versions between which a resource's objects can be converted."""
+        kind = self._scheme.by_name.get(resource)
+        if kind is None:
+            return ()
+        candidates = kind.versions or on_loop(lambda: [*self._scheme])
+        return [one for one in candidates if one.plural == kind.plural and one.group == kind.group]
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,6 +8,7 @@ from windlass.apimachinery.patches.patch import APPLY_PATCH
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.errors import NotFoundError
 from windlass.registry.backend import Backend
+from windlass.registry.conversion import convert
 from windlass.registry.errors import not_found
 from windlass.registry.generic import applying, create, delete, reading, scale, update
 from windlass.registry.generic.continuation import Snapshots
@@ -44,7 +45,7 @@ class Registry:
         return found
 
     async def list(self, namespace: str, options: ListOptions) -> reading.Listing:
-        """Return a page of objects, or all. A conversion webhook has not been called for them yet."""
+        """Return a page of objects, or all. They are in their stored version."""
         return await self._lister.list(namespace, options)
 
     def create(self, context: RequestContext, namespace: str, body: Body) -> Awaitable[Written]:
@@ -87,7 +88,8 @@ class Registry:
     async def get_scale(self, namespace: str, name: str, *, resource_version: str = "") -> dict[str, Any]:
         """Return an object's Scale."""
         cached = await self.get(namespace, name, resource_version=resource_version)
-        return scale.scale_of(self.kind, cached.obj)
+        (obj,) = await convert([cached.bare], None, self.kind)
+        return scale.scale_of(self.kind, obj)
 
     async def update_scale(self, context: RequestContext, target: Target, body: Body) -> dict[str, Any]:
         """Set the replicas from a Scale; return the new Scale."""

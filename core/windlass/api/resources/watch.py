@@ -112,7 +112,7 @@ class WatchHandler:
         if request.parsed_path.name:
             fields = ",".join(filter(None, (fields, f"metadata.name={request.parsed_path.name}")))
         listing = ListOptions(label_selector=request.value("labelSelector"), field_selector=fields)
-        selection = parse_selection(registry.kind, request.parsed_path.namespace, listing)
+        selection = parse_selection(registry.kind, request.parsed_path.namespace, listing).for_cache(registry.kind)
         version, send_initial = request.value("resourceVersion"), request.flag("sendInitialEvents")
         _check_initial(registry.kind, request.value("resourceVersionMatch"), send_initial=send_initial)
         timeout = request.integer("timeoutSeconds") or 0
@@ -270,6 +270,7 @@ class Watch:
         self._watcher = watcher
         self._lines = lines
         self._options = options
+        self._converted = options.selection.converted
         self._initial, self._delivered, self._current_revision = start
         self._waiting = False
         self._gauge = WATCHES.labels("WATCH", lines.kind.group, lines.kind.plural)
@@ -293,7 +294,8 @@ class Watch:
         try:
             await self._send_initial(send)
             while batch := await self._next_batch():
-                async for chunk in self._lines.events(batch):
+                selected = batch if self._converted is None else await self._converted.select_events(batch)
+                async for chunk in self._lines.events(selected):
                     await self._deliver(send, chunk)
                 self._delivered = batch[-1].revision
                 if pause := self._handler.pause_seconds:
@@ -320,6 +322,8 @@ class Watch:
     async def _send_initial(self, send: SendChunk) -> None:
         if self._initial is not None:
             found, self._initial = await self._initial(), None
+            if self._converted is not None:
+                found = await self._converted.select(found)
             async for chunk in self._lines.initial(found):
                 await self._deliver(send, chunk)
         if self._options.announce_end:

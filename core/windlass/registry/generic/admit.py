@@ -1,5 +1,7 @@
 """Run the admission chain: mutating plugins first, validating ones later."""
 
+from functools import partial
+
 import orjson
 
 from windlass.aio.fairness import offload, offload_if_costly
@@ -8,6 +10,7 @@ from windlass.apimachinery.types import Obj
 from windlass.errors import FieldError
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.registry.backend import Backend
+from windlass.registry.conversion import ConversionNeededError, with_conversions
 from windlass.registry.generic.decoding import redecode
 from windlass.registry.generic.ratcheting import new_schema_errors
 from windlass.registry.options import RequestContext, Target
@@ -102,5 +105,8 @@ async def validate(backend: Backend, request: AdmissionRequest, *, large: bool =
     for plugin in backend.admission.validating(request):
         if plugin.validate in backend.admission.asynchronous:
             await plugin.validate(request)
-        else:
+            continue
+        try:
             await offload_if_costly(plugin.validate, request, large=large)
+        except ConversionNeededError:
+            await with_conversions(partial(offload, plugin.validate, request))

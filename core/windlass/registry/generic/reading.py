@@ -15,6 +15,7 @@ from windlass.errors import BadRequestError, CompactedError, FieldError, StoreUn
 from windlass.registry.backend import Backend
 from windlass.registry.errors import expired, invalid_option, too_large_resource_version
 from windlass.registry.generic.continuation import INCONSISTENT, Snapshots, Token, decode_token
+from windlass.registry.generic.converted_selectors import ConvertedSelectors
 from windlass.registry.options import ListOptions
 from windlass.store.cache.ordered import position_of
 
@@ -50,6 +51,21 @@ class Selection:
     namespace: str
     labels: LabelSelector | None
     fields: FieldSelector | None
+    converted: ConvertedSelectors | None = None
+    """Further selectors, for the objects that the others have selected."""
+
+    def for_cache(self, kind: KindDefinition) -> "Selection":
+        """Move the selectors that the watch cache cannot evaluate in this version to `converted`."""
+        is_converted_by_plugin = kind.third_party and kind.versions and kind.from_storage is not None
+        if kind.conversion is None and not is_converted_by_plugin:
+            return self
+        requirements = self.fields.requirements if self.fields else ()
+        names = tuple(one for one in requirements if one[0] in ("metadata.name", "metadata.namespace"))
+        others = tuple(one for one in requirements if one[0] not in ("metadata.name", "metadata.namespace"))
+        if self.labels is None and not others:
+            return self
+        converted = ConvertedSelectors(kind, self.labels, FieldSelector(others))
+        return Selection(self.namespace, None, FieldSelector(names), converted)
 
 
 def parse_revision(text: str) -> int:
@@ -126,7 +142,7 @@ class Lister:
     async def list(self, namespace: str, options: ListOptions) -> Listing:
         """Return a page, or everything when no limit is set. Raises 400, 410, 504."""
         self._check(options)
-        selection = parse_selection(self._kind, namespace, options)
+        selection = parse_selection(self._kind, namespace, options).for_cache(self._kind)
         await self._backend.cache.kind_cache(self._kind).build_indexes(selection.fields)
         if options.continue_:
             return await self._continue(selection, options, decode_token(options.continue_))
@@ -152,6 +168,8 @@ class Lister:
             items = await cache.kind_cache(self._kind).select_at(revision, *selectors)
         else:
             raise CompactedError(f"revision {revision} is not in the history")
+        if selection.converted is not None:
+            items = await selection.converted.select(items)
         start = bisect.bisect_right(items, after, key=position_of) if after else 0
         if not options.limit or len(items) - start <= options.limit:
             return Listing(items[start:] if start else items, revision)
@@ -184,7 +202,7 @@ class Lister:
 
     def _key(self, selection: Selection, options: ListOptions, revision: int) -> tuple[str, str, str, str, int]:
         return (
-            self._kind.storage_prefix,
+            self._kind.storage_prefix + (self._kind.version if selection.converted else ""),
             selection.namespace,
             options.label_selector,
             options.field_selector,

@@ -22,6 +22,7 @@ from windlass.errors import FieldError
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.registry.backend import Backend
 from windlass.registry.commit import commit_delete, commit_update
+from windlass.registry.conversion import with_conversions
 from windlass.registry.current import Current, attempt, load
 from windlass.registry.errors import conflict, invalid
 from windlass.registry.generic.admit import admission_request, admitted, validate
@@ -129,6 +130,8 @@ async def modify(
         await current.yield_to_loop()
         return await _commit(backend, context, target, new.with_obj(obj), current)
 
+    if target.kind.versions:  # the owners are recorded before any step that has an effect
+        return await attempt(backend, target, lambda current: with_conversions(lambda: steps(current)))
     return await attempt(backend, target, steps)
 
 

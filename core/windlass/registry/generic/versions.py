@@ -2,22 +2,20 @@
 
 An entry of `managedFields` names fields in the version that its manager wrote. As in Kubernetes, entries are never
 rewritten. Instead, the object is converted to the entry's version before and after a write, and compared there.
-Entries of an unknown version, or of a custom resource, are compared by their paths.
+Entries of an unknown version, or of a custom resource without a conversion webhook, are compared by their paths.
 """
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
 
 from windlass.apimachinery.apply.fieldset import SELF, FieldSet, intersection, recursive_difference, union
 from windlass.apimachinery.apply.managers import Entry
 from windlass.apimachinery.apply.shapes import Comparison, FieldsShape, compare
 from windlass.apimachinery.apply.steps import FIELD, KEY
 from windlass.apimachinery.decoding.outdated import decode_update
-from windlass.apimachinery.meta import deep_copy_json
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
 from windlass.errors import ApiError, ConflictError
-from windlass.registry.plugin_kinds import add_defaults
+from windlass.registry.conversion import convert_now, with_changes
 
 
 class Versions:
@@ -27,6 +25,8 @@ class Versions:
         self._kind = kind
         self._kinds = {one.api_version: one for one in kind.versions}
         self._shape_of = shape_of
+        # A webhook's error may be an outage, so it does not show that a version cannot represent the object.
+        self._has_webhook = any(one.conversion is not None for one in kind.versions)
 
     def differences(self, old: Obj, new: Obj, entries: Sequence[Entry], *, force: bool) -> dict[str, Comparison]:
         """Return how a write changes an object in each other version that has an owner.
@@ -44,7 +44,7 @@ class Versions:
                 before = _convert(old, self._kind, other)
                 found[other.api_version] = compare(self._shape_of(other), before, _convert(new, self._kind, other))
             except ApiError as error:
-                if before is not None and not force:
+                if (before is not None or self._has_webhook) and not force:
                     raise ConflictError(
                         f"cannot check for conflicts with the managers that use {other.api_version}: {error}. "
                         "Force the apply to skip the check"
@@ -61,6 +61,8 @@ class Versions:
             whole = _convert(obj, self._kind, source)
             views = [(other, _convert(whole, source, other)) for other in others]
         except ApiError:
+            if self._has_webhook:
+                raise
             return obj
 
         def can_remove(candidate: FieldSet) -> bool:
@@ -74,7 +76,7 @@ class Versions:
 
         pruned = shape.prune(whole, _largest_part(fields, can_remove))
         before, after = (_convert(one, source, self._kind) for one in (whole, pruned))
-        return dict(_with_changes(obj, before, after))
+        return dict(with_changes(obj, before, after))
 
     def _others(self, kind: KindDefinition, entries: Sequence[Entry]) -> list[KindDefinition]:
         used = {entry["apiVersion"] for entry in entries} - {kind.api_version}
@@ -91,11 +93,7 @@ def _convert(obj: Obj, source: KindDefinition, target: KindDefinition) -> Obj:
     """Return an object in another version. Raises ApiError."""
     if source.api_version == target.api_version:
         return obj
-    converted: Obj = deep_copy_json(obj)
-    add_defaults(source, converted)  # conversions rely on them, and an apply has not added them yet
-    for step in filter(None, (source.to_storage, target.from_storage)):
-        converted = step(converted)
-    return converted
+    return convert_now([obj], source, target)[0]
 
 
 def _has_new_errors(kind: KindDefinition, new: Obj, old: Obj) -> bool:
@@ -125,14 +123,3 @@ def _largest_part(fields: FieldSet, is_allowed: Callable[[FieldSet], bool]) -> F
 def _identifies(step: str, parent: str) -> bool:
     """Return whether a step leads to its parent itself, or to a key of that list item."""
     return step == SELF or (parent.startswith(KEY) and f'"{step.removeprefix(FIELD)}":' in parent)
-
-
-def _with_changes(value: Any, before: Any, after: Any) -> Any:
-    """Make the changes from `before` to `after` in `value`, so that it keeps what a round trip would lose."""
-    if before == after:
-        return value
-    if not all(isinstance(one, Mapping) for one in (value, before, after)):
-        return after
-    kept = {key: item for key, item in value.items() if key in after or key not in before}
-    changed = (key for key in after if before.get(key) != after[key])
-    return kept | {key: _with_changes(value.get(key), before.get(key), after[key]) for key in changed}

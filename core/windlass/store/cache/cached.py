@@ -160,10 +160,12 @@ def selectable(kinds: Sequence[KindDefinition], obj: dict[str, Any]) -> Mapping[
     fields: dict[str, str] = {}
     for kind in kinds:
         if kind.conversion is not None:
-            continue  # avoids a webhook call for each change; the storage version supplies the fields
+            continue  # avoids a webhook call for each change; see `ConvertedSelectors`
         try:
-            shown = kind.from_storage(obj) if kind.from_storage is not None else obj
-            fields.update(kind.strategy.selectable_fields(shown))
+            if kind.from_storage is None:
+                fields.update(kind.strategy.selectable_fields(obj))
+            else:  # if two versions have a field of one name, the stored value counts
+                fields = {**kind.strategy.selectable_fields(kind.from_storage(obj)), **fields}
         except ApiError:  # a plugin's error, which is logged; it must not stop the cache
             continue
     return _FIELDS.of(fields)
@@ -176,6 +178,8 @@ class CacheEvent(NamedTuple):
     object: CachedObject
     revision: int
     line: bytes
+    previous: CachedObject | None = None
+    """The object before a MODIFIED event."""
 
 
 class CacheChange:
@@ -208,5 +212,7 @@ class ChangeEvents(dict[str, CacheEvent]):
         cached = old.at(revision) if old and event_type == "DELETED" else new
         assert cached is not None
         line = b"".join((b'{"type":"', event_type.encode(), b'","object":', cached.encoded, b"}\n"))
-        event = self[event_type] = CacheEvent(event_type, cached, revision, line)
+        event = self[event_type] = CacheEvent(
+            event_type, cached, revision, line, old if event_type == "MODIFIED" else None
+        )
         return event

@@ -4,6 +4,7 @@ Runs in every API server, as in Kubernetes, so that CRDs work without the manage
 concurrent runs are safe.
 """
 
+from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
@@ -183,10 +184,13 @@ class CrdController:
             return []
         kind = stored_kind(definition)
         found = self._backend.cache.kind_cache(kind).select()
-        return [
-            (Target(kind, cached.namespace, cached.name), cached.bare["metadata"]["uid"])
-            async for cached in each(found, parse_cost)
-        ]
+        remaining = []
+        async for cached in each(found, parse_cost):
+            obj = cached.bare
+            # An object with finalizers is written again. It keeps its version, because the webhook may be deleted too.
+            as_stored = replace(kind, version=obj["apiVersion"].rpartition("/")[2], from_storage=None, to_storage=None)
+            remaining.append((Target(as_stored, cached.namespace, cached.name), obj["metadata"]["uid"]))
+        return remaining
 
     def _waiting(self, count: int, failure: str) -> Transform:
         reason = "InstanceDeletionFailed" if failure else "InstanceDeletionInProgress"

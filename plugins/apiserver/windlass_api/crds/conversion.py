@@ -84,9 +84,9 @@ class WebhookConversion:
 
 
 def _key(obj: Obj, wanted: str) -> bytes:
-    """Return the cache key of a conversion: the object without the metadata that webhooks cannot change."""
+    """Return the cache key of a conversion: the object without the metadata that changes with every write."""
     metadata = obj["metadata"]
-    content = {**obj, "metadata": [metadata.get(key) for key in MUTABLE_METADATA]}
+    content = {**obj, "metadata": [metadata.get(key) for key in ("name", "namespace", "uid", *MUTABLE_METADATA)]}
     return orjson.dumps([wanted, content], option=orjson.OPT_SORT_KEYS)
 
 

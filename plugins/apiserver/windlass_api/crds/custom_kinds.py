@@ -114,14 +114,21 @@ class CustomKinds:
         signature = _signature(definition)
         if signature == known.signature:
             return signature, known.kinds, False
-        kinds = [self._converting(kind, definition) for kind in _kinds_of(definition)]
+        kinds = self._served_kinds(definition)
         ends_watches = bool(known.kinds) and _watch_signature(definition) != _watch_signature(known.cached.bare)
         return signature, kinds, ends_watches
 
-    def _converting(self, kind: KindDefinition, definition: Obj) -> KindDefinition:
-        """Return the kind with webhook conversion, if its definition has a conversion webhook."""
+    def _served_kinds(self, definition: Obj) -> list[KindDefinition]:
         spec = definition["spec"]
-        if kind.from_storage is None or (spec.get("conversion") or {}).get("strategy") != "Webhook":
+        if (spec.get("conversion") or {}).get("strategy") != "Webhook":
+            return _kinds_of(definition)
+        # A version that is no longer served may still own fields.
+        versions = [self._converting(kind, spec) for kind in _kinds_of(definition, with_unserved=True)]
+        return [replace(kind, versions=versions) for kind in versions if kind.served]
+
+    def _converting(self, kind: KindDefinition, spec: Obj) -> KindDefinition:
+        """Return the kind with webhook conversion, unless all objects are stored in its version."""
+        if kind.from_storage is None:
             return kind
         stored = next(version["name"] for version in spec["versions"] if version["storage"])
         conversion = WebhookConversion(spec, kind.version, stored, self._reader)
@@ -143,10 +150,12 @@ def _has_name_of(definition: Obj, kind: KindDefinition) -> bool:
     return is_same and is_established(definition)
 
 
-def _kinds_of(definition: Obj) -> list[KindDefinition]:
+def _kinds_of(definition: Obj, *, with_unserved: bool = False) -> list[KindDefinition]:
     """Return the kinds that a definition serves. An invalid one, which a restored backup may contain, serves none."""
     try:
-        return kinds_of(definition) if is_established(definition) and not is_built_in(definition) else []
+        if not is_established(definition) or is_built_in(definition):
+            return []
+        return kinds_of(definition, with_unserved=with_unserved)
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         log.warning("definition_not_understood", name=definition["metadata"].get("name"), exc_info=error)
         return []

@@ -1,6 +1,7 @@
 """Match a write against the rules of a policy or webhook, and build the variables for its expressions."""
 
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from windlass.aio.fairness import import_off_loop
@@ -12,6 +13,13 @@ from windlass.plugin.interfaces.admission import AdmissionRequest
 Part = Mapping[str, Any]
 GROUP = "admissionregistration.k8s.io"
 """Webhooks and policies do not apply to their own API group, so a broken webhook can always be deleted."""
+
+
+@dataclass(slots=True)
+class ConvertedRequest(AdmissionRequest):
+    """A write in the version that a rule names. The client has used `request_version`."""
+
+    request_version: str = ""
 
 
 def is_exempt(request: AdmissionRequest) -> bool:
@@ -93,6 +101,9 @@ def request_attributes(request: AdmissionRequest) -> dict[str, Any]:
             "extra": {key: list(values) for key, values in request.user.extra.items()}}  # fmt: skip
     attributes = {"kind": kind, "resource": resource, "requestKind": kind, "requestResource": resource, "name": request.name,
             "operation": request.operation, "userInfo": user, "dryRun": request.dry_run}  # fmt: skip
+    if isinstance(request, ConvertedRequest):
+        attributes["requestKind"] = {**kind, "version": request.request_version}
+        attributes["requestResource"] = {**resource, "version": request.request_version}
     if request.namespace:
         attributes["namespace"] = request.namespace
     if request.subresource:

@@ -13,7 +13,9 @@ from windlass.apis.resources import MUTATINGWEBHOOKCONFIGURATIONS, VALIDATINGWEB
 from windlass.errors import ApiError, InternalServerError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.admission import AdmissionRequest
+from windlass.registry.conversion import with_conversions
 from windlass_api.dynamic_admission.matching import is_exempt, matches_rule, selects, variables
+from windlass_api.dynamic_admission.versions import converted_back, in_version_of
 from windlass_api.webhooks.caller import call_webhook
 from windlass_api.webhooks.review import Response, WebhookError, build_review, patched, read_response
 
@@ -41,13 +43,15 @@ class MutatingWebhooks:
         reinvocable: list[tuple[Part, bytes]] = []
         changed = False
         for webhook in _matching_webhooks(MUTATING, request):
-            if await _matches_conditions(webhook, request):
-                changed |= await _mutate(webhook, request)
+            shown = await _shown_to(webhook, request)
+            if shown is not None:
+                changed |= await _mutate(webhook, shown, request)
                 if webhook.get("reinvocationPolicy") == "IfNeeded":
                     reinvocable.append((webhook, _encoded(request)))
         for webhook, after_call in reinvocable:
-            if after_call != _encoded(request) and await _matches_conditions(webhook, request):
-                await _mutate(webhook, request)
+            shown = None if after_call == _encoded(request) else await _shown_to(webhook, request)
+            if shown is not None:
+                await _mutate(webhook, shown, request)
         return changed
 
 
@@ -62,28 +66,36 @@ class ValidatingWebhooks:
         """Call the validating webhooks concurrently. Raises if one denies the write."""
         if not request.reader.list(VALIDATING):
             return
-        matching = [
-            webhook
-            for webhook in _matching_webhooks(VALIDATING, request)
-            if await _matches_conditions(webhook, request)
-        ]
-        if matching:
-            outcomes = await asyncio.gather(*(_call(webhook, request) for webhook in matching), return_exceptions=True)
+        matching = [(webhook, await _shown_to(webhook, request)) for webhook in _matching_webhooks(VALIDATING, request)]
+        calls = [_call(webhook, shown) for webhook, shown in matching if shown is not None]
+        if calls:
+            outcomes = await asyncio.gather(*calls, return_exceptions=True)
             for outcome in outcomes:
                 if isinstance(outcome, BaseException):
                     raise outcome
 
 
-async def _mutate(webhook: Part, request: AdmissionRequest) -> bool:
-    response = await _call(webhook, request)
-    if response is None or not response.patch or request.obj is None:
+async def _shown_to(webhook: Part, request: AdmissionRequest) -> AdmissionRequest | None:
+    """Return the write in the version that a webhook receives, or None if the webhook is skipped."""
+    try:
+        shown = await with_conversions(lambda: offload_if_costly(in_version_of, webhook["rules"], request))
+    except ApiError as error:
+        _fail(webhook, WebhookError(str(error)))
+        return None
+    return shown if await _matches_conditions(webhook, shown) else None
+
+
+async def _mutate(webhook: Part, shown: AdmissionRequest, request: AdmissionRequest) -> bool:
+    response = await _call(webhook, shown)
+    if response is None or not response.patch or shown.obj is None:
         return False
     try:
-        large = is_large(orjson.dumps([request.obj, response.patch]))
-        request.obj = await offload(patched, request.obj, response.patch, when=large)
+        large = is_large(orjson.dumps([shown.obj, response.patch]))
+        changed = await offload(patched, shown.obj, response.patch, when=large)
     except WebhookError as error:
         _fail(webhook, error)
         return False
+    request.obj = await converted_back(changed, shown, request)
     return True
 
 

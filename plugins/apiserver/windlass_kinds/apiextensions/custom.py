@@ -54,12 +54,12 @@ class CustomObject(ApiObject):
         register = False
 
 
-def kinds_of(definition: Obj) -> list[KindDefinition]:
+def kinds_of(definition: Obj, *, with_unserved: bool = False) -> list[KindDefinition]:
     """Return the kinds of an established definition: one for each served version, the preferred one first.
 
     Conversion changes only `apiVersion` here. The registry adds the conversion webhook, if there is one.
     """
-    versions = [version for version in definition["spec"]["versions"] if version["served"]]
+    versions = [version for version in definition["spec"]["versions"] if version["served"] or with_unserved]
     versions.sort(key=lambda version: version_rank(version["name"]), reverse=True)
     defaults = _stored_defaults(definition)
     return [_kind_of(definition, version, defaults) for version in versions]
@@ -149,6 +149,7 @@ def _kind_of(definition: Obj, version: Obj, defaults: Mapping[str, Defaults]) ->
         from_storage=conversion.from_storage if conversion else None,
         to_storage=conversion.to_storage if conversion else None,
         custom=True,
+        served=version["served"],
         stored_defaults=defaults or None,
     )
 
@@ -166,7 +167,7 @@ def object_schema(name: str, schema: Schema) -> type[ObjectSchema]:
         field.data_key = key
     attributes = {
         **{f"field_{key}": field for key, field in fields.items()},
-        "__doc__": schema.get("description") or f"{name} is declared by a CustomResourceDefinition.",
+        "__doc__": schema.get("description"),
         "__module__": __name__,
         "openapi_prefix": "",  # it is published under its own group
         "keeps_unknown": bool(schema.get(KEEPS_UNKNOWN)),

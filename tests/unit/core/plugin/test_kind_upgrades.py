@@ -64,6 +64,10 @@ class OldSite(ApiObject):
     domain = Str("")
     tier = Str("", default="free")
 
+class OldSiteStrategy(Strategy):
+    def selectable_fields(self, obj):
+        return {"spec.host": obj.get("domain", "").upper()}
+
 def up(site):
     site["spec"] = {"host": site.pop("domain")}
     site["metadata"] |= {"name": "ignored", "annotations": {"tier": site.pop("tier")}}
@@ -102,7 +106,7 @@ def pool_down(pool):
 @hookimpl
 def register_kinds():
     v2 = KindDefinition("example.org", "v2", "Site", "sites", "site", False, Site, SiteStrategy(), subresources=("status",))
-    v1 = replace(v2, version="v1", schema=OldSite, strategy=Strategy(), to_storage=up, from_storage=down)
+    v1 = replace(v2, version="v1", schema=OldSite, strategy=OldSiteStrategy(), to_storage=up, from_storage=down)
     new = KindDefinition("example.org", "v2", "Pool", "pools", "pool", False, Pool)
     old = replace(new, version="v1", schema=OldPool, to_storage=pool_up, from_storage=pool_down)
     return [v2, v1, replace(v1, version="v0", served=False), new, old, replace(old, version="v0", served=False)]
@@ -319,3 +323,10 @@ async def test_ownership_spans_the_versions_of_a_built_in_kind(upgraded):
         with pytest.raises(ConflictError, match=r"\.spec\.targetCPUUtilizationPercentage$"):
             await apply(v2, "b", metrics=[metric])
         assert (await apply(v2, "a"))["metrics"][0]["resource"]["target"]["averageUtilization"] == 80
+
+
+async def test_each_version_selects_by_its_own_value_of_a_field(upgraded):
+    async with upgraded(spec={"host": "a.b"}) as (client, _):
+        for resource, host in ((V1, "A.B"), (V2, "a.b")):
+            assert (await client.list(resource, field_selector=f"spec.host={host}"))["items"]
+            assert not (await client.list(resource, field_selector=f"spec.host!={host}"))["items"]

@@ -19,6 +19,7 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.plugin.interfaces.authn import ObjectReader
 from windlass_api.dynamic_admission.matching import is_exempt, matches, namespace_of, variables
+from windlass_api.dynamic_admission.versions import in_version_of, read_as
 from windlass_api.policies.enforcement.violation import Violation
 
 if TYPE_CHECKING:  # the expression language is imported when there is a policy
@@ -73,8 +74,15 @@ class ValidatingAdmissionPolicies:
         if not matches(policy["spec"].get("matchConstraints"), request):
             return
         spend(POLICY_COST)
-        inputs = {**variables(request), "namespaceObject": namespace_of(request)}
-        for parameters in _parameters(policy["spec"], binding["spec"], request):
+        try:
+            shown = in_version_of((policy["spec"].get("matchConstraints") or {}).get("resourceRules") or (), request)
+            all_parameters = [*_parameters(policy["spec"], binding["spec"], request)]
+        except ApiError as error:
+            if policy["spec"].get("failurePolicy") != "Ignore":
+                yield Violation(f"failed to convert an object: {error}")
+            return
+        inputs = {**variables(shown), "namespaceObject": namespace_of(request)}
+        for parameters in all_parameters:
             if isinstance(parameters, Violation):
                 yield parameters
             else:
@@ -102,13 +110,13 @@ def _parameters(policy: Part, binding: Part, request: AdmissionRequest) -> Itera
         yield Violation(f"failed to find resource referenced by paramKind: '{kind['apiVersion']}, Kind={kind['kind']}'")
         return
     namespace = reference.get("namespace") or (request.namespace if resource.namespaced else "")
-    found: list[Part]
+    found: Sequence[Part]
     if reference.get("name"):
         named = request.reader.get(resource.qualified, namespace, reference["name"])
-        found = [] if named is None else [named]
+        found = [] if named is None else read_as(resource, [named], request.reader)
     else:
         selector = from_label_selector(reference.get("selector") or {})
-        listed = request.reader.list(resource.qualified, namespace)
+        listed = read_as(resource, request.reader.list(resource.qualified, namespace), request.reader)
         found = [obj for obj in listed if selector.matches(labels_of(obj))]
     yield from found
     if not found and reference.get("parameterNotFoundAction") != "Allow":

@@ -231,3 +231,15 @@ async def test_owners_that_a_webhook_names_are_not_stored(api, webhook, make):
         written = await api.ok(method, f"{path}?fieldManager=writer", make.config_map(labels={"by": method}))
         assert [one["manager"] for one in written["metadata"]["managedFields"]] == ["writer"]
         assert b"forged" not in (await api.store.get("core/configmaps/default/one")).value
+
+
+async def test_a_built_in_kind_is_patched_in_the_version_of_the_rule(api, webhook):
+    rule = {**webhook.rule, "apiGroups": ["autoscaling"], "resources": ["horizontalpodautoscalers"]}
+    webhook.answers["/x"] = webhook.change(
+        {"op": "replace", "path": "/spec/targetCPUUtilizationPercentage", "value": 5}
+    )
+    await webhook.declare(api, "Mutating", rules=[rule])
+    spec = {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}, "maxReplicas": 2}
+    path = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
+    created = await api.ok("POST", path, {"metadata": {"name": "web"}, "spec": spec})
+    assert created["spec"]["metrics"][0]["resource"]["target"]["averageUtilization"] == 5

@@ -80,7 +80,9 @@ class Definitions:
         for kind in kinds:
             name = self.add(kind.schema, kind)
             self.found[name].setdefault("x-kubernetes-group-version-kind", []).append(gvk(kind))
-            if kind.schema.__doc__:
+            if kind.custom and kind.schema.keeps_unknown and self._flavor is OpenApiVersion.V2:
+                self.found[name].pop(KEEPS_UNKNOWN, None)  # Kubernetes publishes only the type
+            elif kind.schema.__doc__:
                 # Only kinds: kubectl explain prints a type's description below that of the field that has it.
                 self.found[name]["description"] = " ".join(kind.schema.__doc__.split())
             self.found[f"{name}List"] = self._list_definition(kind, name)

@@ -30,7 +30,8 @@ class MetaSchema(ObjectSchema):
 class TypeMeta(MetaSchema):
     """The API group, version and kind of an object."""
 
-    api_version = Str("API group and version of this representation, such as `apps/v1`.")
+    # Kubernetes' conformance suite checks how this, `metadata` and `creationTimestamp` begin in `kubectl explain`.
+    api_version = Str("APIVersion defines the object's API group and version, such as `apps/v1`.")
     kind = Str("Kind of the object in CamelCase, such as `Deployment`.")
 
 
@@ -78,7 +79,7 @@ class ObjectMeta(MetaSchema):
         Str("Text of the note."),
         checks=(validate_annotations,),
     )
-    creation_timestamp = Time("Time when the object was created. Set by the server.")
+    creation_timestamp = Time("CreationTimestamp is a timestamp that the server sets when it creates the object.")
     deletion_grace_period_seconds = Int("Grace period of a pending deletion, in seconds. Set by the server.", bits=64)
     deletion_timestamp = Time(
         "Set by the server when deletion is requested, to the end of the grace period. Finalizers can delay the removal."
@@ -112,7 +113,7 @@ class ObjectMeta(MetaSchema):
 class ApiObject(TypeMeta):
     """Base of every stored kind: type and metadata."""
 
-    metadata = Nested("Name, namespace, labels and other metadata.", ObjectMeta)
+    metadata = Nested("Standard object's metadata, such as its name, namespace and labels.", ObjectMeta)
 
 
 class LabelSelectorRequirement(MetaSchema):

@@ -6,10 +6,13 @@ import copy
 import pytest
 
 from windlass.admission.chain import AdmissionChain
+from windlass.apimachinery.openapi.definitions import Definitions, OpenApiVersion
+from windlass.apis.meta.v1 import ApiObject, ObjectMeta
 from windlass.registry.backend import Backend, CacheReader
 from windlass.registry.kind_sources import KindSources
 from windlass.testing.kinds import builtin_scheme
 from windlass_api.crds.controller import CrdController
+from windlass_kinds.apiextensions.custom import kinds_of
 
 AGGREGATED = {"accept": "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"}
 CERTS = "certificates.certs.example.org"
@@ -306,3 +309,22 @@ async def test_a_definition_of_a_built_in_snapshot_kind_is_established_and_owns_
         while (await watch.next())["type"] != "DELETED":
             pass
     assert await api.get(f"{snapshots}/kept") == stored
+
+
+async def test_a_definition_without_fields_is_published_as_a_bare_object(custom):
+    declared = custom.definition(schema={"type": "object", "x-kubernetes-preserve-unknown-fields": True})
+    kinds = kinds_of({**declared, "status": {"acceptedNames": declared["spec"]["names"]}})
+    v2 = Definitions(OpenApiVersion.V2)
+    v2.add_kinds(kinds)
+    assert set(v2.found["org.example.certs.v1.Certificate"]) == {"type", "x-kubernetes-group-version-kind"}
+    v3 = Definitions(OpenApiVersion.V3)
+    v3.add_kinds(kinds)
+    published = v3.found["org.example.certs.v1.Certificate"]
+    assert published["x-kubernetes-preserve-unknown-fields"]
+    assert "description" not in published
+
+
+def test_common_fields_are_explained_with_the_words_that_conformance_requires():
+    assert ApiObject.wire_fields()["apiVersion"].description.startswith("APIVersion defines")
+    assert ApiObject.wire_fields()["metadata"].description.startswith("Standard object's metadata")
+    assert ObjectMeta.wire_fields()["creationTimestamp"].description.startswith("CreationTimestamp is a timestamp")

@@ -65,7 +65,8 @@ def drill(world):
 def _back_up_to_repository(world):
     first = world.first
     last_write = rfc3339(datetime.now(UTC))
-    for claim in retry(get, first, f"/api/v1/persistentvolumeclaims?labelSelector=!{TEMPORARY}")["items"]:
+
+    def back_up(claim):
         first.windlass("volumes", "backup", claim["metadata"]["name"], "-n", claim["metadata"]["namespace"])
 
     def has_current_objects():
@@ -74,6 +75,8 @@ def _back_up_to_repository(world):
             request(first, "PATCH", f"{REPOSITORY}/status", {"status": {"lastClusterBackupTime": None}})
         expect(saved_at > last_write, "the repository has no current backup of the objects")
 
+    # One after the other, each new claim would cause its own backup of the objects.
+    at_once(retry(get, first, f"/api/v1/persistentvolumeclaims?labelSelector=!{TEMPORARY}")["items"], back_up)
     retry(has_current_objects)
 
 

@@ -17,9 +17,9 @@ WORKERS = ("worker", "home")
 """`home` is behind a NAT."""
 
 
-def at_once(machines, action):
+def at_once(items, action):
     with ThreadPoolExecutor(len(CONTROL_PLANES + WORKERS)) as pool:
-        list(pool.map(action, machines))
+        list(pool.map(action, items))
 
 
 class World:

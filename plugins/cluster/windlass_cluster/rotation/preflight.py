@@ -1,11 +1,13 @@
 """Reject a rotation that could not finish or would certify the wrong host, because a rotation cannot be undone."""
 
+import time
 from collections.abc import Iterable
 from pathlib import Path
 
 from windlass.apis.resources import CONFIGMAPS
 from windlass.certificates import is_rotating
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.output import progress
 from windlass.client import Client
 from windlass_api.certificates.api_hosts import NAMESPACE, HostSet, own_hosts, published_hosts
 from windlass_cluster.cluster import Cluster
@@ -14,7 +16,9 @@ from windlass_cluster.rotation.driver import States
 from windlass_cluster.rotation.machines import Machine
 from windlass_cluster.rotation.orders import RotationError
 from windlass_cluster.zookeeper.member_dir import MemberDir
+from windlass_cluster.zookeeper.membership import POLL_SECONDS, SETTLE_SECONDS
 from windlass_cluster.zookeeper.observation import observe
+from windlass_cluster.zookeeper.plan import View
 from windlass_cluster.zookeeper.roster import State
 
 
@@ -22,7 +26,7 @@ def check_voters(cluster: Cluster, data_dir: DataDir, machines: Iterable[Machine
     """Raise RotationError unless every voter of the built-in ensemble takes part. The others restart only while it does."""
     if not cluster.has_member:
         return
-    view = observe(MemberDir(data_dir))
+    view = _observe_rejoined(MemberDir(data_dir))
     included = {cluster.node_name, *(machine.name for machine in machines)}
     for member in view.roster.members:
         if member.id not in view.voters or member.state is State.LEAVING:  # the leader completes a removal
@@ -32,6 +36,18 @@ def check_voters(cluster: Cluster, data_dir: DataDir, machines: Iterable[Machine
             raise RotationError(f"{member.name} is a ZooKeeper voter, so the rotation cannot leave it out. {fix}")
         if member.id not in view.serving and not is_rotating(data_dir.pki):  # later, it may just be restarting
             raise RotationError(f"the ZooKeeper voter {member.name} does not serve ({view.modes[member.id]}). {fix}")
+
+
+def _observe_rejoined(member_dir: MemberDir) -> View:
+    """Give running voters the time to join the quorum. Their nodes are Ready before that."""
+    deadline = time.monotonic() + SETTLE_SECONDS
+    view = observe(member_dir)
+    if view.rejoining:
+        progress("waiting for a ZooKeeper voter to rejoin the quorum")
+    while view.rejoining and time.monotonic() < deadline:
+        time.sleep(POLL_SECONDS)
+        view = observe(member_dir)
+    return view
 
 
 async def read_api_hosts(client: Client, pki: Path) -> HostSet:

@@ -28,6 +28,10 @@ FIRST_PORT, PORTS_PER_MEMBER = 6481, 3
 ELECTION_SECONDS, SETTLE_SECONDS, POLL_SECONDS = 15.0, 90.0, 0.25
 
 
+class RejoiningError(ConfigError):
+    """A change needs a voter that runs, but has not joined the quorum yet."""
+
+
 def member_address(cluster: Cluster | None) -> str:
     """Return the address that a machine's member listens on: loopback, unless other machines can join."""
     return LOOPBACK if cluster is None or cluster.nodes else cluster.address
@@ -109,6 +113,8 @@ def remove_member(data_dir: DataDir, name: str, before: Callable[[], object] = l
         if (member := view.roster.named(name)) is None:
             return None
         if reason := why_not_removable(view, member):
+            if view.rejoining - {member.id}:
+                raise RejoiningError(f"cannot remove {name}: {reason}")
             raise ConfigError(f"cannot remove {name}: {reason}")
         before()
         roster = view.roster.with_member(replace(member, state=State.LEAVING))
@@ -146,6 +152,10 @@ def _change(member_dir: MemberDir, change: Callable[["Administrator", View], T],
             first_failure = min(first_failure, time.monotonic())
             if time.monotonic() > first_failure + _retry_seconds(error):
                 raise StoreUnavailableError(f"{error}; {fix}") from error
+        except RejoiningError:
+            first_failure = min(first_failure, time.monotonic())
+            if time.monotonic() > first_failure + SETTLE_SECONDS:
+                raise
         time.sleep(POLL_SECONDS)
 
 

@@ -42,6 +42,12 @@ class View:
         return {member_id for member_id, mode in self.modes.items() if mode in SERVING}
 
     @property
+    def rejoining(self) -> set[int]:
+        """The ids of the voters that run beside a quorum, but have not joined it yet, as after a partition."""
+        waiting = {member_id for member_id, mode in self.modes.items() if mode is Mode.NO_QUORUM}
+        return waiting & self.voters if self.serving else set()
+
+    @property
     def leader(self) -> Member | None:
         """The leader, if this machine reaches it."""
         return next((member for member in self.roster.members if self.modes[member.id] is Mode.LEADER), None)

@@ -2,7 +2,7 @@
 
 from contextlib import contextmanager
 from dataclasses import replace
-from itertools import count
+from itertools import count, repeat
 from types import SimpleNamespace
 
 import pytest
@@ -10,7 +10,7 @@ import pytest
 from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.status_report import StatusReport
-from windlass.errors import StoreUnavailableError
+from windlass.errors import StoreUnavailableError, WindlassError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import rotate_ca
 from windlass_cluster.doctor import ensemble as ensemble_status
@@ -35,6 +35,7 @@ class Ensemble:
         self.roster = Roster(tuple(Member(number, f"m{number}", f"127.0.0.{number}", 6481) for number in (1, 2, 3)), 4)
         self.roles = dict.fromkeys((1, 2, 3), Role.VOTER)
         self.down = set()
+        self.next_modes = iter(())
         self.version = 0
         self.before_session = lambda: None
         member_dir.create(self.roster.get(1), self.roster, self.roster.config_lines(self.roles))
@@ -43,6 +44,7 @@ class Ensemble:
     def view(self, _member_dir=None):
         modes = {member.id: Mode.FOLLOWER for member in self.roster.members} | {1: Mode.LEADER}
         modes |= dict.fromkeys(self.down & modes.keys(), Mode.UNREACHABLE)
+        modes |= next(self.next_modes, {})
         return View(self.roster, self.roles, modes, self.version, self.version)
 
     @contextmanager
@@ -140,6 +142,25 @@ def test_a_rotation_needs_its_voters_to_serve_but_no_observer_or_leaving_member(
     ensemble.mark(3, State.LEAVING)
     ensemble.roles[2] = Role.OBSERVER
     preflight.check_voters(CLUSTER, data_dir, machines(1))
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda data_dir: preflight.check_voters(CLUSTER, data_dir, machines(1, 2, 3)),
+        lambda data_dir: membership.remove_member(data_dir, "m3"),
+    ],
+    ids=["rotate-ca", "remove"],
+)
+def test_a_change_waits_a_while_for_a_voter_that_rejoins(ensemble, monkeypatch, change):
+    for module in (preflight, membership):
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=count().__next__, sleep=lambda _: None))
+    ensemble.next_modes = repeat({2: Mode.NO_QUORUM})
+    with pytest.raises(WindlassError, match="m2"):
+        change(ensemble.member_dir.data_dir)
+    ensemble.next_modes = repeat({2: Mode.NO_QUORUM}, 3)
+    change(ensemble.member_dir.data_dir)
+    assert list(ensemble.next_modes) == []
 
 
 @pytest.mark.parametrize(("mode", "is_removed"), [(Mode.NO_QUORUM, True), (Mode.UNREACHABLE, False)])

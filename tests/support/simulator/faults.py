@@ -43,7 +43,8 @@ def full_disk(world, name):
     with machine.full_disk():
         world.ledger.try_writes(world.first)
         _reports_pressure(world, machine)
-    # The only control plane cannot store its condition until there is space again.
+    # The only control plane cannot store its condition until there is space again, and its store has restarted.
+    retry(world.ledger.write_secret, world.first)
     if _reports_pressure(world, machine):
         why_reports(world.first, machine, "DiskPressure")
         machine.windlass("restart", "hostagent")  # otherwise the condition lasts for five minutes

@@ -5,8 +5,12 @@ import json
 
 from tests.support.simulator.clients import NO_RESPONSE, by_name, expect, get, request, retry
 from tests.support.simulator.ledger import SECRETS
+from windlass.cli.local.datadir import DataDir
 from windlass.objects import is_condition_true
 from windlass.plugin.hostfs.files import read_or_empty
+from windlass_cluster.zookeeper.member_dir import MemberDir
+from windlass_cluster.zookeeper.observation import probe
+from windlass_cluster.zookeeper.plan import Mode
 from windlass_hostlib.encryption import Stage, setting_of
 
 SERVICES = "/api/v1/namespaces/default/services"
@@ -19,6 +23,8 @@ def check(world, control_planes, nodes):
     for machine in nodes:
         retry(has_plugins, machine, ledger.objects.plugins)
     retry(nodes_are_healthy, control_planes[0], nodes, ledger.version)
+    if len(control_planes) > 1:
+        retry(tolerates_a_failure, control_planes[0])
     if "encrypted" in world.facts:
         retry(network_is_encrypted, control_planes[0])
     for machine in control_planes:
@@ -53,6 +59,13 @@ def nodes_are_healthy(control_plane, machines, version):
         request(control_plane, "GET", f"/api/v1/nodes/{machine.name}/proxy/healthz")
         change = {"metadata": {"labels": {"is-writable": "yes"}}}  # a restore writes objects without the API server
         request(control_plane, "PATCH", f"/api/v1/nodes/{machine.name}?dryRun=All", change)
+
+
+def tolerates_a_failure(machine):
+    """A control plane is Ready through the other members of ZooKeeper, even if its own never returns."""
+    member_dir = MemberDir(DataDir(machine.file(machine.data_dir)))
+    modes = sorted(probe(member_dir, member_dir.roster.members).values())
+    expect(modes == [Mode.FOLLOWER, Mode.FOLLOWER, Mode.LEADER], f"the members of ZooKeeper are {modes}")
 
 
 def network_is_encrypted(machine):

@@ -6,6 +6,8 @@ give an application an outdated copy, or make a provisioner delete the current o
 
 from copy import deepcopy
 
+import orjson
+
 from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.resources import NAMESPACES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, SECRETS, STORAGECLASSES
@@ -48,9 +50,10 @@ def forget_machines(restore: Restore) -> None:
 
 
 def keep_namespace(restore: Restore, present: StoredObjects, name: str) -> None:
-    """Keep a namespace that is newer than the backup, for the data in it."""
+    """Keep a namespace for the data in it, if the backup lacks it or would go on deleting it."""
     namespace = present.get(NAMESPACES, name)
-    if namespace and restore.objects.get(NAMESPACES, name) is None:
+    former = restore.objects.get(NAMESPACES, name)
+    if namespace and (former is None or is_being_deleted(former)):
         restore.objects.put(NAMESPACES, deepcopy(namespace))
 
 
@@ -74,6 +77,7 @@ def _keep_claims(restore: Restore, present: StoredObjects) -> None:
         kept.add(name)
         if former is None:
             newer.append(name)
+    _drop_vanishing_owners(restore, present, kept)
     rebound = []
     for former in filter(_volume_name, restore.backup.of(PERSISTENTVOLUMECLAIMS)):
         name = restore.name_of(former)
@@ -95,7 +99,9 @@ def _has_data(claim: ObjView, volumes: list[Obj]) -> bool:
 
 def _is_expiring(claim: ObjView) -> bool:
     """Return whether a claim is being deleted, or ends with its pod. Its volume is reclaimed as usual."""
-    return is_being_deleted(claim) or (get_controller_of(claim) or {}).get("kind") == "Pod"
+    owners = claim["metadata"].get("ownerReferences") or ()
+    is_ephemeral = len(owners) == 1 and (get_controller_of(claim) or {}).get("kind") == "Pod"
+    return is_being_deleted(claim) or is_ephemeral
 
 
 def _keep_claim(restore: Restore, present: StoredObjects, current: Obj, former: Obj | None) -> None:
@@ -112,6 +118,24 @@ def _keep_claim(restore: Restore, present: StoredObjects, current: Obj, former: 
     volume = restore.objects.get(PERSISTENTVOLUMES, _volume_name(claim))
     if volume:
         _cancel_deletion(volume)
+
+
+def _drop_vanishing_owners(restore: Restore, present: StoredObjects, kept: set[str]) -> None:
+    """Keep a deletion that was under way at the time of the backup from reaching a claim that has outlived it."""
+    claims = []
+    for claim in restore.objects.of(PERSISTENTVOLUMECLAIMS):
+        current = present.counterpart(PERSISTENTVOLUMECLAIMS, claim) or claim
+        owners = claim["metadata"].get("ownerReferences")
+        if restore.name_of(claim) in kept and owners and owners != current["metadata"].get("ownerReferences"):
+            claims.append(claim)
+    if not claims:
+        return
+    objects = map(orjson.loads, restore.objects.encoded().values())
+    lasting = {obj["metadata"].get("uid") for obj in objects if not is_being_deleted(obj)}
+    for claim in claims:
+        owners = [owner for owner in claim["metadata"].pop("ownerReferences") if owner["uid"] in lasting]
+        if owners:
+            claim["metadata"]["ownerReferences"] = owners
 
 
 def _cancel_deletion(obj: Obj) -> None:

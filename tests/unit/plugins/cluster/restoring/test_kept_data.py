@@ -208,3 +208,17 @@ def test_the_acme_account_and_its_orders_do_not_go_back():
     then = objects("b2xk")
     now = objects("bmV3")
     assert has(planned(then, now), now[0], now[1], then[2])
+
+
+def test_a_namespace_that_was_terminating_does_not_delete_its_successor_s_claims():
+    now = [item(api.NAMESPACES, "shop", meta={"uid": "new"}), *bound("new")]
+    assert has(planned([item(api.NAMESPACES, "shop", meta={"deletionTimestamp": "then"})], now), *now)
+
+
+@pytest.mark.parametrize(
+    ("meta", "is_owned"), [({}, True), ({"deletionTimestamp": "then"}, False), ({"uid": "x"}, False)]
+)
+def test_an_owner_that_was_being_deleted_does_not_delete_the_current_claim(meta, is_owned):
+    then = [item(api.CONFIGMAPS, "shop/owner", meta=meta), *bound("old", ownerReferences=[{"uid": "uid-owner"}])]
+    (claim,) = planned(then, bound("new")).objects.of(CLAIMS)
+    assert ("ownerReferences" in claim["metadata"]) is is_owned

@@ -13,6 +13,7 @@ from windlass import (
     DriverRegistration,
     hookimpl,
 )
+from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_run.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
@@ -42,3 +43,9 @@ def _build_admission(_context: DriverContext) -> Any:
 def register_admission_plugins() -> Sequence[DriverRegistration]:
     """Register the plugin that keeps the output of deleted pods."""
     return [DriverRegistration("RunOutput", _build_admission, "keeps the output of a run's deleted pods")]
+
+
+@hookimpl
+def register_restore_rules() -> Sequence[RestoreRules]:
+    """Keep the runs that are newer than a backup, for their files."""
+    return [RestoreRules("windlass-run", keep="windlass_run.restoring:keep")]

@@ -12,6 +12,7 @@ from windlass_run import names
 KILLED_BY = 128
 TIMED_OUT, NOT_RUN, NOT_FOUND, CANCELLED = 124, 125, 127, KILLED_BY + signal.SIGINT
 """Exit codes, as those of `timeout`, `docker run` and a shell."""
+CANCELLED_SPEC = {"completions": 0, "parallelism": 0, "suspend": False}
 START_ERRORS = ("StartError", "ContainerCannotRun")
 STARTING = ("ContainerCreating", "PodInitializing")
 NOTE = "windlass: "

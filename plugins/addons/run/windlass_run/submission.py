@@ -12,7 +12,7 @@ from windlass.apis.resources import CONFIGMAPS, JOBS, PERSISTENTVOLUMECLAIMS, SE
 from windlass.client import Client
 from windlass_run import names
 from windlass_run.preflight import check_queue
-from windlass_run.states import is_finished
+from windlass_run.states import CANCELLED_SPEC, is_finished
 
 RESOURCES = {"Job": JOBS, "ConfigMap": CONFIGMAPS, "Service": SERVICES, "PersistentVolumeClaim": PERSISTENTVOLUMECLAIMS}
 PREVIEW = "quota.windlass.dev/preview"
@@ -133,7 +133,6 @@ async def cancel(client: Client, job: Obj) -> bool:
         annotations = {names.CANCELLED: str(job["spec"]["completions"])}
         metadata = {"resourceVersion": job["metadata"]["resourceVersion"], "annotations": annotations}
         with suppress(ConflictError):
-            spec = {"completions": 0, "parallelism": 0, "suspend": False}
-            await client.patch(JOBS, name, {"metadata": metadata, "spec": spec}, namespace)
+            await client.patch(JOBS, name, {"metadata": metadata, "spec": CANCELLED_SPEC}, namespace)
             return True
     return False

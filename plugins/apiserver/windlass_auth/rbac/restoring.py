@@ -11,7 +11,7 @@ from functools import partial
 from windlass.apimachinery.meta import labels_of
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import ObjView
-from windlass.apis.resources import CLUSTERROLEBINDINGS, CLUSTERROLES, NAMESPACES, ROLEBINDINGS, ROLES
+from windlass.apis.resources import CLUSTERROLEBINDINGS, CLUSTERROLES, NAMESPACES, ROLEBINDINGS, ROLES, SERVICEACCOUNTS
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.restore import Restore
 from windlass.plugin.interfaces.stored_objects import StoredObjects
@@ -28,7 +28,9 @@ def keep(restore: Restore) -> None:
         for resource in (ROLES, CLUSTERROLES, *BINDINGS):
             names = restore.keep_revoked(resource, partial(_grants_more, present, resource))
             restore.note(f"keep {resource.plural} revoked or reduced (see --allow-revoked-access)", names)
+            _warn_of_newer_grants(restore, resource, set(names))
         _keep_bound_roles(restore, present)
+        _warn_of_unbound_accounts(restore, present)
     _list_access(restore)
 
 
@@ -80,6 +82,31 @@ def _keep_bound_roles(restore: Restore, present: StoredObjects) -> None:
             role = present.get(roles, binding["roleRef"]["name"], namespace)
             if role and restore.objects.counterpart(roles, role) is None:
                 restore.objects.put(roles, deepcopy(role))
+
+
+def _warn_of_newer_grants(restore: Restore, resource: Resource, kept: set[str]) -> None:
+    """Name the objects that were both reduced and extended since the backup."""
+    for obj in restore.objects.of(resource):
+        name = restore.name_of(obj)
+        if name in kept and _grants_more(restore.backup, resource, obj):
+            restore.warnings.append(
+                f"{resource.plural.removesuffix('s')} {name} also keeps what was granted after the backup; review it"
+            )
+
+
+def _warn_of_unbound_accounts(restore: Restore, present: StoredObjects) -> None:
+    """Name the workloads' accounts that come back without their permissions, as after `helm uninstall`."""
+    deleted = (obj for obj in restore.objects.of(SERVICEACCOUNTS) if not present.counterpart(SERVICEACCOUNTS, obj))
+    accounts = {f"serviceaccount {restore.name_of(account)}" for account in deleted}
+    for resource in BINDINGS:
+        for binding in restore.backup.of(resource):
+            if restore.objects.counterpart(resource, binding):
+                continue
+            for account in sorted(accounts & _subjects(binding)):
+                restore.warnings.append(
+                    f"{account} comes back without the role {binding['roleRef']['name']}; "
+                    "if its pods need that, apply their manifests or upgrade their chart again"
+                )
 
 
 def _list_access(restore: Restore) -> None:

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
+from windlass.apis.resources import PLUGINREPORTS
 from windlass.config import load_config
 from windlass.errors import BackupError
 from windlass.plugin import hookspecs
@@ -43,6 +44,7 @@ class Rules:
             for rules in self._all:
                 self._edit(rules, rules.silence, restore)
         self._warn_of_missing_rules(restore)
+        self._warn_of_missing_plugins(restore)
 
     def load(self, restore: Restore) -> list[str]:
         """Let every plugin write its files. Return a warning for each that has failed."""
@@ -82,3 +84,16 @@ class Rules:
         loaded = tuple(f"{rules.name}/" for rules in self._all)
         for name in sorted({name.partition("/")[0] for name in self._saved if not name.startswith(loaded)}):
             restore.warnings.append(f"the files of {name} are not restored, because its plugin is not loaded")
+
+    def _warn_of_missing_plugins(self, restore: Restore) -> None:
+        """Name the control plane's local plugins that are lost. One of them may have enforced a policy."""
+        former = set()
+        for report in restore.backup.of(PLUGINREPORTS):
+            if report["spec"]["process"] == "hostagent":
+                continue
+            for plugin in report["spec"].get("plugins") or ():
+                is_local = "distribution" in plugin and not plugin.get("fromCluster")
+                if is_local and plugin["state"] == PluginState.LOADED:
+                    former.add(plugin["name"])
+        for name in sorted(former.difference(record.name for record in self._records)):
+            restore.warnings.append(f"the cluster had the plugin {name}, and runs without it unless you install it")

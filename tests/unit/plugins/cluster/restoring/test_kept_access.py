@@ -188,3 +188,29 @@ def test_only_the_tokens_of_replaced_accounts_are_reported():
     unchanged = item(api.SERVICEACCOUNTS, "shop/web")
     restore = planned([unchanged, item(api.SERVICEACCOUNTS, "shop/ci")], [unchanged], allows_revoked_access=True)
     assert restore.access == ["the tokens of serviceaccount shop/ci"]
+
+
+def test_a_newer_grant_that_stays_is_reported():
+    (warning,) = planned([binding("edit", ANN)], [binding("edit", BOB)]).warnings
+    assert warning.startswith("rolebinding shop/team also keeps what was granted after the backup")
+    assert planned([binding("edit", ANN, BOB)], [binding("edit", BOB)]).warnings == []
+
+
+def test_an_account_that_comes_back_without_its_role_is_reported():
+    account = item(api.SERVICEACCOUNTS, "shop/app")
+    grant = binding("edit", {"kind": "ServiceAccount", "name": "app"})
+    (warning,) = planned([account, grant], []).warnings
+    assert warning.startswith("serviceaccount shop/app comes back without the role edit")
+    assert planned([account, grant], [account]).warnings == planned([account, grant], [grant]).warnings == []
+
+
+def test_a_lost_plugin_is_reported():
+    plugins = [
+        {"name": "policy", "state": "loaded", "distribution": "file"},
+        {"name": "blocked", "state": "blocked", "distribution": "file"},
+        {"name": "shared", "state": "loaded", "distribution": "shared", "fromCluster": True},
+        {"name": "built-in", "state": "loaded"},
+    ]
+    report = item(api.PLUGINREPORTS, "one", spec={"process": "apiserver", "plugins": plugins})
+    (warning,) = planned([report], None, node_name="new").warnings
+    assert warning.startswith("the cluster had the plugin policy")

@@ -60,6 +60,8 @@ def move_workloads(restore: Restore) -> None:
         try:
             lost = {alias: nodes[alias] for alias in template.node_names() & nodes.keys()}
             _move(restore, template, lost)
+            if restore.is_drill and lost and restore.node_name not in template.node_names():
+                continue  # it stays tied to a node that the drill does not have
             _provide_files(restore, template, is_pinned=bool(lost))
             _warn_of_labels(restore, template)
         except (AttributeError, KeyError, TypeError):

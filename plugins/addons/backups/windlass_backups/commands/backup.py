@@ -6,7 +6,6 @@ from datetime import UTC, datetime
 import click
 
 from windlass import ForbiddenError, NotFoundError, Obj, WindlassError
-from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.client import Client
 from windlass.clock import is_future, parse_rfc3339
 from windlass.commands import Connection
@@ -35,7 +34,7 @@ async def backup(
 ) -> None:
     """Back up the volume of a claim, and wait for the result."""
     namespace = session.namespace_of(connection, namespace)
-    await client.get(PERSISTENTVOLUMECLAIMS, claim, namespace)
+    await session.get_claim(client, claim, namespace)
     request = {
         "apiVersion": BACKUPS.api_version,
         "kind": "VolumeBackup",
@@ -67,7 +66,12 @@ async def _wait_for_cluster_backup(client: Client, finished: Obj, timeout_second
         now, last = datetime.now(UTC), current["status"].get("lastClusterBackupTime")
         written = map(parse_rfc3339, filter(None, (finished["status"]["startTime"], last)))
         now = max((time for time in written if not is_future(time, now)), default=now)
-        if not current["spec"].get("includeCluster", True) or not is_due(current, backups, now):
+        if not current["spec"].get("includeCluster", True):
+            return True
+        if not is_due(current, backups, now):
+            if last and last < finished["status"]["startTime"]:
+                advice = "to save later changes, repeat this command in a minute"
+                click.echo(f"warning: the cluster's objects were saved at {last}, and not again; {advice}", err=True)
             return True
         for condition in current["status"].get("conditions") or ():
             if condition["type"] in ("Ready", WRITABLE, CONDITION) and condition["status"] == "False":

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 import click
 
 from windlass import ApiError, ForbiddenError, NotFoundError, Obj, WindlassError
-from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
+from windlass.apis.resources import NODES, PERSISTENTVOLUMES
 from windlass.client import Client
 from windlass.commands import Connection, confirm, is_interactive
 from windlass.objects import annotations_of
@@ -130,7 +130,7 @@ async def _requests(client: Client, groups: Sequence[Group], options: Obj) -> li
 
 
 async def _group_of(client: Client, namespace: str, claim: str, storage_class: str) -> Group:
-    found = await client.get(PERSISTENTVOLUMECLAIMS, claim, namespace)
+    found = await session.get_claim(client, claim, namespace)
     for group in await find_groups(client, namespace):
         if claim in by_name(group.claims):
             return group

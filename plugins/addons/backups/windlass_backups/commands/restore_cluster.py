@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from windlass_backups.cluster.preparing import Prepared, Target
 
 STEP_SECONDS = 3600
+INCOMPLETE = "the cluster runs, but not everything came back"
 # Files in the data directory. The first allows --force. The second prevents another restore of the store, and has its kind.
 BEGUN = "restore-cluster.begun"
 STORE_RESTORED = "restore-cluster.stored"
@@ -39,6 +40,7 @@ STORE_RESTORED = "restore-cluster.stored"
 @credential_options
 @click.option("--drill", is_flag=True, help="Rehearse beside the original. Fail unless everything comes back.")
 @click.option("--dry-run", is_flag=True, help="Print the plan, and change nothing.")
+@click.option("--strict", is_flag=True, help="Fail unless every image, claim and workload comes back.")
 @click.option("--take-over", is_flag=True, help="Then write backups in place of the original, which is gone for good.")
 @click.option("--ignore-unreadable", is_flag=True, help="Continue if the repository has snapshots that cannot be read.")
 @click.option(
@@ -61,6 +63,7 @@ def restore_cluster(  # noqa: PLR0913 - one per option
     credentials: Mapping[str, str],
     drill: bool,
     dry_run: bool,
+    strict: bool,
     take_over: bool,
     ignore_unreadable: bool,
     kept_nodes: Sequence[str],
@@ -97,7 +100,12 @@ def restore_cluster(  # noqa: PLR0913 - one per option
         click.echo("nothing was changed")
         return
     _windlass(data_dir, "up", *(["--store", store] if store else []), *up_options)
-    asyncio.run(_complete(repository, data_dir, timeout_seconds, is_drill=drill, takes_over=take_over))
+    is_complete = asyncio.run(_complete(repository, data_dir, timeout_seconds, is_drill=drill, takes_over=take_over))
+    if is_complete:
+        return
+    if strict:
+        raise BackupError(INCOMPLETE)
+    click.echo(f"warning: {INCOMPLETE}; with --strict, that is an error", err=True)
 
 
 def _purge(data_dir: DataDir) -> str:
@@ -116,8 +124,8 @@ def _list(repository: Repository, *, ignore_unreadable: bool) -> Sequence[Snapsh
 
 async def _complete(
     repository: Repository, data_dir: DataDir, idle_seconds: float, *, is_drill: bool, takes_over: bool
-) -> None:
-    """Restore the images of the running cluster, and report what has come back."""
+) -> bool:
+    """Restore the images of the running cluster, report what has come back, and return whether that is everything."""
     from windlass_backups.commands.restored_claims import follow_claims  # noqa: PLC0415 - the other commands start faster
     from windlass_backups.commands.restored_workloads import follow_workloads, restore_images  # noqa: PLC0415
 
@@ -139,8 +147,10 @@ async def _complete(
             f"the cluster runs, and goes on restoring these claims when it can: {', '.join(waiting)}. "
             "Their pods may need more nodes; see `windlass why`"
         )
-    if is_drill and (lost or not has_images or not all_run):
+    is_complete = has_images and all_run and not lost
+    if is_drill and not is_complete:
         raise BackupError("the drill has failed: not everything came back")
+    return is_complete
 
 
 def _plan(

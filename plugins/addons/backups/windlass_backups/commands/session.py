@@ -3,14 +3,16 @@
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
+from difflib import get_close_matches
 
 import click
 
-from windlass import Obj, Resource, WindlassError
+from windlass import NotFoundError, Obj, Resource, WindlassError
+from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.client import Client
 from windlass.commands import Connection, Seconds, plugin_options
 from windlass.errors import UnavailableError
-from windlass_backups.lookups import find
+from windlass_backups.lookups import find, items
 from windlass_backups.names import FINISHED
 from windlass_backups.wording import describe_task
 
@@ -29,6 +31,18 @@ timeout_option = click.option(
 def namespace_of(connection: Connection, given: str) -> str:
     """Return the namespace of `-n`, or the context's."""
     return given or connection.kubeconfig.namespace or "default"
+
+
+async def get_claim(client: Client, name: str, namespace: str) -> Obj:
+    """Return a claim. NotFoundError suggests similar names, since a Compose volume's claim can have a suffix."""
+    try:
+        return await client.get(PERSISTENTVOLUMECLAIMS, name, namespace)
+    except NotFoundError as error:
+        existing = [claim["metadata"]["name"] for claim in await items(client, PERSISTENTVOLUMECLAIMS, namespace)]
+        similar = get_close_matches(name, existing, cutoff=0.4)
+        if similar:
+            error.hint = f"did you mean {' or '.join(similar)}?"
+        raise
 
 
 class Follower:

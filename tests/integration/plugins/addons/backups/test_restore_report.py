@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from tests.support.backup_cluster import manifest
+from tests.support.command_line import run_windlass
 from tests.support.pods import pod_manifest
 from windlass.errors import BackupError
 from windlass_backups.commands import restore_cluster, restored_claims, restored_workloads
@@ -78,4 +79,18 @@ async def test_a_drill_fails_unless_everything_is_back(monkeypatch, is_drill, ha
     monkeypatch.setattr(restored_workloads, "follow_workloads", AsyncMock(return_value=all_run))
     data_dir = SimpleNamespace(root="/data", kubeconfig=str)
     with pytest.raises(BackupError, match=error) if error else nullcontext():
-        await restore_cluster._complete(None, data_dir, 0, is_drill=is_drill, takes_over=False)
+        assert await restore_cluster._complete(None, data_dir, 0, is_drill=is_drill, takes_over=False) is all_run
+
+
+@pytest.mark.parametrize(
+    ("is_complete", "options", "exit_code"), [(True, ["--strict"], 0), (False, ["--strict"], 1), (False, [], 0)]
+)
+def test_an_incomplete_restore_warns_or_fails(monkeypatch, tmp_path, is_complete, options, exit_code):
+    monkeypatch.setattr(restore_cluster, "_windlass", lambda *_: None)
+    monkeypatch.setattr(restore_cluster, "_complete", AsyncMock(return_value=is_complete))
+    (tmp_path / restore_cluster.STORE_RESTORED).touch()
+    (tmp_path / "password").write_text("secret")
+    paths = [tmp_path, "--password-file", tmp_path / "password", "--data-dir", tmp_path]
+    result = run_windlass(["volumes", "restore-cluster", *paths, *options])
+    assert result.exit_code == exit_code
+    assert ("not everything came back" in result.stderr) is not is_complete

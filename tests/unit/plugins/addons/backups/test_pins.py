@@ -143,6 +143,7 @@ def test_a_drill_moves_nothing_that_could_change_the_original_s_files(mounts, no
     plan, after = restored(workload(on("old") | mounts), claim(), is_drill=True)
     assert template_of(after["web"])["spec"]["nodeSelector"] == {HOSTNAME: node}
     assert ("does not run in this drill" in plan.warnings[0]) == (after["data"] != claim()) == (node == "old")
+    assert len(plan.warnings) == 1
 
 
 @pytest.mark.parametrize(

@@ -130,3 +130,18 @@ async def test_claims_of_two_namespaces_never_move_together():
 
     groups = await moving.find_groups(SimpleNamespace(list=list_))
     assert [group.request(force=False)["spec"] for group in groups] == [{"claimName": "data"}, {"claimName": "log"}]
+
+
+async def test_backup_says_when_the_cluster_s_objects_are_not_saved_again(capsys):
+    repository = CLAIM | {"status": {"lastClusterBackupTime": "2020-01-01T00:00:00Z"}}
+    status = {"repository": "main", "startTime": "2020-01-01T00:00:30Z"}
+    finished = CLAIM | {"spec": {"claimName": "data"}, "status": status}
+    await backup._wait_for_cluster_backup(client_with(repository, repository), finished, None)
+    assert "saved at 2020-01-01T00:00:00Z, and not again" in capsys.readouterr().err
+
+
+async def test_a_missing_claim_gets_a_suggestion():
+    client = client_with(NotFoundError("not found"), items=[CLAIM, {"metadata": {"name": "db-data--67be85"}}])
+    with pytest.raises(NotFoundError) as raised:
+        await session.get_claim(client, "db_data", "default")
+    assert raised.value.hint == "did you mean db-data--67be85?"

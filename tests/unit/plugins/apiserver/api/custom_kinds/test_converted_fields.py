@@ -6,7 +6,7 @@ FIELDS = {"v1": ("tier", "size"), "v2": ("stage", "replicas")}
 V1 = "/apis/example.org/v1/sites"
 V2 = "/apis/example.org/v2/sites"
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
-V2_RULE = {"apiGroups": ["example.org"], "apiVersions": ["v2"], "operations": ["*"], "resources": ["sites"]}
+V2_RULE = {"apiGroups": ["example.org"], "apiVersions": ["v0", "v2"], "operations": ["*"], "resources": ["sites"]}
 DOWN = {"result": {"status": "Failed", "message": "down"}}
 
 

@@ -81,6 +81,16 @@ def stateful_set():
     return workload("StatefulSet", "data", image=DATABASE.image, container=container, terminationGracePeriodSeconds=1)
 
 
+def client_policy(application):
+    """A Compose project's own policy rejects other nodes, whose API servers forward the client's requests."""
+    return {
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "NetworkPolicy",
+        "metadata": {"name": "client", "namespace": application.namespace},
+        "spec": {"podSelector": {}, "ingress": [{"ports": [{"port": application.port}]}]},
+    }
+
+
 def compose_file(application, revision):
     service = {
         "image": application.image,

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from tests.support.addons import build_wheel
 from tests.support.environments import windlass_wheel
 from tests.support.simulator import invariants
-from tests.support.simulator.applications import BLOG, DATABASE, WIKI, compose_file, stateful_set
+from tests.support.simulator.applications import BLOG, DATABASE, WIKI, client_policy, compose_file, stateful_set
 from tests.support.simulator.clients import Credential, by_name, credential_on, retry
 from tests.support.small_wheels import write_wheel
 
@@ -197,6 +197,7 @@ def _write_project(world, application):
     first = world.first
     if application not in world.ledger.objects.revisions:
         _apply(world, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": application.namespace}})
+        _apply(world, client_policy(application))
         first.windlass("images", "push", world.image, "rows:1", "-n", application.namespace)
     revision = str(next(world.ledger.numbers))
     project = first.disk / application.namespace

@@ -33,7 +33,7 @@ def retry(function, *arguments):
             return [function(*arguments)]
         except NotYetError as error:
             problems.append(error)
-            if len(problems) % 30 == 0:
+            if len(problems) % 20 == 0:
                 print(f"still waiting: {error}")
             return []
 

@@ -149,6 +149,7 @@ def register_restore_rules() -> Sequence[RestoreRules]:
             "windlass-backups",
             keep="windlass_backups.cluster.rules:keep",
             forget_machines="windlass_backups.cluster.rules:forget_machines",
+            load="windlass_backups.writers.home:stay_home",
         ),
         RestoreRules(
             "windlass-pins",

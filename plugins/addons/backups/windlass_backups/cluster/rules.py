@@ -18,7 +18,9 @@ from windlass_backups.names import (
     phase_of,
 )
 from windlass_backups.writers.identity import CONFIG_MAP
-from windlass_kinds.objects.volumes import claim_ref
+from windlass_kinds.objects.volumes import MADE_BY_NODE, claim_ref
+
+POLICY = "persistentVolumeReclaimPolicy"
 
 
 def keep(restore: Restore) -> None:
@@ -29,12 +31,16 @@ def keep(restore: Restore) -> None:
     _keep_repositories(restore, present)
     restore.keep_existing(BACKUPS)
     restore.keep_present(BACKUPS, lambda backup: phase_of(backup) not in FINISHED)
-    if not restore.allows_old_volumes:
+    if restore.allows_old_volumes:
+        _mark_detached(restore, present)
+    else:
         _keep_tasks(restore)
     for volume in restore.objects.of(PERSISTENTVOLUMES):
         is_bound_again = not moves.is_old_copy(volume) and moves.OLD_COPY in annotations_of(volume)
         if is_bound_again and moves.is_old_copy(present.counterpart(PERSISTENTVOLUMES, volume) or volume):
             del volume["metadata"]["annotations"][moves.OLD_COPY]
+            former = restore.backup.counterpart(PERSISTENTVOLUMES, volume) or volume
+            volume["spec"][POLICY] = former["spec"][POLICY]  # it was retained only as an old copy
             claim = restore.name_of({"metadata": claim_ref(volume)})
             restore.warnings.append(
                 f"claim {claim} returns to its old copy {restore.name_of(volume)}, which is outdated"
@@ -48,6 +54,16 @@ def forget_machines(restore: Restore) -> None:
     restore.remove_all(BACKUPS, lambda backup: phase_of(backup) not in FINISHED)
     restore.remove_all(PODS, _is_temporary)
     _remove_gates(restore.objects, set())
+
+
+def _mark_detached(restore: Restore, present: StoredObjects) -> None:
+    """Turn the volumes that lose their claims into old copies, which `why` lists and `discard` deletes."""
+    lost = {claim["metadata"]["uid"] for claim in present.of(PERSISTENTVOLUMECLAIMS)}
+    lost -= {claim["metadata"]["uid"] for claim in restore.objects.of(PERSISTENTVOLUMECLAIMS)}
+    for volume in restore.objects.of(PERSISTENTVOLUMES):
+        if claim_ref(volume).get("uid") in lost:
+            annotations = volume["metadata"].setdefault("annotations", {})
+            annotations[moves.OLD_COPY] = annotations.get(MADE_BY_NODE, "")
 
 
 def _keep_repositories(restore: Restore, present: StoredObjects) -> None:

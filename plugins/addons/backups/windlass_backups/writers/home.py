@@ -16,6 +16,7 @@ from windlass.apis.resources import CONFIGMAPS, NAMESPACES
 from windlass.client import Client
 from windlass.plugin.apiserver import ServerContext
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
+from windlass.plugin.interfaces.restore import Restore
 from windlass_backups.lookups import find
 from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE
 from windlass_backups.writers.identity import CONFIG_MAP, STANDBY, Writer
@@ -24,8 +25,8 @@ HOME_FILE = "pki/backup-home"
 MACHINE_ID = "/etc/machine-id"
 
 
-def _fingerprint(data_dir: Path) -> str:
-    place = (read_or_empty(MACHINE_ID).strip(), data_dir.stat().st_ino, (data_dir / HOME_FILE).parent.stat().st_ino)
+def _fingerprint(data_dir: Path, keys: str = "pki") -> str:
+    place = (read_or_empty(MACHINE_ID).strip(), data_dir.stat().st_ino, (data_dir / keys).stat().st_ino)
     return hashlib.sha256(repr(place).encode()).hexdigest()
 
 
@@ -37,6 +38,14 @@ def is_copy(data_dir: Path) -> bool:
 def record_home(data_dir: Path) -> None:
     """Make this place the data directory's own. Blocks, and raises OSError."""
     write_atomically(data_dir / HOME_FILE, _fingerprint(data_dir), sync=True)
+
+
+def stay_home(restore: Restore) -> None:
+    """Keep a data directory from counting as a copy after a restore has given it its own earlier keys."""
+    data_dir = restore.data_dir
+    earlier = {_fingerprint(data_dir, keys.name) for keys in data_dir.glob("pki.replaced-*")}
+    if read_or_empty(data_dir / HOME_FILE) in earlier:
+        record_home(data_dir)
 
 
 async def read_writer(client: Client) -> Writer:

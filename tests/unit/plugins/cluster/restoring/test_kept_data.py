@@ -59,6 +59,8 @@ def test_on_request_claims_go_back_and_no_data_is_deleted():
     assert has(restore, *same)
     assert {restore.objects.get(VOLUMES, name)["spec"][POLICY] for name in ("new", "other")} == {"Retain"}
     assert OLD_COPY not in restore.objects.get(VOLUMES, "old")["metadata"]["annotations"]
+    assert restore.objects.get(VOLUMES, "old")["spec"][POLICY] == "Delete"
+    assert all(OLD_COPY in restore.objects.get(VOLUMES, name)["metadata"]["annotations"] for name in ("new", "other"))
     assert restore.notes[0].endswith("shop/data from new, shop/newer from other")
 
 

@@ -23,6 +23,7 @@ from windlass.store.backup import encryption, transfer
 from windlass.store.backup.format import PART_BYTES
 from windlass.store.identity import IDENTITY, Identity
 from windlass.store.sqlite import SqliteStore
+from windlass_backups.writers.home import is_copy, record_home
 from windlass_cluster.backup_contents import Objects, plan_recovery
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.restoring.contents import encode_backup
@@ -163,6 +164,19 @@ def test_replaced_keys_are_not_installed_alone_or_in_place_of_lost_ones(machine)
     shutil.rmtree(machine.pki)
     with pytest.raises(BackupError, match="--allow-old-keys"):
         machine.run("restore", "--force")
+
+
+@pytest.mark.parametrize("is_elsewhere", [False, True])
+def test_old_keys_put_only_a_copy_on_standby(machine, tmp_path, is_elsewhere):
+    record_home(machine.root)
+    (tmp_path / "backup").unlink()
+    machine.run("backup", "--include-keys")
+    if is_elsewhere:
+        machine = Machine(shutil.copytree(machine.root, tmp_path / "copy"))
+    (machine.root / TOKEN_KEY_FILE).unlink()
+    load_or_create(machine.pki)
+    assert "replace the CA and the keys" in machine.run("restore", "--force", "--allow-old-keys").stderr
+    assert is_copy(machine.root) is is_elsewhere
 
 
 def test_force_replaces_the_keys_of_a_directory_that_never_had_a_store(machine):

@@ -163,7 +163,7 @@ def candidates_for(owner: Mapping[str, Any], dependents: Informer) -> list[Obj]:
     return dependents.by_index(CONTROLLER_INDEX, owner["metadata"]["uid"]) + orphans_for(owner, dependents)
 
 
-def is_owned_by(obj: Obj, owner: Obj) -> bool:
+def is_owned_by(obj: Obj, owner: Mapping[str, Any]) -> bool:
     """Return whether an object has a reference to the owner, which need not be its controller."""
     references = obj["metadata"].get("ownerReferences") or ()
     return any(reference.get("uid") == owner["metadata"]["uid"] for reference in references)

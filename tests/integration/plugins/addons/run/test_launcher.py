@@ -111,7 +111,7 @@ async def test_the_streams_are_exact_although_connections_break(pod, home, tmp_p
     relay = Relay({"metadata": {}, "spec": {}}, Layout("sh", "/", [], "separate"), pod.run.delivery, print)
     status = {"containerStatuses": [{"name": "main", "state": {"running": {}}}]}
 
-    async def until():
+    async def until(_is_done):
         watcher.on_pod({"metadata": {"name": "r-0-a", "uid": "1"}, "spec": {}, "status": status}, is_deleted=False)
         await asyncio.wait_for(relay._tasks["1"], TIMEOUT_SECONDS)
 

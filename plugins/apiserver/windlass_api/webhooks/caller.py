@@ -40,6 +40,7 @@ async def _post(client: Part, body: bytes, seconds: float, reader: ObjectReader)
     tls = _tls_context(client.get("caBundle") or "")
     headers = {
         "Content-Type": "application/json",
+        "Accept": "application/json",  # given the choice, some webhooks respond with YAML
         "Accept-Encoding": "identity",
         **({"Host": hostname} if hostname else {}),
     }

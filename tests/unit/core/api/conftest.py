@@ -315,6 +315,7 @@ class Webhook:
         return await api.get(f"{collection}/{made['metadata']['name']}")
 
     async def handle(self, request):
+        assert request.headers["Accept"] == "application/json"
         review = await request.json()
         self.asked.append((request.path, review["request"]))
         answer = self.answers[request.path]

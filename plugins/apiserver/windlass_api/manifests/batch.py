@@ -95,7 +95,8 @@ class Batch:
         tolerated = (BadRequestError, ForbiddenError, NotFoundError) if is_strict else (ApiError,)
         stored: dict[Identity, Obj] = {}
         for manifest in manifests:
-            result, obj = Result(manifest, namespace=manifest.namespace), None
+            result = Result(manifest, namespace=manifest.namespace)
+            obj = None
             with suppress(*tolerated):
                 obj = await self._subrequests.get(self._place(result, await self._resolve(manifest)))
             stored[result.identity] = obj or {}
@@ -236,7 +237,8 @@ class Batch:
     async def _is_dry_run_artifact(self, result: Result, error: ApiError) -> bool:
         """Return whether an object failed only because this dry run did not store an earlier one."""
         manifest = result.manifest
-        if dependency := dry_run.missing_dependency(error, result.namespace, self._results):
+        dependency = dry_run.missing_dependency(error, result.namespace, self._results)
+        if dependency:
             result.warnings.append(partial_check_warning(dependency))
             return True
         source, _ = self._definitions.get((manifest.api_version, manifest.kind), (None, None))
@@ -313,7 +315,8 @@ class Batch:
 
     def _place(self, result: Result, resource: Resource) -> str:
         """Record the object's resource and namespace, and return its path."""
-        manifest, namespace = result.manifest, self._options.namespace
+        manifest = result.manifest
+        namespace = self._options.namespace
         result.resource = resource
         result.namespace = (manifest.namespace or namespace) if resource.namespaced else ""
         if self._options.enforce_namespace and result.namespace not in ("", namespace):

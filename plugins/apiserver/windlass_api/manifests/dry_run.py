@@ -28,7 +28,8 @@ def missing_dependency(error: ApiError, namespace: str, earlier: Iterable[Result
 
 def validate_custom_resource(kind: KindDefinition, obj: Obj) -> None:
     """Validate an object against the schema and the rules of a CRD that is not stored. Raises 422."""
-    decoded, name = decode(kind.schema, obj), obj["metadata"]["name"]
+    decoded = decode(kind.schema, obj)
+    name = obj["metadata"]["name"]
     causes = [
         *(FieldError("metadata.name", problem) for problem in kind.strategy.check_name(name)),
         *(FieldError(path, "field not declared in schema") for path in decoded.unknown),

@@ -26,7 +26,8 @@ def is_optional(obj: Obj) -> bool:
 
 def missing_label_warnings(obj: Obj, stored: Obj) -> list[str]:
     """Return what to tell a user who may not write a namespace that `is_optional`."""
-    labels, reported = labels_of(obj), annotations_of(obj).get(ADDS_LABELS, "").split()
+    labels = labels_of(obj)
+    reported = annotations_of(obj).get(ADDS_LABELS, "").split()
     missing = [
         f"{key}={labels[key]}" for key in reported if key in labels and labels[key] != labels_of(stored).get(key)
     ]

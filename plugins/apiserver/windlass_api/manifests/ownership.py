@@ -140,7 +140,8 @@ class Ownership:
     def _other_owner(self, identity: Identity, obj: Obj) -> str:
         """Return who has an object that this project would overwrite, or ''."""
         labels = labels_of(obj)
-        if project := self._origin.other_project(obj):
+        project = self._origin.other_project(obj)
+        if project:
             is_ours_overwritten = self._is_in_set(obj) and MARK not in labels
             return "" if is_ours_overwritten else f'the project "{project}"'
         if self._is_elsewhere(obj):

@@ -188,16 +188,19 @@ class Pruner:
         return result
 
     def _why_kept(self, member: Member, owners_of_data: Collection[str], wanted: Collection[Identity]) -> str:
-        identity, metadata = member.identity, member.obj["metadata"]
+        identity = member.identity
+        metadata = member.obj["metadata"]
         if MARK not in labels_of(member.obj):
             return "other files have applied it since; `windlass delete` deletes it"
-        if owners := metadata.get("ownerReferences"):
+        owners = metadata.get("ownerReferences")
+        if owners:
             return f"it belongs to {owners[0]['kind']} {owners[0]['name']}"
         if wanted and _contains_any(member, [*wanted, Identity("", "ConfigMap", self._set.namespace, "")]):
             return "these files have objects that would be deleted with it"
         if self._set.delete_data:
             return ""
-        if lost := DATA_KINDS.get(identity.group_kind) or annotations_of(member.obj).get(HOLDS_DATA):
+        lost = DATA_KINDS.get(identity.group_kind) or annotations_of(member.obj).get(HOLDS_DATA)
+        if lost:
             return f"--delete-data deletes it and {lost}"
         if metadata["uid"] in owners_of_data or _deletes_its_claims(member):
             return "--delete-data deletes it and the volumes or other data that it owns"

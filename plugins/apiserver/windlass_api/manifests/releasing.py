@@ -25,10 +25,12 @@ async def release(subrequests: Subrequests, member: Member, params: Params, *, s
 
     With `stays_member`, the object keeps the labels that show that it was only configured.
     """
-    identity, obj = member.identity, member.obj
+    identity = member.identity
+    obj = member.obj
     path = path_of(member.resource, identity.namespace, identity.name)
     records = {label: value for label, value in labels_of(obj).items() if label in RECORDS}
-    entry, outcome = applier_of(obj), NOT_CREATED
+    entry = applier_of(obj)
+    outcome = NOT_CREATED
     if entry is not None and not is_recreated(obj):
         metadata = {"name": identity.name, "uid": obj["metadata"]["uid"], "labels": records if stays_member else {}}
         body = orjson.dumps({"apiVersion": member.resource.api_version, "kind": identity.kind, "metadata": metadata})

@@ -81,7 +81,8 @@ class Submission:
         """Return the HTTP status and the body of the response."""
         apply_set = self._apply_set
         results = await self._process(Batch(self._subrequests, self._options, deadline, sources), deadline)
-        if failed := [result for result in results if result.error and result.manifest.document]:
+        failed = [result for result in results if result.error and result.manifest.document]
+        if failed:
             from windlass_api.manifests.hints.advisor import Advisor  # noqa: PLC0415 - only a failure needs it
 
             await Advisor(self._subrequests).advise(results, deadline)
@@ -93,7 +94,10 @@ class Submission:
         return status, summary | ({"applySet": apply_set.id} if apply_set else {})
 
     async def _process(self, batch: Batch, deadline: float) -> list[Result]:
-        apply_set, ownership, pruner, kept = self._apply_set, None, None, {}
+        apply_set = self._apply_set
+        ownership = None
+        pruner = None
+        kept = {}
         if apply_set is not None:
             try:
                 async with asyncio.timeout_at(deadline):

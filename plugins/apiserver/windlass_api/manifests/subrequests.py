@@ -24,7 +24,8 @@ class Subrequests:
 
     async def send(self, request: HttpRequest) -> HttpResponse:
         """Return a successful response. Raises the ApiError that any other response describes."""
-        body, headers = request.body or b"", {**self._headers, **request.headers}
+        body = request.body or b""
+        headers = {**self._headers, **request.headers}
         scope = asgi_scope(request.method, request.path, urlencode(request.params), headers, body)
         response = HttpResponse(*await call_application(self._app, scope, body))
         if response.status >= 300:

@@ -43,7 +43,8 @@ class Advisor:
                         log.exception("manifest_hint_failed", kind=result.manifest.kind)
 
     async def _hints(self, result: Result) -> list[str]:
-        manifest, error = result.manifest, result.error
+        manifest = result.manifest
+        error = result.error
         if isinstance(error, UnknownKindError):
             groups = [await self._document(path, AGGREGATED) for path in ("/api", "/apis")]
             return await offload(kind_hints, manifest, [kind for group in groups for kind in served_kinds(group)])

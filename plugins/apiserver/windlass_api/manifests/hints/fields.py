@@ -32,7 +32,8 @@ class _Walk:
         """Yield the lines and hints for a value and everything in it. `above` are the mappings that contain it."""
         key = path[-1] if path and isinstance(path[-1], str) else ""
         text = "..." if self._is_secret else position.text or str(value)
-        if hint := value_hint(Written(key[:MAX_LENGTH], value, text[:MAX_LENGTH]), schema):
+        hint = value_hint(Written(key[:MAX_LENGTH], value, text[:MAX_LENGTH]), schema)
+        if hint:
             yield position.line, hint
         elif schema.type == "array" and value:
             for index, item in enumerate(value):
@@ -43,7 +44,8 @@ class _Walk:
     def _members(self, levels: tuple[Level, ...], position: Position) -> Iterator[tuple[int, str]]:
         path, mapping, schema = levels[-1]
         for key, value in (mapping or {}).items():
-            member, at = schema.member(key), _member(position, key)
+            member = schema.member(key)
+            at = _member(position, key)
             if member is None or _is_stray(value, member, schema):
                 hint = unknown_field_hint(key[:MAX_LENGTH], value, levels, must_exist=member is not None)
                 if hint:

@@ -33,7 +33,9 @@ _SYNTAX = {
     "a key must be a scalar": "line {line}: render the template first, or put a value that starts with {{ in quotes",
     **dict.fromkeys(("cannot start any token", "alias", "an anchor", "tag", "block scalar"), _QUOTE_IT),
 }
-MAX_SEARCHED, MAX_MESSAGE, MAX_KEYS = 1_000_000, 2048, 1000
+MAX_SEARCHED = 1_000_000
+MAX_MESSAGE = 2048
+MAX_KEYS = 1000
 """Limits on the bytes, characters and keys that are examined, because any caller can send a file that fails."""
 
 
@@ -68,15 +70,21 @@ def _argument(path: PurePosixPath) -> str:
 
 
 def _of_syntax(text: str, message: str) -> str:
-    if not (found := _PLACE.search(message)):
+    found = _PLACE.search(message)
+    if not found:
         return ""
-    line, column, problem, start = int(found[1]), int(found[2]), found[3], found[4] or found[1]
+    line = int(found[1])
+    column = int(found[2])
+    problem = found[3]
+    start = found[4] or found[1]
     source = "".join(text.split("\n", line)[line - 1 : line])
-    if marker := re.search(r"^(<{7}|>{7}) ", text, re.MULTILINE):
+    marker = re.search(r"^(<{7}|>{7}) ", text, re.MULTILINE)
+    if marker:
         return f"line {text.count(chr(10), 0, marker.start()) + 1}: resolve the merge conflict"
     if re.match(r"[- ]*\t", source):
         return f"line {line}: replace the tab with spaces"
-    if pasted := paste_hint(text, line):
+    pasted = paste_hint(text, line)
+    if pasted:
         return f"near line {line}: {pasted.removeprefix('; ')}"
     if "mapping values" in problem and ": " in source[: column - 1]:
         return f"line {line}: put a value that contains `: ` in quotes"
@@ -86,10 +94,12 @@ def _of_syntax(text: str, message: str) -> str:
 
 
 def _of_header(text: str, message: str) -> str:
-    if version := _VERSION.search(message):
+    version = _VERSION.search(message)
+    if version:
         corrected = re.sub(r"[^a-z0-9./-]", "", version[1].lower()).strip("/")
         return f"write `apiVersion: {corrected}`" if corrected != version[1] and corrected else ""
-    if not (missing := _MISSING.search(message)):
+    missing = _MISSING.search(message)
+    if not missing:
         return ""
     for field in missing[1].split("."):
         for indent, key in _KEY.findall(text)[:MAX_KEYS]:

@@ -37,7 +37,8 @@ def served_kinds(discovery: Obj) -> Iterator[Served]:
     for group in discovery.get("items") or ():
         for version in group.get("versions") or ():
             for entry in version.get("resources") or ():
-                if kind := (entry.get("responseKind") or {}).get("kind"):
+                kind = (entry.get("responseKind") or {}).get("kind")
+                if kind:
                     names = (kind, entry["resource"], *(entry.get("shortNames") or ()))
                     yield Served(group["metadata"].get("name", ""), version["version"], kind, names)
 

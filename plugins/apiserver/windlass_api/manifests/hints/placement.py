@@ -44,10 +44,12 @@ def unknown_field_hint(key: str, value: Any, levels: Sequence[Level], *, must_ex
     """Return the hint for a field of the last of `levels`. With `must_exist`, only a move within the manifest, or ''."""
     _, mapping, schema = levels[-1]
     unused = [name for name in schema.fields if name not in (mapping or ())]
-    if same := nearest(key, unused, cutoff=1):
+    same = nearest(key, unused, cutoff=1)
+    if same:
         return f"`{key}` is spelled `{same}`"
     places = sorted(_places(key, value, levels), key=lambda place: place.up + place.down)
-    if target := next((place for place in places if place.level.mapping is not None), None):
+    target = next((place for place in places if place.level.mapping is not None), None)
+    if target:
         return _move(key, target, levels[-1].path)
     if must_exist:
         return ""
@@ -56,9 +58,11 @@ def unknown_field_hint(key: str, value: Any, levels: Sequence[Level], *, must_ex
     close = nearest(key, unused, cutoff=0.75)
     if below and (isinstance(value, dict | list) or not close):
         return _move(key, below, levels[-1].path)
-    if close := close or _overlapping(key, unused):
+    close = close or _overlapping(key, unused)
+    if close:
         return f"there is no field `{key}` here; did you mean `{close}`?"
-    if target := next((place for place in places if place.down == 1), None):
+    target = next((place for place in places if place.down == 1), None)
+    if target:
         return _move(key, target, levels[-1].path)
     known = f"; the fields are {', '.join(schema.fields)}" if len(schema.fields) <= MAX_LISTED else "; remove it"
     return f"there is no field `{key}` {_inside(levels[-1].path)}{known}"
@@ -101,12 +105,15 @@ def _below(start: Level) -> Iterator[tuple[int, Level]]:
 
 
 def _enter(level: Level, name: str) -> Level | None:
-    schema, present = level.schema.member(name), level.mapping or {}
+    schema = level.schema.member(name)
+    present = level.mapping or {}
     path: Path = (*level.path, name)
     value = present.get(name)
     if schema is not None and schema.type == "array":
         items = value if isinstance(value, list) and value else [None]
-        schema, path, value = schema.item, (*path, len(items) - 1), items[-1]
+        schema = schema.item
+        path = (*path, len(items) - 1)
+        value = items[-1]
     elif name in present and value is None:
         value = {}  # `resources:` followed by `limits:` at the same level
     if not schema:

@@ -56,7 +56,8 @@ class Schema:
 
     def member(self, name: str) -> "Schema | None":
         """Return the schema of an object's field or a map's value, or None if the name is not allowed."""
-        declared, other = self.body.get("properties") or {}, self.body.get("additionalProperties")
+        declared = self.body.get("properties") or {}
+        other = self.body.get("additionalProperties")
         if name in declared or other:
             return self._resolved(declared.get(name, other))
         return None if declared and not self.body.get(KEEPS_UNKNOWN) else self._resolved(None)

@@ -76,7 +76,8 @@ def _to_scalar(written: Written, schema: Schema) -> str:
 
 
 def _to_list(written: Written, schema: Schema) -> str:
-    problem, value = f"{written.subject} must be a list", written.value
+    problem = f"{written.subject} must be a list"
+    value = written.value
     if isinstance(value, dict) and value:
         first = next(iter(value))[:40]
         if first not in schema.item.fields and {"name", "value"} <= set(schema.item.fields):
@@ -90,22 +91,26 @@ def _to_list(written: Written, schema: Schema) -> str:
 
 
 def _to_mapping(written: Written, schema: Schema) -> str:
-    problem, value = f"{written.subject} must be a mapping", written.value
+    problem = f"{written.subject} must be a mapping"
+    value = written.value
     if isinstance(value, list):
         has_dashes = value and isinstance(value[0], dict)
         return (
             f"{problem}, not a list; {'remove the dashes' if has_dashes else 'write `key: value` lines without dashes'}"
         )
-    if (missing := re.fullmatch(r"([a-zA-Z][\w./-]*):(\S+)", written.text)) and schema.member(missing[1]):
+    missing = re.fullmatch(r"([a-zA-Z][\w./-]*):(\S+)", written.text)
+    if missing and schema.member(missing[1]):
         return f"put a space after the colon: `{missing[1]}: {missing[2]}`"
-    if fields := schema.fields[:3]:
+    fields = schema.fields[:3]
+    if fields:
         return f"{problem} with fields such as {', '.join(f'`{name}`' for name in fields)}"
     return f"{problem} of `key: value` lines"
 
 
 def _text(written: Written, schema: Schema) -> str:
     """Check a string in a field that takes strings."""
-    value, allowed = written.value, [choice for choice in schema.body.get("enum", ()) if isinstance(choice, str)]
+    value = written.value
+    allowed = [choice for choice in schema.body.get("enum", ()) if isinstance(choice, str)]
     if schema.type == "int-or-string" and value.isdecimal():
         return f"remove the quotes: {written.instead(written.text)}"
     if allowed and value and value not in allowed:
@@ -129,7 +134,8 @@ def _quantity(written: Written) -> str:
         return ""
     is_cpu = "cpu" in written.key
     if written.text == written.value and (amount := _AMOUNT.fullmatch(written.text)):
-        number, unit = amount[1].replace(",", "."), amount[2].lower()
+        number = amount[1].replace(",", ".")
+        unit = amount[2].lower()
         if not is_cpu and (found := _BYTE_UNIT.fullmatch(unit)):
             letter = (found[1] or found[4]).upper()
             units = [f"{letter}i"] if found[2] else [letter.replace("K", "k"), f"{letter}i"]

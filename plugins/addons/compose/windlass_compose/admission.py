@@ -29,8 +29,10 @@ class ImageVolumeAdmission:
                 continue
             from windlass_compose.translation.inputs import ImageFacts  # noqa: PLC0415 - loads the translation
 
-            service, image = key.removeprefix(IMAGE_PREFIX), ImageFacts.from_record(text)
-            before, after = _mounts(request.old, service), _mounts(request.obj, service)
+            service = key.removeprefix(IMAGE_PREFIX)
+            image = ImageFacts.from_record(text)
+            before = _mounts(request.old, service)
+            after = _mounts(request.obj, service)
             if image and before and after is not None and (lost := sorted((before - after) & {*image.volumes})):
                 raise ForbiddenError(
                     f"service {service} would no longer mount its data at {', '.join(lost)}, a VOLUME of its image; "

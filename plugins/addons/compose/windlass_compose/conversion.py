@@ -221,7 +221,8 @@ class Converter:
         )
 
     def _translate(self, survey: Survey, images: Mapping[str, str]) -> Translation:
-        project, request = self.project, self.request
+        project = self.project
+        request = self.request
         local = LocalFiles(Path(project.directory), project.variables) if request.is_local else None
         try:
             return translate(project.model, namespace=request.namespace, images=images, local=local, survey=survey)
@@ -239,7 +240,8 @@ class Converter:
             request.report(note)
 
     async def _with_ports(self, survey: Survey) -> Survey:
-        client, apply_set = self.request.client, self.request.apply_set
+        client = self.request.client
+        apply_set = self.request.apply_set
         if client is None:
             return survey
         prunes = bool(apply_set and apply_set.prune)
@@ -252,9 +254,11 @@ class Converter:
         self, survey: Survey, preliminary: Translation, built: Mapping[str, Inspection]
     ) -> tuple[Survey, list[str]]:
         """Return the complete survey, and warnings. If the manifests will be applied, their images are pulled."""
-        request, names = self.request, list(self.project.model["services"])
+        request = self.request
+        names = list(self.project.model["services"])
         renewed = request.options.get("renew-anon-volumes", ())
-        if unknown := sorted({*renewed} - {"*", *names}):
+        unknown = sorted({*renewed} - {"*", *names})
+        if unknown:
             raise ComposeError(f"renew-anon-volumes: the project has no service {unknown[0]}; name one of them, or *")
         services = services_in(preliminary.manifests, names, survey.deployed)
         applied = [service for service in services if not self.only or service.name in self.only]
@@ -295,8 +299,8 @@ class Converter:
     async def _prepare_namespace(self, unbuilt: Conversion) -> None:
         """Raise ApiError if the project would be rejected as a whole. Otherwise create the namespace for its images.
 
-        The namespace becomes a member of the project, so that `delete --delete-data` deletes it. The failure of an object
-        is not raised here, since the apply reports it.
+        The namespace becomes a member of the project, so that `delete --delete-data` deletes it. The failure of an
+        object is not raised here, since the apply reports it.
         """
         if not self.request.may_write or self.request.client is None:
             return

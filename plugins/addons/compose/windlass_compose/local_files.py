@@ -47,7 +47,8 @@ class LocalFiles:
         is_directory = root.is_dir()
         files: list[LocalFile] = []
         for found in _walk(root):
-            status, content = found.lstat(), b""
+            status = found.lstat()
+            content = b""
             if stat.S_ISREG(status.st_mode):
                 with found.open("rb") as stream:
                     content = stream.read(max_bytes + 1)

@@ -152,7 +152,8 @@ def wanted_replicas(workload: Obj) -> int:
 
 
 def _service(key: str, workload: Obj, objects: Sequence[Obj]) -> Service:
-    name, project = written_name(key), written_name(labels_of(workload)[PROJECT_LABEL])
+    name = written_name(key)
+    project = written_name(labels_of(workload)[PROJECT_LABEL])
     template = workload["spec"]["template"]
     spec = _spec_of(template, key)
     pods = [obj for obj in objects if obj["kind"] == "Pod" and get_controller_of(obj)]
@@ -207,7 +208,8 @@ def _spec_of(pod: Obj, key: str) -> Obj:
 def _is_current(pod: Obj, workload: Obj) -> bool:
     if workload["kind"] == "Job":
         return bool((get_controller_of(pod) or {}).get("uid") == workload["metadata"]["uid"])
-    own, wanted = annotations_of(pod), annotations_of(workload["spec"]["template"])
+    own = annotations_of(pod)
+    wanted = annotations_of(workload["spec"]["template"])
     # The controller raises the restart limits of a pod that has run for a while.
     return all(own.get(key) == value for key, value in wanted.items() if key != RESTART_LIMITS)
 
@@ -216,9 +218,11 @@ def _container(name: str, key: str, pod: Obj, workload: Obj) -> Container:
     spec = _spec_of(pod, key)
     status = next((status for status in statuses_of(pod) if status["name"] == key), {})
     ended = state_of(status, "terminated") or (status.get("lastState") or {}).get("terminated") or {}
-    state, health = "created", ""
+    state = "created"
+    health = ""
     if state_of(status, "running"):
-        state, ended = "running", {}
+        state = "running"
+        ended = {}
         if "readinessProbe" in spec:
             health = "healthy" if status.get("ready") else "unhealthy" if status.get("started") else "starting"
     elif is_finished(pod) or has_failed_for_good(pod, status) or _has_succeeded(pod, status):
@@ -238,7 +242,8 @@ def _has_succeeded(pod: Obj, status: Obj) -> bool:
 def _published_ports(service: Obj) -> Iterator[Port]:
     address = annotations_of(service).get(HOST_ADDRESS)
     for port in service["spec"].get("ports") or ():
-        if published := port["port"] if address or service["spec"]["type"] == "LoadBalancer" else port.get("nodePort"):
+        published = port["port"] if address or service["spec"]["type"] == "LoadBalancer" else port.get("nodePort")
+        if published:
             yield Port(address or EVERY_ADDRESS, published, port["targetPort"], port["protocol"].lower())
 
 
@@ -250,7 +255,8 @@ def _urls(ingress: Obj) -> Iterator[str]:
     for rule in ingress["spec"].get("rules") or ():
         scheme = "https" if rule.get("host") in secure else "http"
         port = f":{ports[scheme]['port']}" if scheme in ports else ""
-        if host := rule.get("host") or balancers[0].get("ip"):
+        host = rule.get("host") or balancers[0].get("ip")
+        if host:
             yield from (f"{scheme}://{host}{port}{path['path']}" for path in rule["http"]["paths"])
 
 
@@ -258,5 +264,6 @@ def _volumes(template: Obj, container: Obj) -> Iterator[Volume]:
     volumes = {volume["name"]: volume for volume in template["spec"].get("volumes") or ()}
     for mount in container.get("volumeMounts") or ():
         volume = volumes[mount["name"]]
-        if source := volume.get("persistentVolumeClaim", {}).get("claimName") or volume.get("hostPath", {}).get("path"):
+        source = volume.get("persistentVolumeClaim", {}).get("claimName") or volume.get("hostPath", {}).get("path")
+        if source:
             yield Volume("/".join(filter(None, (source, mount.get("subPath")))), mount["mountPath"])

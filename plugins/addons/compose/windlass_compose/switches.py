@@ -44,7 +44,8 @@ def stopped_replicas(workload: Obj) -> int:
 def stopping(workload: Obj) -> Obj:
     """Return the patch that stops a workload."""
     annotations: Obj = {STOPPED: str(workload["spec"].get("replicas", 1)), EXIT_CODES: None, CREATED: None}
-    if gate := annotations_of(workload).get(GATE):
+    gate = annotations_of(workload).get(GATE)
+    if gate:
         annotations[GATE] = _CLOSED + gate.removeprefix(_CLOSED)
     return {"metadata": {"annotations": annotations}, "spec": _switch(workload, 0)}
 

@@ -109,7 +109,8 @@ SECRETS_DIRECTORY = "/run/secrets/"
 
 def wording_of(obj: Obj) -> Wording:
     """Return the wording for an object of a project."""
-    labels, keys = labels_of(obj), services_of(obj)
+    labels = labels_of(obj)
+    keys = services_of(obj)
     project = written_name(labels[PROJECT_LABEL])
     if not keys:
         claim = obj.get("spec", {}).get("claimRef") or obj["metadata"]

@@ -36,7 +36,8 @@ RESOLVE = 'readlink -f "$0" || echo "$0"'
 @click.pass_obj
 def cp_command(target: Target, source: str, destination: str, index: int, *, archive: bool, follow_link: bool) -> None:
     """Copy files between SERVICE:PATH and a local path, or - for a tar archive. The container needs `tar`."""
-    (origin, read), (service, written) = _split(source), _split(destination)
+    (origin, read) = _split(source)
+    (service, written) = _split(destination)
     if bool(origin) == bool(service):
         raise click.UsageError("exactly one of the paths must be SERVICE:PATH")
     found, containers = _choose(target, origin or service, index)
@@ -126,7 +127,8 @@ def _split(argument: str) -> tuple[str, str]:
 def _run(
     target: Target, container: Container, *command: str, stdin: int | None = None, stdout: IO[bytes] | None = None
 ) -> None:
-    if code := run_in_container(target.scope, container.pod, container.key, command, stdin=stdin, stdout=stdout):
+    code = run_in_container(target.scope, container.pod, container.key, command, stdin=stdin, stdout=stdout)
+    if code:
         raise OSError(f"{command[0]} exited with code {code} in {container.name}")
 
 
@@ -141,7 +143,8 @@ def _upload(target: Target, container: Container, source: str, path: str, *, kee
         return member
 
     local = Path(source).resolve() if follows or source.endswith(("/", "/.")) else Path(source)
-    directory, name = path, posixpath.basename(source.rstrip("/"))
+    directory = path
+    name = posixpath.basename(source.rstrip("/"))
     name = "." if name in ("", "..") else name
     if run_in_container(target.scope, container.pod, container.key, ["test", "-d", path]):
         if path.endswith("/") and not local.is_dir():

@@ -91,7 +91,8 @@ def select_objects(objects: Sequence[Obj], names: Collection[str], kept: Sequenc
         return object_name(entry["service"]) in keys or entry["revision"] in revisions
 
     for workload in workloads:
-        if fewer := waiting_only_for(workload, is_awaited):
+        fewer = waiting_only_for(workload, is_awaited)
+        if fewer:
             workload["metadata"]["annotations"] = {**annotations_of(workload), **fewer}
     claims = {claim for workload in workloads for claim in claims_of(workload["spec"]["template"])}
 

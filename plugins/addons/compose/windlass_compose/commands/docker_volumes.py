@@ -33,5 +33,6 @@ def check_start(target: Target, services: Sequence[Service]) -> None:
         advice = "restore a backup, or run `windlass compose down` and `up` to start empty"
         raise WindlassError(f"Docker no longer has the volume {missing[0]}; {advice}")
     pods = [template["spec"] for template in templates]
-    if conflict := describe_conflict(docker.containers, {*names, *map(docker_volume_of, claims)}, pods, ports):
+    conflict = describe_conflict(docker.containers, {*names, *map(docker_volume_of, claims)}, pods, ports)
+    if conflict:
         raise WindlassError(conflict)

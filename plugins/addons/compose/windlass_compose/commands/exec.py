@@ -70,7 +70,8 @@ def exec_command(target: Target, /, service: str, command: Sequence[str], index:
     """Run a command in a service's running container, and exit with its exit code."""
     container = target.running(service, index)[0]
     command = command[1:] if command[0] == "--" else command
-    if variables := variables_of(given["env"]):
+    variables = variables_of(given["env"])
+    if variables:
         command = ["env", *map("=".join, variables.items()), *command]
     if given["detach"]:
         command = ["sh", "-c", DETACHED, "sh", *command]

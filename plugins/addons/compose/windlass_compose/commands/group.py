@@ -110,7 +110,8 @@ def compose(ctx: click.Context, /, paths: Sequence[str], options: Sequence[str],
         ctx.color = False
     ctx.obj = Target(ctx, paths, namespace)
     for name in ("project-name", "profile", "env-file", "project-directory"):
-        if values := given[name.replace("-", "_")]:
+        values = given[name.replace("-", "_")]
+        if values:
             ctx.obj.options[name] = [values] if isinstance(values, str) else list(values)
     for option in options:
         ctx.obj.add_option(option)

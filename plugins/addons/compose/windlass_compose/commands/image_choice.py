@@ -23,8 +23,8 @@ from windlass_compose.translation.names import object_name
 class Choice:
     """The services that are not built.
 
-    The `reused` ones run an image of the cluster, the `adopted` ones get a copy of Docker's, and the nodes provide those
-    of the `pulled` ones, as if they had no `build`.
+    The `reused` ones run an image of the cluster, the `adopted` ones get a copy of Docker's, and the nodes provide
+    those of the `pulled` ones, as if they had no `build`.
     """
 
     reused: dict[str, str] = field(default_factory=dict)

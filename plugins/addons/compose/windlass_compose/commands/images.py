@@ -83,7 +83,8 @@ def build_command(target: Target, /, names: Sequence[str], **given: Any) -> None
     settings = {key: given[key] for key in ("no_cache", "pull") if given[key]}
     builds = {name: service["build"] | settings for name, service in model["services"].items() if "build" in service}
     for build in builds.values():
-        if arguments := variables_of(given["build_arg"]):
+        arguments = variables_of(given["build_arg"])
+        if arguments:
             build["args"] = build.get("args", {}) | arguments
         if given["ssh"]:
             build["ssh"] = [*build.get("ssh", ()), given["ssh"]]

@@ -238,7 +238,8 @@ def stop_in_order(target: Target, services: Sequence[Service], timeout_seconds: 
             report(f"Service {active[key].name} stopped")
             del deadlines[key]
             order.done(key)
-        if late := [active[key].name for key, deadline in deadlines.items() if time.monotonic() > deadline]:
+        late = [active[key].name for key, deadline in deadlines.items() if time.monotonic() > deadline]
+        if late:
             raise WindlassError(f"service {late[0]} has not stopped; check its node with `windlass status`")
 
 

@@ -197,7 +197,8 @@ def config_command(target: Target, /, names: Sequence[str], form: str, **given: 
         "profiles": sorted({profile for service in services.values() for profile in service.get("profiles", ())}),
         "images": [service.get("image") or f"{model['name']}-{name}" for name, service in services.items()],
     }
-    if chosen := next((name for name in lists if given[name]), None):
+    chosen = next((name for name in lists if given[name]), None)
+    if chosen:
         _print_lines(lists[chosen])
         return
     # With `$` doubled, the output is a Compose file again.

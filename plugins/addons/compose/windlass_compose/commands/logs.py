@@ -47,15 +47,18 @@ class Logs:
         newest = pods[0]["record"]
         twins = [pod["record"] for pod in pods if pod["record"]["owners"] == newest["owners"]]
         replicas = sum(not twin["finished"] or twin["finished"] > newest["created"] for twin in twins)
-        self._replicas[key], self._names[key] = self._replicas.get(key) or replicas, written_name(key)
+        self._replicas[key] = self._replicas.get(key) or replicas
+        self._names[key] = written_name(key)
         live = {pod["metadata"]["uid"]: pod for pod in self.pods}
         self.pods = [*(pod | live.pop(pod["metadata"]["uid"], {}) for pod in reversed(pods)), *live.values()]
 
     def _prefixes(self, pod: Obj) -> dict[str, str]:
         """Return the prefix for each container to read. A replacement takes the number of an earlier replica."""
-        prefixes, width = {}, max(map(len, self._names.values()), default=0) + len("-1")
+        prefixes = {}
+        width = max(map(len, self._names.values()), default=0) + len("-1")
         for key in self._names.keys() & services_of(pod):
-            seen, uid = self._pods[key], pod["metadata"]["uid"]
+            seen = self._pods[key]
+            uid = pod["metadata"]["uid"]
             if uid not in seen:
                 seen.append(uid)
             number = seen.index(uid) % max(self._replicas[key], 1) + 1
@@ -113,14 +116,16 @@ def _time(_context: click.Context, _option: click.Parameter, text: str | None) -
 @click.pass_obj
 def logs_command(target: Target, /, names: Sequence[str], tail: str, since: dict[str, str], **given: Any) -> None:
     """Print the logs of services."""
-    target.named, keys = names, set(map(object_name, names))
+    target.named = names
+    keys = set(map(object_name, names))
     services = target.services(names)
     logs = Logs(target, services, since | {"tailLines": tail if tail.isdecimal() else ""}, given)
     wants_all = bool(given["history"] or since)
     recorded = {} if given["history"] is False else _recorded(logs, services, keys, wants_all=wants_all)
     for key, pods in recorded.items():
         logs.add_recorded(key, pods)
-    if unknown := keys - recorded.keys() - {service.key for service in services}:
+    unknown = keys - recorded.keys() - {service.key for service in services}
+    if unknown:
         target.select([name for name in names if object_name(name) in unknown])  # raises unless the files have them
     for service in services:
         if service.is_stopped and service.key not in recorded and not since:

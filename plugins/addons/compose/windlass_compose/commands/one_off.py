@@ -20,7 +20,8 @@ def one_off_objects(
     job = next((obj for obj in objects if obj["kind"] == "Job"), None)
     if job is None:
         raise ComposeError(f"service {service} shares a pod with another one; use `windlass compose exec {service}`")
-    template, place = job["spec"]["template"], {"namespace": job["metadata"]["namespace"]}
+    template = job["spec"]["template"]
+    place = {"namespace": job["metadata"]["namespace"]}
     labels = {
         key: text for key, text in labels_of(template).items() if not key.startswith((SERVICE_LABEL, ALIAS_PREFIX))
     }
@@ -33,9 +34,12 @@ def one_off_objects(
         spec.get("affinity", {}).pop(kind, None)
     if not publishes:
         spec["containers"][0].pop("ports", None)
-    shared, owned, renamed = [], [], {}
+    shared = []
+    owned = []
+    renamed = {}
     for obj in objects:
-        kind, old_name = obj["kind"], obj["metadata"]["name"]
+        kind = obj["kind"]
+        old_name = obj["metadata"]["name"]
         own = obj | {"metadata": place | {"name": f"{name}-{digest_of([kind, old_name])}"}}
         if kind == "PersistentVolumeClaim" and is_anonymous_claim(old_name):
             # As in Compose, it is a new one. A second database must not start on the first one's files.

@@ -126,12 +126,14 @@ def _overridden(target: Target, service: str, command: Sequence[str], given: dic
 
 def _start_dependencies(target: Target, service: str, *, build: bool | None) -> None:
     model = target.project.model
-    if names := deployment.with_dependencies(model, [service])[1:]:
+    names = deployment.with_dependencies(model, [service])[1:]
+    if names:
         Up(target, target.project, names, build).apply()
         started = target.scope.run(lambda client: waiting.until_started(client, target, names))
         uses = model["services"][service]["depends_on"]
         awaited = {object_name(name) for name, use in uses.items() if use["condition"] != "service_started"}
-        if pending := [one.name for one in started if one.key in awaited and not one.is_healthy]:
+        pending = [one.name for one in started if one.key in awaited and not one.is_healthy]
+        if pending:
             target.scope.run(lambda client: waiting.until_healthy(client, target, pending, 0))
 
 
@@ -159,7 +161,8 @@ async def _create(client: Client, target: Target, project: Project, service: str
 
 def _attend(target: Target, pod: Obj, *, terminal: bool) -> int:
     """Connect to the container from its start, and return its exit code."""
-    name, container = pod["metadata"]["name"], pod["spec"]["containers"][0]["name"]
+    name = pod["metadata"]["name"]
+    container = pod["spec"]["containers"][0]["name"]
     attach = partial(run_in_container, target.scope, pod, container, (), stdin=0, terminal=terminal)
     guard = _in_background(partial(target.scope.run, lambda client: waiting.until_running(client, pod)))
     is_attached = False

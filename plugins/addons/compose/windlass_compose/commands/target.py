@@ -63,7 +63,8 @@ class Target:
     def _find_files(self) -> list[str]:
         start = Path(self.options.get("project-directory", ["."])[-1]).absolute()
         for directory in (start, *start.parents):
-            if found := conversion.files_in(directory):
+            found = conversion.files_in(directory)
+            if found:
                 return list(map(str, found))
         raise ComposeError(f"no configuration file provided: no compose.yaml in or above {start}; name one with -f")
 
@@ -144,6 +145,7 @@ class Target:
         """Return a service's running containers, or only the one with an `index` above 0. Raises WindlassError if none."""
         containers = [container for service in self.select([name]) for container in service.containers]
         chosen = containers[index - 1 : index] if index else containers
-        if running := [container for container in chosen if container.state == "running"]:
+        running = [container for container in chosen if container.state == "running"]
+        if running:
             return running
         raise WindlassError(f'service "{name}" is not running' + (f" container #{index}" if index else ""))

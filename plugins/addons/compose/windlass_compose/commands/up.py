@@ -300,7 +300,8 @@ def _scaled(project: Project, scales: Sequence[str]) -> Project:
 
 def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
     """Apply the services, and print their logs until they have exited or the user interrupts. Return the exit code."""
-    target, source = up.target, given["exit_code_from"]
+    target = up.target
+    source = given["exit_code_from"]
     aborts = given["abort_on_container_exit"] or source
     # As in Compose, the dependencies of named services keep running. The log of an attached one would never end.
     stopped = {*(target.named or up.names), *shown, *filter(None, [source])}

@@ -59,7 +59,8 @@ async def poll(
 
 async def until_started(client: Client, target: Target, names: Collection[str]) -> list[Service]:
     """Return the services when each has started its containers, whatever these do next. Raises WindlassError."""
-    services, health = await poll(target, names, lambda _: True), HealthWatch()
+    services = await poll(target, names, lambda _: True)
+    health = HealthWatch()
     awaited = list(services)
     reported: set[str] = set()
     async with asyncio.TaskGroup() as group:
@@ -75,7 +76,8 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
             _report_blocked(services, reported)
             for service in filter(_has_started, services):
                 _raise_for_start_error(service)
-                if guard := guards.pop(service.key, None):
+                guard = guards.pop(service.key, None)
+                if guard:
                     guard.cancel()
                     report(f"Service {service.name} started")
             # Within a pod, the node waits for a dependency's health, and sets no limit.
@@ -140,7 +142,8 @@ async def until_healthy(client: Client, target: Target, names: Collection[str], 
     """Return when the services are healthy or have finished. The timeout 0 is no limit. Raises WindlassError."""
     awaited = await poll(target, names, lambda _: True)
     workloads = {one.workload["metadata"]["uid"]: one.workload for one in awaited}.values()
-    results, health = list(map(_result_of, workloads)), HealthWatch()
+    results = list(map(_result_of, workloads))
+    health = HealthWatch()
 
     def has_failed(services: Sequence[Service]) -> bool:
         health.check(services)
@@ -209,7 +212,8 @@ async def _rollout(client: Client, objects: Sequence[Obj]) -> None:
 
 
 def _result_of(workload: Obj) -> ObjectResult:
-    kind, (namespace, name, uid) = workload["kind"], (workload["metadata"][key] for key in ("namespace", "name", "uid"))
+    kind = workload["kind"]
+    (namespace, name, uid) = (workload["metadata"][key] for key in ("namespace", "name", "uid"))
     return ObjectResult(WORKLOADS.get(kind, PODS), kind, namespace, name, uid, "configured", "", (), None)
 
 

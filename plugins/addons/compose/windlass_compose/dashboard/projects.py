@@ -34,7 +34,8 @@ async def read_projects(client: Client, namespace: str, now: datetime) -> list[O
 
 
 def _service(service: Service) -> Obj:
-    resource, containers = WORKLOADS[service.workload["kind"]], service.containers
+    resource = WORKLOADS[service.workload["kind"]]
+    containers = service.containers
     running = [container for container in containers if container.state == "running"]
     node = running[0].pod["status"].get("hostIP", "") if running else ""
     ports = [

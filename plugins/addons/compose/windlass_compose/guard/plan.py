@@ -23,9 +23,13 @@ class HoldPlan:
     """The holds of one namespace, from its projects' workloads and pods. `volumes` are PersistentVolumes by name."""
 
     def __init__(
-        self, namespace: str, workloads: Iterable[Obj], pods: Iterable[Obj], claims: Iterable[Obj],
+        self,
+        namespace: str,
+        workloads: Iterable[Obj],
+        pods: Iterable[Obj],
+        claims: Iterable[Obj],
         volumes: Mapping[str, Obj],
-    ) -> None:  # fmt: skip
+    ) -> None:
         self._namespace = namespace
         self._volumes_by_claim: dict[str, Obj] = {}
         self._future_volumes: dict[str, str] = {}

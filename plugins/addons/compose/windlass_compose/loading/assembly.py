@@ -168,7 +168,8 @@ def _without(model: Model, resets: Resets) -> Model:
     """Return a model without the given keys."""
     kept = {key: value for key, value in model.items() if resets.get(key, {}) is not None}
     for key, value in kept.items():
-        if (inner := resets.get(key)) and isinstance(value, dict) and not isinstance(value, Listed):
+        inner = resets.get(key)
+        if inner and isinstance(value, dict) and not isinstance(value, Listed):
             kept[key] = _without(value, inner)
     return kept
 
@@ -177,10 +178,12 @@ def _with_inherited_variables(model: Model, variables: Mapping[str, str], sessio
     """Give the variables that an included project names without a value the values from its own `.env`."""
     services = dict(model.get("services", {}))
     for name, service in services.items():
-        if environment := service.get("environment"):
+        environment = service.get("environment")
+        if environment:
             inherited = {key: variables.get(key) for key, value in environment.items() if value is None}
             services[name] = service | {"environment": environment | inherited}
     for resource in (*model.get("secrets", {}).values(), *model.get("configs", {}).values()):
-        if (name := resource.get("environment")) in variables:
+        name = resource.get("environment")
+        if name in variables:
             session.included_variables.setdefault(name, variables[name])
     return model | {"services": services}

@@ -25,7 +25,8 @@ def find_files(directory: str, source: Source) -> list[str]:
     session = Session(source)
     directory = absolute_path(directory, source)
     variables = project_variables(directory, (), session)
-    if listed := variables.get("COMPOSE_FILE"):
+    listed = variables.get("COMPOSE_FILE")
+    if listed:
         separator = variables.get("COMPOSE_PATH_SEPARATOR") or ":"
         return [clean_path(posixpath.join(directory, path)) for path in listed.split(separator)]
     main = _first_existing(directory, _NAMES, session)

@@ -64,7 +64,8 @@ def _complete_build(build: Model, variables: dict[str, str]) -> None:
     if "dockerfile_inline" not in build:
         build.setdefault("dockerfile", "Dockerfile")
     arguments = {key: variables.get(key) if value is None else value for key, value in build.pop("args", {}).items()}
-    if known := {key: value for key, value in arguments.items() if value is not None}:
+    known = {key: value for key, value in arguments.items() if value is not None}
+    if known:
         build["args"] = known
     if "ssh" in build:
         build["ssh"] = [f"{name}={path}" if path else name for name, path in build["ssh"].items()]
@@ -130,7 +131,8 @@ def drop_unused_resources(model: Model) -> None:
     used = {(kind, name) for service in model["services"].values() for _, kind, name in references(service)}
     model.pop("models", None)
     for kind in RESOURCE_KINDS:
-        if kept := {name: resource for name, resource in model.pop(kind, {}).items() if (kind, name) in used}:
+        kept = {name: resource for name, resource in model.pop(kind, {}).items() if (kind, name) in used}
+        if kept:
             model[kind] = kept
 
 

@@ -69,7 +69,8 @@ class _Search:
             for path in self._paths(_field(_field(service, "extends"), "file")):
                 yield Reading(path, posixpath.dirname(path), self._reading.variables)
         for include in _listed(document.get("include")):
-            if paths := self._paths(_field(include, "path") or include):
+            paths = self._paths(_field(include, "path") or include)
+            if paths:
                 (directory, *_) = self._paths(_field(include, "project_directory")) or [posixpath.dirname(paths[0])]
                 variables = self._variables_of(self._paths(_field(include, "env_file")) or [f"{directory}/.env"])
                 yield from (Reading(path, directory, variables) for path in paths)

@@ -160,7 +160,8 @@ def port(value: Any, _keys: Keys, context: Context) -> Any:
     *address, published, target = ["", *written.split(":")]
     target, _, protocol = target.partition("/")
     common = {"mode": "ingress", "protocol": protocol.lower() or "tcp"}
-    if host_ip := _without_brackets(":".join(address[1:])):
+    host_ip = _without_brackets(":".join(address[1:]))
+    if host_ip:
         common["host_ip"] = values.ip_address(host_ip)
     targets = _port_range(target)
     hosts = _port_range(published)

@@ -47,7 +47,8 @@ class GateController:
         """Take one step for all of a namespace's workloads."""
         observed, pulling = self._observe(namespace)
         plan = plan_gates(observed, pulling)
-        if rejected := [pod["metadata"]["name"] for pod in plan.create if not await self._create(pod)]:
+        rejected = [pod["metadata"]["name"] for pod in plan.create if not await self._create(pod)]
+        if rejected:
             plan = plan_gates(observed, pulling, rejected)
         for workload, annotations in plan.annotate:
             if annotations.get(GATE_OPENED):
@@ -60,7 +61,8 @@ class GateController:
         return min(plan.again_seconds, default=None)
 
     def _observe(self, namespace: str) -> tuple[Observed, dict[str, Obj]]:
-        workloads, pulling = {}, {}
+        workloads = {}
+        pulling = {}
         pods = defaultdict(list)
         for informer in self._informers:
             for obj in filter(namespace_if_ours, informer.list(namespace)):

@@ -90,7 +90,8 @@ class HoldController:
     """A key is a namespace, a project and a service."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock = context.client, context.clock
+        self._client = context.client
+        self._clock = context.clock
         informers = [context.informers.informer(resource) for resource in (SERVICES, PODS, DEPLOYMENTS, DAEMONSETS)]
         self._services, self._pods, *self._workloads = informers
         self._holds: dict[str, Hold] = {}
@@ -154,7 +155,8 @@ class HoldController:
         hold = self._holds.get(key)
         if hold is None or hold.is_over:
             return []
-        seconds, pods = self._clock.monotonic() - hold.began, _members(self._pods, key)
+        seconds = self._clock.monotonic() - hold.began
+        pods = _members(self._pods, key)
         old = [pod for pod in pods if pod["metadata"]["uid"] in hold.old_pods and _is_running(pod)]
         new = [pod for pod in pods if pod["metadata"]["uid"] not in hold.old_pods and is_live(pod)]
         limit = STALL_SECONDS if any(map(is_live, old)) else HOLD_SECONDS
@@ -185,7 +187,8 @@ class HoldController:
         await asyncio.gather(*(self._patch(service, "true" if service in held else None) for service in changed))
 
     async def _patch(self, service: Obj, value: str | None) -> None:
-        metadata, patch = service["metadata"], {"metadata": {"labels": {WAITING: value}}}
+        metadata = service["metadata"]
+        patch = {"metadata": {"labels": {WAITING: value}}}
         with suppress(NotFoundError):
             await self._client.patch(SERVICES, metadata["name"], patch, metadata["namespace"])
 

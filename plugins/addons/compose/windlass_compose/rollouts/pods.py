@@ -39,7 +39,8 @@ def is_live(pod: ObjView) -> bool:
 
 def is_current(pod: ObjView, workload: ObjView) -> bool:
     """Return whether a pod is of a workload's present revision and attempt."""
-    own, wanted = annotations_of(pod), annotations_of(workload["spec"]["template"])
+    own = annotations_of(pod)
+    wanted = annotations_of(workload["spec"]["template"])
     return service_of(pod) == service_of(workload) and all(
         own.get(key) == wanted.get(key) for key in (REVISION, ATTEMPT)
     )

@@ -40,7 +40,8 @@ def _pull_policies(pod: Obj) -> dict[str, str]:
 
 
 def _pulling_pod(deployment: Obj, node: str, policies: dict[str, str]) -> Obj:
-    name, template = deployment["metadata"]["name"], deployment["spec"]["template"]["spec"]
+    name = deployment["metadata"]["name"]
+    template = deployment["spec"]["template"]["spec"]
     digest = hashlib.sha256(f"{annotations_of(deployment)[GATE]} {node} {sorted(policies)}".encode()).hexdigest()
     common = {"command": [NO_COMMAND], "securityContext": RESTRICTED}
     containers = [
@@ -66,7 +67,8 @@ def _pulling_pod(deployment: Obj, node: str, policies: dict[str, str]) -> Obj:
 
 def unfinished_pull(pod: Obj) -> Obstacle | None:
     """Return what a pulling pod still waits for. Any error that is not about the image comes after the pull."""
-    node, statuses = pod["spec"]["nodeName"], statuses_of(pod)
+    node = pod["spec"]["nodeName"]
+    statuses = statuses_of(pod)
     for status in statuses:
         waiting = state_of(status, "waiting")
         if waiting.get("reason") in PULL_ERRORS:

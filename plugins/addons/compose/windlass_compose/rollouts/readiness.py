@@ -28,7 +28,8 @@ SILENT_SECONDS = 300.0
 """After this long, no port at all is taken to be intended. It is below a Deployment's progress deadline."""
 REPORT_SECONDS = 5.0
 REQUEST_SECONDS = 3.0
-MIN_POLL_SECONDS, MAX_POLL_SECONDS = 0.1, 5.0
+MIN_POLL_SECONDS = 0.1
+MAX_POLL_SECONDS = 5.0
 
 
 def awaited_ports(own: AbstractSet[int], previous: AbstractSet[int], seconds: float, *, must_listen: bool) -> str:
@@ -62,7 +63,8 @@ class ReadinessController:
     """A key is a pod."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock = context.client, context.clock
+        self._client = context.client
+        self._clock = context.clock
         self._pods = context.informers.informer(PODS)
         self._ages = Ages(context.clock)
         self._loop = KeyedLoop("windlass-compose-readiness", context.clock)

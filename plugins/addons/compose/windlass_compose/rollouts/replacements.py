@@ -17,7 +17,8 @@ def is_superseded(workload: Obj, observed: Observed) -> bool:
 def _supersedes(new: Obj, old: Obj) -> bool:
     if service_of(old)[1] not in services_of(new):
         return False
-    if (claims := (_claim(new, old), _claim(old, new))) != (0, 0):
+    claims = (_claim(new, old), _claim(old, new))
+    if claims != (0, 0):
         return claims[0] > claims[1]
     # The API server converts without a survey. An earlier release left other kinds behind, and any of them may be in use.
     is_comparable = REVISION in annotations_of(new) or (new["kind"] == old["kind"] and GATE in annotations_of(new))
@@ -65,7 +66,8 @@ def pods_in_the_way(workload: Obj, observed: Observed) -> list[Obj]:
 
 def misplaced_pods(workload: Obj, observed: Observed) -> list[Obj]:
     """Return the old pods that draw a service's new group to a node without its claims. They may wait for that group."""
-    if not (terms := _affinity_of(workload["spec"]["template"])):
+    terms = _affinity_of(workload["spec"]["template"])
+    if not terms:
         return []
     pods = (pod for own in observed.pods.values() for pod in own if is_live(pod) and _affinity_of(pod) == terms)
     if not any("pod affinity" in _why_unschedulable(pod) for pod in pods):
@@ -89,7 +91,8 @@ def _template_hash(pod: Obj) -> str | None:
 
 def _blocks(old: Obj, new: Obj) -> bool:
     """Return whether the scheduler's reason can be due to an old pod. Otherwise that pod keeps serving."""
-    reason, containers = _why_unschedulable(new), old["spec"]["containers"]
+    reason = _why_unschedulable(new)
+    containers = old["spec"]["containers"]
     has_port = any(port.get("hostPort") for container in containers for port in container.get("ports") or ())
     requests = (name for container in containers for name in (container.get("resources") or {}).get("requests") or ())
     has_capacity = any(f"Insufficient {name}" in reason for name in requests)

@@ -1,7 +1,8 @@
 """Decides how often a container without a restart policy is restarted after a failure. Pure.
 
-A service that declares `restart: "no"` never is. One that `compose up` has started gets a few restarts only after a reboot,
-which starts it before its dependencies. Files for `windlass apply` have never needed `restart` to keep a worker running.
+A service that declares `restart: "no"` never is. One that `compose up` has started gets a few restarts only after a
+reboot, which starts it before its dependencies. Files for `windlass apply` have never needed `restart` to keep a worker
+running.
 Such a service gets a few restarts after its first minute, and no limit once its revision has run like a server.
 """
 
@@ -36,14 +37,18 @@ def plan_limits(deployment: Obj, observed: Observed) -> Limits:
     if NOT_RETRIED in annotations_of(deployment):
         return _limits_after_reboot(undecided, observed.pods_of(deployment))
     recorded = set(annotations_of(deployment).get(PROVEN, "").split())
-    plan, proven = Limits(), set()
+    plan = Limits()
+    proven = set()
     for pod in filter(is_live, observed.pods_of(deployment)):
-        revision, before = annotations_of(pod).get(REVISION), _parse(annotations_of(pod).get(RESTART_LIMITS, ""))
+        revision = annotations_of(pod).get(REVISION)
+        before = _parse(annotations_of(pod).get(RESTART_LIMITS, ""))
         limits = dict(before)
         for status in statuses_of(pod):
-            if (name := status["name"]) not in undecided or name not in limits:
+            name = status["name"]
+            if name not in undecided or name not in limits:
                 continue
-            seconds, key = _run_seconds(status, observed.age), f"{revision}/{name}"
+            seconds = _run_seconds(status, observed.age)
+            key = f"{revision}/{name}"
             if seconds >= SERVER_SECONDS or key in recorded:
                 limits[name] = UNLIMITED
                 proven.add(key)
@@ -83,7 +88,8 @@ def _parse(text: str) -> dict[str, str]:
 
 def _run_seconds(status: Obj, age: Age) -> float:
     """Return for how long a container has been running, or ran before its last exit."""
-    if started := state_of(status, "running").get("startedAt"):
+    started = state_of(status, "running").get("startedAt")
+    if started:
         return age(started)
     ended = state_of(status, "terminated") or (status.get("lastState") or {}).get("terminated") or {}
     if ended.get("reason") == "StartError" or not (ended.get("startedAt") and ended.get("finishedAt")):

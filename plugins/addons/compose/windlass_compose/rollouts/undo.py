@@ -74,7 +74,8 @@ class UndoController:
         elif self._checked.get(key) != _revision(cached):
             with suppress(NotFoundError):
                 metadata = (await self._client.get(RESOURCES[kind], name, namespace))["metadata"]
-                if entries := returned_fields(metadata.get("managedFields") or []):
+                entries = returned_fields(metadata.get("managedFields") or [])
+                if entries:
                     patch = {"metadata": {"resourceVersion": metadata["resourceVersion"], "managedFields": entries}}
                     await self._client.patch(RESOURCES[kind], name, patch, namespace)
             self._checked[key] = _revision(cached)

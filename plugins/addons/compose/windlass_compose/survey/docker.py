@@ -116,7 +116,9 @@ def _read_containers(project: str, directory: str) -> Iterator[Container]:
     rows = (line.split(" ", 2) for line in lines)
     ids = [row[0] for row in rows if row[1:2] == [project] or (directory and row[2:] == [directory])]
     for found in sorted(inspect_existing("container", ids), key=lambda found: (len(found["Name"]), found["Name"])):
-        labels, mounts, host = found["Config"]["Labels"], found.get("Mounts") or (), found["HostConfig"]
+        labels = found["Config"]["Labels"]
+        mounts = found.get("Mounts") or ()
+        host = found["HostConfig"]
         yield Container(
             found["Name"].removeprefix("/"),
             labels.get(f"{LABEL}project", ""),

@@ -125,11 +125,13 @@ def _constraints(spec: Obj) -> Obj:
 
 def resolve_images(services: Sequence[Service], applied: Sequence[Service]) -> tuple[dict[str, ImageFacts], list[str]]:
     """Return the facts by service, and warnings about those that are `applied`. Pure."""
-    images, warnings = {}, []
+    images = {}
+    warnings = []
     unknown: dict[str, list[str]] = {}
     for service in services:
         found = {one.id: one for one in service.inspections if one.description is not None}
-        if facts := _inspected(service, found) if found else _remembered(service):
+        facts = _inspected(service, found) if found else _remembered(service)
+        if facts:
             images[service.name] = facts
         # One pulled image has another id on each architecture.
         digests = [set((one.description or {})["RepoDigests"]) for one in found.values()]
@@ -154,7 +156,8 @@ def resolve_images(services: Sequence[Service], applied: Sequence[Service]) -> t
 
 def _remembered(service: Service) -> ImageFacts | None:
     """Return the record. If the file now names another image, its volumes still have the service's data."""
-    recorded, image = service.recorded, service.container["image"]
+    recorded = service.recorded
+    image = service.container["image"]
     if recorded is None or recorded.image == image:
         return recorded
     if _repository(recorded.image) == _repository(image):
@@ -164,7 +167,8 @@ def _remembered(service: Service) -> ImageFacts | None:
 
 def _inspected(service: Service, found: Mapping[str, Inspection]) -> ImageFacts:
     """Return the facts of the image to deploy. Where nodes differ, that is one that no earlier apply has seen."""
-    recorded, image = service.recorded, service.container["image"]
+    recorded = service.recorded
+    image = service.container["image"]
     known = [recorded.id, *recorded.other_ids] if recorded else []
     chosen = min(found, key=lambda one: (known.index(one) if one in known else -1, one))
     description = found[chosen].description or {}

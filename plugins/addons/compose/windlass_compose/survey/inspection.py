@@ -20,8 +20,10 @@ RESPONSE_SECONDS = 10.0
 """How long a node may take to start. The pull itself has the node's own limits."""
 BUSY_SECONDS = 120.0
 """The same for a node that is Ready. It is only busy, or the scheduler is starting, as after a reboot."""
-QUIET_SECONDS, PROGRESS_SECONDS = 2.0, 5.0
-MIN_POLL_SECONDS, MAX_POLL_SECONDS = 0.05, 1.0
+QUIET_SECONDS = 2.0
+PROGRESS_SECONDS = 5.0
+MIN_POLL_SECONDS = 0.05
+MAX_POLL_SECONDS = 1.0
 NOTHING = {"cpu": "0", "memory": "0"}
 """A quota rejects a pod that does not state its resources."""
 
@@ -83,7 +85,8 @@ async def _collect(
     results: dict[str, Inspection] = {}
     reported: set[str] = set()
     ready: set[str] | None = None
-    started, report_at = time.monotonic(), QUIET_SECONDS
+    started = time.monotonic()
+    report_at = QUIET_SECONDS
     while pending := sorted(names - results.keys()):
         await asyncio.sleep(min(max((time.monotonic() - started) / 10, MIN_POLL_SECONDS), MAX_POLL_SECONDS))
         seconds = time.monotonic() - started
@@ -93,7 +96,8 @@ async def _collect(
             ready = await _ready_nodes(client)
         for name in pending:
             pod = pods.get(name)
-            if result := result_of(pod, seconds, ready or ()) if pod else Inspection(problem="its pod was deleted"):
+            result = result_of(pod, seconds, ready or ()) if pod else Inspection(problem="its pod was deleted")
+            if result:
                 results[name] = result
         if seconds >= report_at:
             report_at = seconds + PROGRESS_SECONDS
@@ -123,7 +127,8 @@ def result_of(pod: Obj, seconds: float, ready_nodes: Collection[str] = ()) -> In
 
     A node of an earlier release pulls the image too, and then fails to run the command.
     """
-    node, status = pod["spec"].get("nodeName", ""), pod.get("status") or {}
+    node = pod["spec"].get("nodeName", "")
+    status = pod.get("status") or {}
     container = next(iter(statuses_of(pod)), {})
     state = state_of(container, "terminated") or state_of(container, "waiting")
     if state.get("reason") in PULL_ERRORS:

@@ -12,7 +12,8 @@ from windlass.client import Client
 from windlass.errors import ForbiddenError, NotFoundError
 from windlass.plugin.hostfs.files import read_or_empty
 
-BOOT_ID, MACHINE_ID = "/proc/sys/kernel/random/boot_id", "/etc/machine-id"
+BOOT_ID = "/proc/sys/kernel/random/boot_id"
+MACHINE_ID = "/etc/machine-id"
 CONTAINER_MARKERS = ("/.dockerenv", "/run/.containerenv")
 
 

@@ -18,7 +18,8 @@ from windlass_compose.translation.names import object_name
 from windlass_compose.translation.network.ports import Port, published_range
 
 LISTENING_STATES = {"tcp": "0A", "udp": "07"}
-DNS_PORT, USUAL_ADDRESSES = 53, (EVERY_ADDRESS, "127.0.0.1")
+DNS_PORT = 53
+USUAL_ADDRESSES = (EVERY_ADDRESS, "127.0.0.1")
 PROGRAM = "a program on this machine, such as a container of Docker Compose or the ingress; stop that"
 Claim = tuple[Port, HostPort]
 
@@ -28,7 +29,8 @@ async def read_host_ports(
 ) -> dict[Port, list[HostPort]]:
     """Return the claims to the ports that a project, or `only` some of its services, may publish. Raises ApiError.
 
-    They are in the order in which a node serves them, so one of the project's own also covers the agent's socket for it.
+    They are in the order in which a node serves them, so one of the project's own also covers the agent's socket for
+    it.
     """
     sources = [source for name, source in model["services"].items() if name in only or not only]
     wanted = set[int]().union(*{published_range(entry) for source in sources for entry in source.get("ports") or ()})
@@ -64,7 +66,8 @@ async def _all_claims(
         services = (await client.list(SERVICES, namespace))["items"]
     found = [claim for workload in deployed.workloads for claim in _of_workload(workload)]
     for service in sorted(services, key=lambda service: service["metadata"]["creationTimestamp"]):
-        metadata, project = service["metadata"], labels_of(service).get(PROJECT_LABEL)
+        metadata = service["metadata"]
+        project = labels_of(service).get(PROJECT_LABEL)
         name = labels_of(service).get(SERVICE_LABEL, "")
         if not project:
             owner = f"the Service {metadata['namespace']}/{metadata['name']}; delete that"

@@ -176,7 +176,8 @@ class Draft:
     @property
     def container_names(self) -> list[str]:
         """The names that Docker would give to its containers."""
-        if name := self.source.get("container_name"):
+        name = self.source.get("container_name")
+        if name:
             return [name]
         numbers = range(1, min(self.replicas, MAX_NAMED_REPLICAS) + 1)
         return [f"{self.project.model['name']}-{self.name}-{number}" for number in numbers]

@@ -30,7 +30,8 @@ def unhealthy_after_seconds(draft: Draft) -> int:
 
 def add_readiness(draft: Draft) -> None:
     """Add the probes. Without a health check, a new pod is ready when it listens as its predecessor does."""
-    if command := health_command(draft):
+    command = health_command(draft)
+    if command:
         _add_probes(draft, {"exec": {"command": literal(command)}, "timeoutSeconds": _seconds(draft, "timeout")})
         return
     is_awaited = any(draft.dependents("service_healthy"))
@@ -40,7 +41,8 @@ def add_readiness(draft: Draft) -> None:
         draft.warn("healthcheck", f"{reason}, so an open port counts instead; set `test`")
     if _is_disabled(draft) or draft.is_one_off:
         return
-    if port := ingress_port(draft):
+    port = ingress_port(draft)
+    if port:
         draft.container["startupProbe"] = {"tcpSocket": {"port": port}, "periodSeconds": 1, "failureThreshold": NEVER}
     elif is_awaited or not draft.stops_first:
         draft.annotations[READINESS_GATE] = LISTENING

@@ -14,7 +14,8 @@ def apply_images(project: Project) -> None:
     """Add to each service's `source` what its image declares. Call it before any service is assembled."""
     volumes = {name: list(_anonymous_volumes(draft)) for name, draft in project.drafts.items()}
     for name, draft in project.drafts.items():
-        if image := draft.image:
+        image = draft.image
+        if image:
             draft.source = {**draft.source, "volumes": [*(draft.source.get("volumes") or ()), *volumes[name]]}
             draft.source["healthcheck"] = _merged(image.healthcheck, draft.section("healthcheck"))
             if image.is_pinned and "@" not in image.image:
@@ -38,7 +39,8 @@ def _anonymous_volumes(draft: Draft) -> Iterator[Obj]:
             continue
         # A Deployment's pods would share one claim, which corrupts what expects a volume of its own.
         text = f"each replica has its own VOLUME {path}, which is lost with its container; to keep it, list a volume"
-        if (claim := anonymous_claim_name(draft, path)) in draft.project.survey.deployed.claims:
+        claim = anonymous_claim_name(draft, path)
+        if claim in draft.project.survey.deployed.claims:
             text += f". The data of the single replica stays in the claim {claim}"
         draft.warn("image", text)
 
@@ -60,7 +62,8 @@ def record_images(project: Project, workloads: Sequence[Obj]) -> None:
     new = {service: workload for workload in workloads for service in services_of(workload)}
     revisions = {_revision(workload) for workload in project.survey.deployed.workloads}
     for draft in project.drafts.values():
-        image, workload = project.survey.images.get(draft.name), new.get(draft.object_name)
+        image = project.survey.images.get(draft.name)
+        workload = new.get(draft.object_name)
         if image is None or workload is None:
             continue
         if draft.image:

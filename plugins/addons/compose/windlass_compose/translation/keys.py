@@ -1,6 +1,7 @@
 """What happens to each key of the Compose specification. The table in the manual is generated from this one.
 
-A path leaves out the names of services, volumes and so on. A key that has no entries below it stands for all of its content.
+A path leaves out the names of services, volumes and so on. A key that has no entries below it stands for all of its
+content.
 """
 
 from dataclasses import dataclass
@@ -47,7 +48,9 @@ NAMED = (
     *("services.depends_on", "services.networks", "services.ulimits"),
 )
 """The mappings whose keys the user chooses."""
-OBEYED, LOADED, BUILT = _obeyed(), Rule(Treatment.LOADED), Rule(Treatment.BUILT)
+OBEYED = _obeyed()
+LOADED = Rule(Treatment.LOADED)
+BUILT = Rule(Treatment.BUILT)
 REMOVE = _ignored("remove it", False)
 NODE_DECIDES = _ignored("the node's runtime decides", False)
 NO_FIXED_ADDRESS = _ignored("the cluster assigns addresses, so connect by service name")

@@ -13,7 +13,9 @@ from windlass_compose.translation.storage.identity import is_own
 from windlass_compose.translation.storage.volumes import claim
 from windlass_kinds.objects.local_storage import NEEDS_LOCAL
 
-HOSTNAME, OS, ARCHITECTURE = "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"
+HOSTNAME = "kubernetes.io/hostname"
+OS = "kubernetes.io/os"
+ARCHITECTURE = "kubernetes.io/arch"
 ATTRIBUTES = {"node.hostname": HOSTNAME, "node.platform.os": OS, "node.platform.arch": ARCHITECTURE}
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 LOOPBACK = "loopback"
@@ -25,7 +27,8 @@ def add_placement(draft: Draft) -> None:
     key = "deploy.placement.constraints"
     constraints = draft.section("deploy", "placement").get("constraints") or ()
     expressions = [found for text in constraints if (found := _expression(draft, key, text))]
-    if platform := draft.source.get("platform"):
+    platform = draft.source.get("platform")
+    if platform:
         system, _, architecture = platform.partition("/")
         if system != "linux":
             draft.reject("platform", "nodes run only Linux containers; use an image for Linux")
@@ -33,7 +36,8 @@ def add_placement(draft: Draft) -> None:
             expressions.append(_requirement(ARCHITECTURE, "In", architecture.partition("/")[0]))
     if expressions:
         _affinity(draft, "nodeAffinity", {"nodeSelectorTerms": [{"matchExpressions": expressions}]})
-    if runtime := draft.source.get("runtime"):
+    runtime = draft.source.get("runtime")
+    if runtime:
         _set_runtime(draft, runtime)
     is_chosen = any(found["key"] == HOSTNAME and found["operator"] == "In" for found in expressions)
     if not (draft.is_global or is_chosen):
@@ -42,7 +46,8 @@ def add_placement(draft: Draft) -> None:
 
 
 def _expression(draft: Draft, key: str, constraint: str) -> Obj | None:
-    if parsed := _CONSTRAINT.fullmatch(constraint):
+    parsed = _CONSTRAINT.fullmatch(constraint)
+    if parsed:
         attribute, operator, value = parsed.groups()
         if attribute in ATTRIBUTES or attribute.startswith("node.labels."):
             label = ATTRIBUTES.get(attribute) or attribute.removeprefix("node.labels.")
@@ -85,7 +90,8 @@ def _stay_on_host(draft: Draft) -> None:
 
 def _stay_with_loopback(draft: Draft) -> None:
     """Make 127.0.0.1 mean the machine on which the project was first applied, if that is a node."""
-    survey, storage = draft.project.survey, draft.project.storage
+    survey = draft.project.survey
+    storage = draft.project.storage
     if survey.node and HOST_CLAIM not in survey.deployed.claims:
         storage.setdefault(LOOPBACK, Storage(Kind.NODE, survey.node))
     if LOOPBACK in storage and not draft.node and draft.can_stay_on(storage[LOOPBACK].node):
@@ -117,7 +123,8 @@ def colocate(project: Project) -> None:
         groups.append({service}.union(*linked))
     for group in groups:
         members = [draft for draft in project.drafts.values() if draft.object_name in group]
-        if node := next((draft.node for draft in members if draft.node), ""):
+        node = next((draft.node for draft in members if draft.node), "")
+        if node:
             for draft in members:
                 _stay_on(draft, node)
             continue
@@ -133,7 +140,8 @@ def _stay_on(draft: Draft, node: str) -> None:
     draft.pin(node, "volumes")
     draft.pod.setdefault("nodeSelector", {})[HOSTNAME] = node
     for name in sorted(_local_claims(draft)):
-        if (other := draft.project.survey.deployed.node_of(name)) not in ("", node):
+        other = draft.project.survey.deployed.node_of(name)
+        if other not in ("", node):
             advice = f"apply the project on {other}, or set `x-windlass: {{storage: writable-copy}}` on its bind mounts"
             draft.reject("volumes", f"it needs files of the node {node}, but its claim {name} is on {other}; {advice}")
 

@@ -34,7 +34,8 @@ def whole_seconds(duration: str) -> int:
 
 def add_process(draft: Draft, built_image: str) -> None:
     """Set the image, the command and the environment."""
-    source, container = draft.source, draft.container
+    source = draft.source
+    container = draft.container
     container["name"] = draft.object_name
     container["image"] = built_image or source.get("image")
     if not container["image"]:
@@ -46,7 +47,8 @@ def add_process(draft: Draft, built_image: str) -> None:
         if source.get(key):
             container[field] = source[key]
     draft.pod.update(enableServiceLinks=False, automountServiceAccountToken=False)
-    if secret := draft.section("x-windlass").get("pull_secret"):
+    secret = draft.section("x-windlass").get("pull_secret")
+    if secret:
         draft.pod["imagePullSecrets"] = [{"name": secret}]
 
 
@@ -59,10 +61,12 @@ def _pull_policy(draft: Draft) -> str:
 
 
 def _set_command(draft: Draft) -> None:
-    entrypoint, command = draft.source.get("entrypoint"), draft.source.get("command") or []
+    entrypoint = draft.source.get("entrypoint")
+    command = draft.source.get("command") or []
     if entrypoint in ([], [""]):
         # Only a `command` replaces the image's entrypoint.
-        entrypoint, command = command or (draft.image and draft.image.command), []
+        entrypoint = command or (draft.image and draft.image.command)
+        command = []
         if not (entrypoint or draft.project.survey.is_preliminary):
             draft.reject("entrypoint", "an empty entrypoint needs a `command`; copy the image's CMD there")
     if entrypoint:
@@ -105,7 +109,8 @@ def add_lifecycle(draft: Draft) -> None:
         draft.container["lifecycle"] = {name: hook for name, hook in hooks.items() if hook}
     # Without any grace period, the API server would remove a pod while its container still runs.
     draft.pod["terminationGracePeriodSeconds"] = max(grace_seconds, 1)
-    if stop_signal := str(draft.source.get("stop_signal") or "").upper():
+    stop_signal = str(draft.source.get("stop_signal") or "").upper()
+    if stop_signal:
         draft.annotations[STOP_SIGNAL] = stop_signal
         if not _SIGNAL.fullmatch(stop_signal):
             draft.reject("stop_signal", "use a signal's name or number, such as SIGINT")

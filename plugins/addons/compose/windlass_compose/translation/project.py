@@ -141,6 +141,7 @@ def _raise_errors(project: Project) -> None:
 
 def _summarized(messages: list[str], noun: str) -> list[str]:
     distinct = list(dict.fromkeys(messages))
-    if (excess := len(distinct) - MAX_MESSAGES) > 0:
+    excess = len(distinct) - MAX_MESSAGES
+    if excess > 0:
         return [*distinct[:MAX_MESSAGES], f"services: {excess} more {noun} are not shown"]
     return distinct

@@ -26,7 +26,8 @@ def add_resources(draft: Draft) -> None:
         limits |= _gpus(draft, "gpus", request)
     for request in reserved.get("devices") or ():
         limits |= _gpus(draft, "deploy.resources.reservations.devices", request)
-    if resources := {key: amounts for key, amounts in (("limits", limits), ("requests", requests)) if amounts}:
+    resources = {key: amounts for key, amounts in (("limits", limits), ("requests", requests)) if amounts}
+    if resources:
         draft.container["resources"] = resources
     _add_ulimits(draft)
 
@@ -45,7 +46,8 @@ def _add_ulimits(draft: Draft) -> None:
 
 def _quantities(cpus: float | str | None, memory_bytes: int | str | None) -> dict[str, str]:
     quantities = {}
-    if (millis := math.ceil(round(float(cpus or 0) * 1000, 3))) > 0:
+    millis = math.ceil(round(float(cpus or 0) * 1000, 3))
+    if millis > 0:
         quantities["cpu"] = f"{millis}m"
     if int(memory_bytes or 0) > 0:
         quantities["memory"] = from_bytes(int(memory_bytes or 0))
@@ -58,7 +60,8 @@ def _gpus(draft: Draft, key: str, request: Obj) -> dict[str, str]:
         draft.reject(key, "only GPUs with the driver nvidia or amd can be requested")
         return {}
     count = request.get("count")
-    if ids := request.get("device_ids"):
+    ids = request.get("device_ids")
+    if ids:
         count = len(ids)
         draft.warn(key, "the node chooses the GPUs, so `device_ids` gives only their number")
     elif count in (None, -1, "all"):

@@ -81,9 +81,12 @@ def _is_server(draft: Draft) -> bool:
 
 def _restart_policy(draft: Draft) -> tuple[str, str, int]:
     """Return the key that has the policy, the policy in the words of `restart`, and its attempts. 0 means no limit."""
-    key, text = "restart", draft.source.get("restart") or "no"
-    if section := draft.section("deploy", "restart_policy"):
+    key = "restart"
+    text = draft.source.get("restart") or "no"
+    section = draft.section("deploy", "restart_policy")
+    if section:
         condition = section.get("condition") or "any"
-        key, text = "deploy.restart_policy", f"{CONDITIONS.get(condition, condition)}:{section.get('max_attempts')}"
+        key = "deploy.restart_policy"
+        text = f"{CONDITIONS.get(condition, condition)}:{section.get('max_attempts')}"
     policy, _, attempts = text.partition(":")
     return key, policy, int(attempts) if policy == "on-failure" and attempts.isdecimal() else 0

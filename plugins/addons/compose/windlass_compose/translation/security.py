@@ -29,7 +29,8 @@ def add_security(draft: Draft) -> None:
         if source.get(key):
             context[field] = True
     for key, field in (("cap_add", "add"), ("cap_drop", "drop")):
-        if names := source.get(key):
+        names = source.get(key)
+        if names:
             context.setdefault("capabilities", {})[field] = [name.upper().removeprefix("CAP_") for name in names]
     for option in source.get("security_opt") or ():
         _add_option(draft, context, option)
@@ -75,7 +76,8 @@ def _add_option(draft: Draft, context: Obj, option: str) -> None:
 
 def _add_groups(draft: Draft) -> None:
     for group in map(str, draft.source.get("group_add") or ()):
-        if problems := validate_user(group):
+        problems = validate_user(group)
+        if problems:
             draft.reject("group_add", problems[0])
         elif group.isdecimal():
             draft.pod.setdefault("securityContext", {}).setdefault("supplementalGroups", []).append(int(group))
@@ -96,7 +98,8 @@ def _add_sysctls(draft: Draft) -> None:
 
 def add_device(draft: Draft, device: Obj) -> None:
     """Give a container a device of its node, or those in a directory. The volume keeps Pod Security in charge."""
-    path, permissions = device["source"], device.get("permissions") or "rwm"
+    path = device["source"]
+    permissions = device.get("permissions") or "rwm"
     target = posixpath.normpath(device.get("target") or path)
     if not path.startswith("/"):
         draft.reject("devices", f"{path} is not a path; request a GPU with `gpus`")

@@ -61,7 +61,8 @@ def job_spec_of(job: Obj) -> Obj:
 
 def _does_the_same(job: Obj, draft: Draft, template: Obj) -> bool:
     """Compare what users write, since the rest of a template differs between releases."""
-    old, new = job["spec"]["template"]["spec"], template["spec"]
+    old = job["spec"]["template"]["spec"]
+    new = template["spec"]
     has_same_process = all(old["containers"][0].get(key) == new["containers"][0].get(key) for key in PROCESS_FIELDS)
     has_same_image = IMAGE_IDS not in annotations_of(template)  # only a tag that has moved is pinned
     has_same_size = job["spec"].get("completions") == draft.replicas and len(new["containers"]) == 1
@@ -113,10 +114,8 @@ def replaced_by(workload: Obj, deployed: Deployed) -> dict[str, str]:
 
     Its sequence number decides between two that list each other, as after a change that was reverted at once.
     """
-    identity, services = (
-        (workload["kind"], workload["metadata"]["name"]),
-        set(services_of(workload["spec"]["template"])),
-    )
+    identity = (workload["kind"], workload["metadata"]["name"])
+    services = set(services_of(workload["spec"]["template"]))
     related = [found for found in deployed.workloads if services.intersection(services_of(found))]
     others = [found for found in related if (found["kind"], found["metadata"]["name"]) != identity]
     records = [annotations_of(found)[REPLACES] for found in related if REPLACES in annotations_of(found)]

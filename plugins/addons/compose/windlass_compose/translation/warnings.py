@@ -7,7 +7,8 @@ from windlass import Obj
 from windlass_compose.markers import WARNINGS, services_of
 from windlass_compose.translation.names import object_name
 
-MAX_WARNINGS, MAX_LENGTH = 5, 400
+MAX_WARNINGS = 5
+MAX_LENGTH = 400
 _USUAL_NAME = re.compile(r"[A-Z]+(?:_[A-Z0-9]+)+|[A-Z]{3,12}")
 UNSET = "the variable {} is not set, and is replaced with an empty string; set it in the environment or in .env"
 UNNAMED = (
@@ -23,9 +24,11 @@ def record_warnings(manifests: Sequence[Obj], unset: Mapping[str, Collection[str
         for service, names in unset.items()
     }
     for warning in warnings:
-        if key := re.match(r"services\.([^.:]+)\.", warning):
+        key = re.match(r"services\.([^.:]+)\.", warning)
+        if key:
             by_service.setdefault(object_name(key[1]), []).append(warning)
     for workload in (one for one in manifests if "template" in one.get("spec", ())):
         own = [warning for service in services_of(workload) for warning in by_service.get(service, ())]
-        if lines := [line[:MAX_LENGTH] for line in dict.fromkeys(own)][:MAX_WARNINGS]:
+        lines = [line[:MAX_LENGTH] for line in dict.fromkeys(own)][:MAX_WARNINGS]
+        if lines:
             workload["metadata"].setdefault("annotations", {})[WARNINGS] = "\n".join(lines)

@@ -55,7 +55,8 @@ def _valid_labels(draft: Draft, key: str, labels: Mapping[str, object]) -> dict[
         for name, value in labels.items()
         if _LABEL_VALUE.fullmatch(str(value)) and not validate_qualified_name(name) and "windlass.dev/" not in name
     }
-    if invalid := sorted(name for name in labels.keys() - valid.keys() if not name.startswith("traefik.")):
+    invalid = sorted(name for name in labels.keys() - valid.keys() if not name.startswith("traefik."))
+    if invalid:
         draft.warn(key, f"these are not valid in Kubernetes, and are left out: {', '.join(invalid)}")
     if any(name.startswith("caddy") for name in labels):
         draft.warn(key, "no proxy reads them; to serve a host name, set `x-windlass: {host: NAME}`")
@@ -77,7 +78,8 @@ def build_workload(draft: Draft, built: dict[str, Obj]) -> Obj:
     keys = volume_keys(member.source for member in (draft, *draft.guests))
     if keys:
         annotations[VOLUME_KEYS] = " ".join(sorted(keys))
-    if checked := [member for member in (draft, *draft.guests) if health_command(member)]:
+    checked = [member for member in (draft, *draft.guests) if health_command(member)]
+    if checked:
         annotations[UNHEALTHY_AFTER] = " ".join(f"{one.object_name}={unhealthy_after_seconds(one)}" for one in checked)
     if waits or workload["kind"] == "Job" or draft.stops_first:
         # Another attempt waits for its dependencies again.
@@ -103,7 +105,8 @@ def _workload(draft: Draft, restarts_with: list[str]) -> Obj:
     # A Job's spec is immutable, so all of it is in the revision that names the Job.
     job_spec = _job_spec(draft) if draft.is_one_off else {}
     revision = annotations[REVISION] = digest_of([template, restarts_with, job_spec])
-    if kept := completed_job(draft, template, revision):
+    kept = completed_job(draft, template, revision)
+    if kept:
         workload = kept
     elif draft.is_one_off:
         template["spec"]["restartPolicy"] = "Never"
@@ -157,7 +160,8 @@ def _deployment_spec(draft: Draft) -> Obj:
         "selector": {"matchLabels": draft.selector},
         "strategy": {"type": "Recreate"} if draft.stops_first else rolling,
     }
-    if delay := draft.section("deploy", "update_config").get("delay"):
+    delay = draft.section("deploy", "update_config").get("delay")
+    if delay:
         spec["minReadySeconds"] = min(whole_seconds(delay), 599)  # it must be below the progress deadline
     return spec
 

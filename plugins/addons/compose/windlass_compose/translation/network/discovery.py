@@ -158,7 +158,8 @@ def _configure_resolver(draft: Draft, own_names: set[str], dots: int) -> None:
         draft.annotations[OWN_NAMES] = " ".join(sorted(own_names))
     if networks_of(draft):
         draft.annotations[DNS_ADDRESS] = DOCKER_DNS
-    if hostname := draft.source.get("hostname"):
+    hostname = draft.source.get("hostname")
+    if hostname:
         short = hostname.lower().replace("_", "-").partition(".")[0]
         if LABEL.fullmatch(short):
             draft.pod["hostname"] = short
@@ -172,7 +173,8 @@ def _configure_resolver(draft: Draft, own_names: set[str], dots: int) -> None:
     for name, value in options.items():
         option = {"name": name, "value": value} if value else {"name": name}
         draft.pod.setdefault("dnsConfig", {}).setdefault("options", []).append(option)
-    if searches := [domain.lower() for domain in draft.source.get("dns_search") or () if domain != "."]:
+    searches = [domain.lower() for domain in draft.source.get("dns_search") or () if domain != "."]
+    if searches:
         draft.pod.setdefault("dnsConfig", {})["searches"] = searches
 
 

@@ -1,7 +1,8 @@
 """Services that share a network, PID or IPC namespace. Only the containers of one pod can, so they become that.
 
-The service that the others refer to is the host, and has the workload. Each guest is assembled like any service, and then
-moved into the host's pod. All are regular containers, which keep their restart policies; the node starts them in order.
+The service that the others refer to is the host, and has the workload. Each guest is assembled like any service, and
+then moved into the host's pod. All are regular containers, which keep their restart policies; the node starts them in
+order.
 """
 
 import re
@@ -35,7 +36,9 @@ def find_groups(project: Project) -> None:
     """Set `host` and `guests`. A service without replicas stays by itself, and without a network."""
     targets = {name: _targets(draft) for name, draft in project.drafts.items()}
     for draft in project.drafts.values():
-        roots, pending, seen = [], [draft], {draft.name}
+        roots = []
+        pending = [draft]
+        seen = {draft.name}
         for member in pending:
             roots += [] if targets[member.name] else [member]
             pending += [target for target in targets[member.name] if target.name not in seen]
@@ -57,7 +60,8 @@ def _targets(draft: Draft) -> list[Draft]:
             continue
         kind, _, name = mode.partition(":")
         drafts = draft.project.drafts.values()
-        if target := next((d for d in drafts if name in ([d.name] if kind == "service" else d.container_names)), None):
+        target = next((d for d in drafts if name in ([d.name] if kind == "service" else d.container_names)), None)
+        if target:
             found[target.name] = target
         else:
             draft.reject(key, f"{name} is not in this project; move this service into its file, and use `service:NAME`")
@@ -103,12 +107,14 @@ def merge_groups(project: Project, order: Sequence[Draft]) -> None:
 
 def _keep_own_settings(member: Draft, members: Sequence[Draft]) -> None:
     """Restrict to one container what would otherwise apply to the whole pod."""
-    if signal := member.annotations.get(STOP_SIGNAL):
+    signal = member.annotations.get(STOP_SIGNAL)
+    if signal:
         member.annotations[STOP_SIGNAL] = f"{member.object_name}={signal}"
     if member.pod.pop("shareProcessNamespace", False):  # images with s6-overlay fail unless they are PID 1
         member.warn("init", "it has no effect in a shared pod; start the command with an init of the image's own")
     for other in members:
-        if use := member.section("depends_on", other.name):
+        use = member.section("depends_on", other.name)
+        if use:
             # The node would wait for ever for an optional dependency that has failed.
             goal = GOALS[use.get("condition") or "service_started"] if use.get("required", True) else "started"
             rules = member.annotations.get(START_AFTER, "")
@@ -136,7 +142,8 @@ def _move_pod(guest: Draft, host: Draft) -> None:
     terms = guest.pod.get("affinity", {}).get("podAntiAffinity", {}).get(REQUIRED, [])
     terms += [term | {"labelSelector": {"matchLabels": host.selector}} for term in terms]
     guest.pod.pop("hostname", None)
-    host.pod, guest.pod = _merged(host.pod, guest.pod), {}
+    host.pod = _merged(host.pod, guest.pod)
+    guest.pod = {}
     names = [sysctl["name"] for sysctl in host.pod.get("securityContext", {}).get("sysctls", ())]
     if len(set(names)) < len(names):
         guest.reject("sysctls", f"they are shared with {host.name}; give each sysctl one value")

@@ -1,8 +1,9 @@
 """Networks, as labels of pods and one NetworkPolicy for each service.
 
 As in Docker, any project can join a network by its name, such as `shop_default`. A tenant can put any label on a pod,
-though, so a network admits the pods of another namespace only if that Namespace has the network's label too. An external
-network has no owner that could decide this. It admits every pod with its label, but its names need the Namespaces' labels.
+though, so a network admits the pods of another namespace only if that Namespace has the network's label too. An
+external network has no owner that could decide this. It admits every pod with its label, but its names need the
+Namespaces' labels.
 """
 
 from typing import NamedTuple
@@ -42,7 +43,8 @@ def networks_of(draft: Draft) -> list[Network]:
 
 
 def _network(project: Project, key: str, definition: Obj) -> Network:
-    name, is_external = definition.get("name") or key, bool(definition.get("external"))
+    name = definition.get("name") or key
+    is_external = bool(definition.get("external"))
     is_named = is_external or name != f"{project.model['name']}_{key}"
     # A copy of a project in another namespace has the same implicit names, and must not meet the original.
     leaves_namespace = is_named or project.namespace == namespace_of(project.model)
@@ -68,7 +70,8 @@ def add_networks(draft: Draft) -> None:
         _use_host_network(draft)
         return
     if draft.host and draft.borrows_network:
-        if public := add_ingress(draft):
+        public = add_ingress(draft)
+        if public:
             _add_policy(draft, [], public, is_internal=False)
         return
     if mode not in ("", "none", BRIDGE, "default") and not draft.borrows_network:

@@ -12,7 +12,8 @@ from windlass_compose.translation.inputs import EVERY_ADDRESS, HostPort
 from windlass_compose.translation.names import SUBDOMAIN, digest_of
 
 MAX_PORTS = 1000
-ACME, NGINX = "windlass.dev/tls-acme", "nginx.ingress.kubernetes.io/"
+ACME = "windlass.dev/tls-acme"
+NGINX = "nginx.ingress.kubernetes.io/"
 INGRESS_ANNOTATIONS = {ACME: "true", f"{NGINX}proxy-body-size": "100m"}
 Port = tuple[int, str]
 """A number, and a protocol in capitals."""
@@ -57,7 +58,8 @@ def publish(draft: Draft) -> list[Port]:
     by_address: dict[str | None, dict[Port, Obj]] = defaultdict(dict)
     public = []
     for entry in entries:
-        target, address = _target(entry), _address(draft, entry)
+        target = _target(entry)
+        address = _address(draft, entry)
         published = _take_port(draft, entry, address)
         if not (published or address == EVERY_ADDRESS):
             draft.warn("ports", f"port {target[0]} is not published on {address}; give the host's port too")
@@ -105,7 +107,9 @@ def published_range(entry: Obj) -> range:
 
 def _take_port(draft: Draft, entry: Obj, address: str) -> int:
     """Return the host's port for an entry, or 0 for any. Of a range, that is the present one, or else a free one."""
-    numbers, protocol, taken = published_range(entry), _target(entry)[1], draft.project.host_ports
+    numbers = published_range(entry)
+    protocol = _target(entry)[1]
+    taken = draft.project.host_ports
     if not numbers:
         draft.reject("ports", f"{entry['published']} is not a port; use a number")
     if not numbers or not numbers[0]:
@@ -145,7 +149,8 @@ def _add_host_port(draft: Draft, target: Port, address: str, published: int) -> 
 def _exposed_pods(draft: Draft, way: str) -> dict[str, str]:
     """Return the selector of a Service for outside clients.
 
-    An apply without `--prune` leaves a Service that the file no longer has. With this label, it no longer leads anywhere.
+    An apply without `--prune` leaves a Service that the file no longer has. With this label, it no longer leads
+    anywhere.
     """
     label = {EXPOSED_PREFIX + way: "true"}
     draft.labels.update(label)

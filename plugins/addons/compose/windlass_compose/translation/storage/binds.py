@@ -86,7 +86,8 @@ def _stay_with(source: Source, storage: Storage) -> None:
 
 
 def _mount_claim(source: Source, storage: Storage) -> None:
-    draft, volume = source.draft, claim(source.draft.project, PROJECT_CLAIM)
+    draft = source.draft
+    volume = claim(source.draft.project, PROJECT_CLAIM)
     mount = draft.mount(volume, source.target, read_only=not source.is_writable, sub_path=source.key[2:])
     draft.writes |= source.is_writable
     if storage.kind is Kind.WRITABLE_COPY:
@@ -110,7 +111,8 @@ def _mount_host_path(draft: Draft, use: Obj, path: str) -> None:
     draft.writes |= not (read_only or is_system_path(path))
     if path.endswith(("docker.sock", "podman.sock")):
         draft.warn("volumes", f"{path} is that of the node, and does not show this project's containers as Compose's")
-    if propagation := PROPAGATIONS.get((use.get("bind") or {}).get("propagation", "")):
+    propagation = PROPAGATIONS.get((use.get("bind") or {}).get("propagation", ""))
+    if propagation:
         mount["mountPropagation"] = propagation
         if propagation == "Bidirectional" and not draft.source.get("privileged"):
             draft.reject("volumes", f"{path}: shared propagation needs `privileged: true`")

@@ -31,7 +31,8 @@ def choose_storage(project: Project) -> None:
     for key, sources in by_key.items():
         path = sources[0].path
         is_written = any(path.is_relative_to(other) or other.is_relative_to(path) for other in written)
-        if storage := _choose(project, sources, is_written=is_written):
+        storage = _choose(project, sources, is_written=is_written)
+        if storage:
             if storage.kind is Kind.NODE and sources[0].is_at(storage):
                 storage = _with_local_facts(sources[0], storage, is_written=is_written)
             if storage.kind is Kind.NODE and any(source.is_writable for source in sources):
@@ -125,7 +126,8 @@ def _of_parent(project: Project, source: Source) -> Storage | None:
     """Return the storage that a project path has as a part of a recorded directory."""
     key = source.key if source.is_in_project and source.section == "volumes" else ""
     while key := key.rpartition("/")[0]:
-        if parent := project.storage.get(key):
+        parent = project.storage.get(key)
+        if parent:
             return Storage(parent.kind, parent.node, parent.path and parent.path + source.key.removeprefix(key))
     return None
 
@@ -136,7 +138,8 @@ def _below(project: Project, source: Source) -> dict[str, Storage]:
 
 def _first(project: Project, sources: Sequence[Source], *, is_written: bool) -> Storage | None:
     """Return the storage of a new path, or None if there is nothing to store."""
-    source, node = sources[0], project.survey.node
+    source = sources[0]
+    node = project.survey.node
     below = _below(project, source)
     has_data_in_claim = any(storage.kind in IN_CLAIM for storage in below.values())
     is_real = bool(node) and not has_data_in_claim and all(source.draft.can_stay_on(node) for source in sources)

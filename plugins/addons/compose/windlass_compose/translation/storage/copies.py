@@ -20,7 +20,8 @@ from windlass_compose.translation.names import digest_of
 from windlass_compose.translation.storage.files import MAX_BYTES, mount_files
 from windlass_compose.translation.storage.sources import Source
 
-MAX_COPY_BYTES, MAX_ARCHIVE_BYTES = 100 << 20, 32 << 20
+MAX_COPY_BYTES = 100 << 20
+MAX_ARCHIVE_BYTES = 32 << 20
 """Before and after compression. The API servers keep every Secret in memory."""
 MAX_INLINE_BYTES = 2 << 20
 """Further archives are uploaded separately, since a request has at most 9 MiB."""
@@ -32,7 +33,8 @@ ROOT = (0, 0)
 
 def mount_copy(source: Source, storage: Storage, mode: int = 0) -> None:
     """Mount a read-only copy. A `mode` replaces that of the files."""
-    tree, draft = _read(source), source.draft
+    tree = _read(source)
+    draft = source.draft
     if tree is None:
         source.reject("does not exist; create it")
         return
@@ -51,9 +53,11 @@ def mount_copy(source: Source, storage: Storage, mode: int = 0) -> None:
 
 def fill_claim(source: Source, volume: str) -> None:
     """Copy a path into its directory in the project's claim, except for the parts that started without files."""
-    tree, storage = _read(source), source.draft.project.storage
+    tree = _read(source)
+    storage = source.draft.project.storage
     data = tuple(f"{key}/" for key in storage if storage[key].kind is Kind.CLAIM and key.startswith(f"{source.key}/"))
-    if files := [file for file in (tree.files if tree else ()) if not f"{source.key}/{file.name}/".startswith(data)]:
+    files = [file for file in (tree.files if tree else ()) if not f"{source.key}/{file.name}/".startswith(data)]
+    if files:
         _unpack(source, files, source.key, volume)
 
 
@@ -98,11 +102,13 @@ def _fits_secret(files: Sequence[LocalFile]) -> bool:
 
 def _unpack(source: Source, files: Iterable[LocalFile], directory: str, volume: str) -> None:
     """Have the host agent unpack files into a directory of a volume. Services share the Secrets of an equal archive."""
-    draft, archive = source.draft, _archive(files, directory)
+    draft = source.draft
+    archive = _archive(files, directory)
     if len(archive) > MAX_ARCHIVE_BYTES:
         source.reject(f"cannot be copied: {TOO_LARGE}; {ALTERNATIVES}")
         return
-    project, parts = draft.project, []
+    project = draft.project
+    parts = []
     inline_bytes = sum(len(secret["data"]["part"]) for secret in project.archives.values() if "data" in secret)
     is_inline = max(inline_bytes, len(archive)) <= MAX_INLINE_BYTES
     for number, start in enumerate(range(0, len(archive), MAX_BYTES)):
@@ -125,11 +131,13 @@ def _archive(files: Iterable[LocalFile], directory: str) -> bytes:
     with tarfile.open(fileobj=buffer, mode="w") as archive:
         for file in files:
             member = tarfile.TarInfo(posixpath.normpath(f"{directory}/{file.name}"))
-            member.mode, (member.uid, member.gid) = stat.S_IMODE(file.mode), file.owner
+            member.mode = stat.S_IMODE(file.mode)
+            (member.uid, member.gid) = file.owner
             if stat.S_ISDIR(file.mode):
                 member.type = tarfile.DIRTYPE
             elif stat.S_ISLNK(file.mode):
-                member.type, member.linkname = tarfile.SYMTYPE, os.fsdecode(file.content)
+                member.type = tarfile.SYMTYPE
+                member.linkname = os.fsdecode(file.content)
             else:
                 member.size = len(file.content)
             archive.addfile(member, io.BytesIO(file.content))

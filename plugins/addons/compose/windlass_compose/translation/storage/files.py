@@ -65,7 +65,9 @@ def digest_of_file(source: Source, previous: str) -> str:
 
 def mount_value(draft: Draft, section: str, use: Obj) -> None:
     """Mount a secret or config that is not a file of the user."""
-    key, target, mode = f"{section}.{use['source']}", target_of(section, use), mode_of(use) or READ_BITS
+    key = f"{section}.{use['source']}"
+    target = target_of(section, use)
+    mode = mode_of(use) or READ_BITS
     definition = draft.project.definition(section, use["source"])
     if not definition.get("external"):
         content = _content(draft, key, definition).encode(errors="surrogateescape")
@@ -90,7 +92,8 @@ def mode_of(use: Obj) -> int:
 
 def _content(draft: Draft, key: str, definition: Obj) -> str:
     """Return the content of a secret or config. After a rejection, it is empty."""
-    project, local = draft.project, draft.project.local
+    project = draft.project
+    local = draft.project.local
     source = next((name for name in ("file", "environment") if definition.get(name)), None)
     if source is None:
         return definition.get("content") or ""

@@ -43,7 +43,8 @@ def parse_record(record: Obj) -> Mapping[str, Storage]:
             for key, entry in json.loads(record["data"][KEY]).items()
         }
     except (AttributeError, KeyError, TypeError, ValueError) as error:
-        name, namespace = record["metadata"]["name"], record["metadata"]["namespace"]
+        name = record["metadata"]["name"]
+        namespace = record["metadata"]["namespace"]
         raise TranslationError(
             f"the ConfigMap {namespace}/{name}, which records where the project's data is, is damaged or from a newer "
             f"release ({error}); upgrade this command, or correct the ConfigMap"

@@ -104,7 +104,8 @@ def _named(draft: Draft, key: str) -> Obj:
     definition = project.definition("volumes", key)
     name = claim_name(project, key)
     existing = project.survey.deployed.claims.get(name)
-    if options := definition.get("driver_opts"):
+    options = definition.get("driver_opts")
+    if options:
         if existing is not None:
             project.warn(f"volumes.{key}.driver_opts", f"the volume's earlier data stays unused in the claim {name}")
         return _with_options(draft, key, options)
@@ -130,7 +131,8 @@ def is_borrowed(project: Project, key: str) -> bool:
 
 def source_of_options(options: Mapping[str, str]) -> Obj | None:
     """Translate the options of Docker's driver `local`, which are those of mount(8), if they are for a bind or NFS."""
-    flags, device = _flags(options), str(options.get("device", ""))
+    flags = _flags(options)
+    device = str(options.get("device", ""))
     if "bind" in flags and device.startswith("/"):
         return {"hostPath": {"path": posixpath.normpath(device), "type": "Directory"}}
     if options.get("type") in ("nfs", "nfs4") and flags.get("addr") and ":/" in device:
@@ -143,8 +145,10 @@ def _flags(options: Mapping[str, str]) -> dict[str, str]:
 
 
 def _with_options(draft: Draft, key: str, options: Obj) -> Obj:
-    flags, where = _flags(options), f"volumes.{key}.driver_opts"
-    if source := source_of_options(options):
+    flags = _flags(options)
+    where = f"volumes.{key}.driver_opts"
+    source = source_of_options(options)
+    if source:
         if "nfs" in source and (ignored := sorted(flags.keys() - {"addr", "rw"})):
             draft.project.warn(where, f"the options {', '.join(ignored)} have no effect")
         return source
@@ -172,7 +176,8 @@ def add_tmpfs(draft: Draft) -> None:
             elif option not in (*_DEFAULT_TMPFS_OPTIONS, "ro"):
                 draft.warn("tmpfs", f"{option} has no effect: every user can write to {target}")
         draft.mount(memory(size_bytes), target, read_only="ro" in text.split(","))
-    if size_bytes := int(draft.source.get("shm_size") or 0):
+    size_bytes = int(draft.source.get("shm_size") or 0)
+    if size_bytes:
         draft.mount(memory(size_bytes), "/dev/shm")  # noqa: S108 - in the container
 
 

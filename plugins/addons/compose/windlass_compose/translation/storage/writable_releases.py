@@ -1,6 +1,7 @@
 """Decides between two releases' versions of a writable path, which may have code, data or both.
 
-The record has a digest of the files as they were deployed. As in a three-way merge, the side that has changed them wins.
+The record has a digest of the files as they were deployed. As in a three-way merge, the side that has changed them
+wins.
 """
 
 import hashlib

@@ -80,5 +80,6 @@ def _host_paths(pods: Iterable[Obj]) -> Iterator[PurePosixPath]:
     for pod in pods:
         sources = {volume["name"]: volume.get("hostPath") for volume in pod.get("volumes", ())}
         for mount in (mount for container in pod["containers"] for mount in container.get("volumeMounts", ())):
-            if (source := sources[mount["name"]]) and not is_system_path(source["path"]):
+            source = sources[mount["name"]]
+            if source and not is_system_path(source["path"]):
                 yield PurePosixPath(source["path"], mount.get("subPath", ""))

@@ -1,8 +1,8 @@
 """Puts Docker's volumes behind a project's claims.
 
-A new claim whose Docker volume exists is bound to a static PersistentVolume for that directory. No provisioner has created
-it, so nothing deletes its files. The same goes for a volume that a project in another namespace already has. Any other
-claim is provisioned, and its node creates or finds the Docker volume that the claim requests.
+A new claim whose Docker volume exists is bound to a static PersistentVolume for that directory. No provisioner has
+created it, so nothing deletes its files. The same goes for a volume that a project in another namespace already has.
+Any other claim is provisioned, and its node creates or finds the Docker volume that the claim requests.
 """
 
 import posixpath
@@ -53,7 +53,8 @@ class _Use:
 
 def take_over(project: Project) -> list[Obj]:
     """Bind claims to Docker volumes, and return their PersistentVolumes. Call it once all mounts are known."""
-    docker, existing = project.survey.docker, project.survey.deployed.claims
+    docker = project.survey.docker
+    existing = project.survey.deployed.claims
     if docker is None:
         return []
     # Of two keys for one volume, the one that creates it counts.
@@ -89,11 +90,13 @@ def retention_note(volume: str) -> str:
 def _uses(project: Project, docker: Docker) -> Iterator[_Use]:
     for draft in project.drafts.values():
         for use in (use for use in draft.source.get("volumes") or () if use["type"] == "volume"):
-            if not (key := use.get("source")):
+            key = use.get("source")
+            if not key:
                 volume = _inherited(draft, docker, posixpath.normpath(use["target"]))
                 yield _Use(f"services.{draft.name}.volumes", anonymous_claim_name(draft, use["target"]), volume)
             elif not (definition := project.definition("volumes", key)).get("driver_opts"):
-                name, is_external = definition.get("name") or key, bool(definition.get("external"))
+                name = definition.get("name") or key
+                is_external = bool(definition.get("external"))
                 yield _Use(f"volumes.{key}", claim_name(project, key), name, is_external, key)
 
 
@@ -128,7 +131,9 @@ class _Binder:
 
     def take(self, use: _Use) -> None:
         """Bind a new claim to its Docker volume, if there is one."""
-        project, node, volume = self.project, self.docker.node, self.docker.volumes.get(use.volume)
+        project = self.project
+        node = self.docker.node
+        volume = self.docker.volumes.get(use.volume)
         if not use.is_external and not self._may_adopt(use):
             return
         if volume is None or node is None:

@@ -137,7 +137,8 @@ def _serve(routers: list[Router]) -> None:
 
 
 def _add_ingress(router: Router, match: Match, *, is_plain: bool) -> None:
-    draft, effects = router.draft, router.effects
+    draft = router.draft
+    effects = router.effects
     if effects.is_restricted and not match.host:
         router.reject("without a host, its restrictions would not apply to the hosts of other routers; add `Host`")
     name = object_name(f"{match.host or 'any'} {match.path}{' exact' if match.is_exact else ''}")

@@ -30,7 +30,8 @@ class Effects:
 
 def effects_of(names: Sequence[str], definitions: Mapping[str, Options]) -> Effects:
     """Return the effects of middlewares, which `definitions` has by name. Raises RouterError."""
-    effects, pending = Effects(), list(names)
+    effects = Effects()
+    pending = list(names)
     for _ in range(MAX_MIDDLEWARES):
         if not pending:
             return effects

@@ -46,7 +46,8 @@ class Router:
 
 def read_router(draft: Draft, name: str, labels: Options, proxy: Proxy, middlewares: Mapping[str, Options]) -> Router:
     """Return one of the routers in a service's labels."""
-    router, settings = Router(draft, name), below(labels, f"http.routers.{name}")
+    router = Router(draft, name)
+    settings = below(labels, f"http.routers.{name}")
     draft.charge([settings, list(labels)])
     try:
         router.matches = parse_rule(settings.get("rule", ""))
@@ -74,12 +75,14 @@ def _read_service(router: Router, name: str, services: Mapping[str, Options]) ->
     if name not in services and (name or len(services) > 1):
         raise RouterError("set its `service` to one that the same container's labels define")
     settings = below(services[name] if name else next(iter(services.values()), {}), "loadbalancer")
-    port, scheme = settings.pop("server.port", ""), settings.pop("server.scheme", "http")
+    port = settings.pop("server.port", "")
+    scheme = settings.pop("server.scheme", "http")
     if scheme not in PROTOCOLS or "server.url" in settings:
         raise RouterError("give its service only a `server.port`, and a `server.scheme` of http, https or h2c")
     if scheme != "http":
         router.effects.annotations["backend-protocol"] = PROTOCOLS[scheme]
-    if ignored := [key for key, text in settings.items() if (key, text) != ("passhostheader", "true")]:
+    ignored = [key for key, text in settings.items() if (key, text) != ("passhostheader", "true")]
+    if ignored:
         router.warn(f"these settings of its service have no effect: {', '.join(ignored)}")
     router.port = _default_port(router.draft) if not port else int(port) if port.isdecimal() and len(port) < 6 else 0
     if not 0 < router.port < 65536:

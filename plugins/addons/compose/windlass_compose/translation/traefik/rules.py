@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 from windlass_compose.translation.names import SUBDOMAIN
 
-MAX_LENGTH, MAX_MATCHES = 4000, 100
+MAX_LENGTH = 4000
+MAX_MATCHES = 100
 ANY_HOST = (".+", ".*", "^.+$", "^.*$", "{host:.+}", "{any:.+}")
 _PATH = re.compile(r"/[\w/.~@:,=-]{0,200}", re.ASCII)
 _TOKEN = re.compile(r"`([^`]*)`|\"([^\"\\]*)\"|&&|\|\||\s")
@@ -70,7 +71,8 @@ def _both(one: Match, other: Match) -> Match:
 
 
 def _match(matcher: str, text: str) -> Match:
-    kind, host = matcher.lower(), text.lower().removesuffix(".")
+    kind = matcher.lower()
+    host = text.lower().removesuffix(".")
     if kind in ("host", "hostheader") and SUBDOMAIN.fullmatch(host) and not host.rpartition(".")[2].isdecimal():
         return Match(host)
     if kind in ("path", "pathprefix") and _PATH.fullmatch(text) and not re.search(r"//|/\.\.?(/|$)", text):

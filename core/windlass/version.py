@@ -13,8 +13,8 @@ __version__ = "0.5.0"
 CORE_VERSION = f"{__version__}+core"
 """The version of the distribution that has only `core/`."""
 
-KUBERNETES_RELEASE = "1.34.3"
-"""The release whose API Windlass serves. `.ci/setup` reads this line, and installs the release as the tests' reference."""
+KUBERNETES_RELEASE = "1.36.2"
+"""The release whose API Windlass serves."""
 KUBERNETES_LEVEL = KUBERNETES_RELEASE.rpartition(".")[0]
 KUBERNETES_MINOR = int(KUBERNETES_LEVEL.partition(".")[2])
 KUBERNETES_VERSION = f"v{KUBERNETES_LEVEL}.0+windlass.{__version__}"

@@ -15,7 +15,6 @@ from windlass.errors import FieldError
 from windlass_kinds.autoscaling.metrics import CrossVersionObjectReference, MetricSpec, MetricStatus
 from windlass_kinds.autoscaling.printer import targets
 from windlass_kinds.autoscaling.validation import validate_spec
-from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
 from windlass_kinds.rules.autoscaling import FASTEST
 
 CPU_UTILIZATION = 80
@@ -39,7 +38,7 @@ class HPAScalingRules(ObjectSchema):
         "Which policy applies: the one that allows the largest change (Max), the smallest (Min), or no scaling (Disabled)."
     )
     stabilization_window_seconds = Int("Seconds for which earlier recommendations are considered, to prevent flapping.")
-    tolerance = Quantity(f"Relative deviation from the target that causes no scaling. {GATED}")
+    tolerance = Quantity("Relative deviation from the target that causes no scaling.")
 
 
 class HorizontalPodAutoscalerBehavior(ObjectSchema):
@@ -118,15 +117,6 @@ class HorizontalPodAutoscalerStrategy(Strategy):
                description="Last observed number of replicas."),
         AGE,
     )  # fmt: skip
-
-    def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
-        """Drop the tolerances."""
-        behavior = (new.get("spec") or {}).get("behavior") or {}
-        return [
-            warning
-            for direction, rules in behavior.items()
-            for warning in drop_fields(rules, f"spec.behavior.{direction}", "tolerance")
-        ]
 
     def default(self, obj: Obj) -> None:
         """Default the metrics to CPU utilization, and complete the scaling rules."""

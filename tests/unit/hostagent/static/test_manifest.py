@@ -57,7 +57,7 @@ spec:
         (b'{"apiVersion": "v1", "kind": "Service"}', "one v1 Pod"),
         (json.dumps({**POD, "spec": {"containers": [], "colour": 1}}).encode(), 'unknown field "spec.colour"'),
         (json.dumps({**POD, "spec": {"containers": []}}).encode(), "spec.containers"),
-        (json.dumps({**POD, "spec": {**POD["spec"], "hostnameOverride": "a"}}).encode(), "spec.hostnameOverride"),
+        (json.dumps({**POD, "spec": {**POD["spec"], "schedulingGroup": {}}}).encode(), "spec.schedulingGroup"),
         (json.dumps({**POD, "metadata": {"name": "Web_"}}).encode(), "metadata.name"),
         (json.dumps({**POD, "metadata": {"name": "w", "namespace": "a/b"}}).encode(), "metadata.namespace"),
     ],

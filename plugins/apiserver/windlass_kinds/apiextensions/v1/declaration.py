@@ -129,6 +129,7 @@ class CustomResourceDefinitionSpec(ObjectSchema):
 class CustomResourceDefinitionCondition(StatusCondition):
     """A status condition of a definition."""
 
+    observed_generation = Int("The `metadata.generation` for which this condition was set.", bits=64)
     type = Str(
         "Condition type: Established, NamesAccepted, NonStructuralSchema or Terminating.",
         required=True,
@@ -146,6 +147,7 @@ class CustomResourceDefinitionStatus(ObjectSchema):
         list_type="map",
         list_map_keys=("type",),
     )
+    observed_generation = Int("The latest `metadata.generation` that the API server has processed.", bits=64)
     stored_versions = ListOf("Versions in which objects have ever been stored.", Str("A version."))
 
 

@@ -15,7 +15,6 @@ from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
 from windlass.apis.resources import DEPLOYMENTS
 from windlass.errors import FieldError
 from windlass_kinds.apps.v1.workload import validate_collision_count, validate_selector_update, validate_workload
-from windlass_kinds.core.v1.gated_fields import GATED
 from windlass_kinds.core.v1.pods.template import PodTemplateSpec
 from windlass_kinds.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, status_count
 
@@ -79,7 +78,7 @@ class DeploymentStatus(ObjectSchema):
     observed_generation = Int("The latest `metadata.generation` that the controller has processed.", bits=64)
     ready_replicas = Int("Number of ready pods.")
     replicas = Int("Number of pods, excluding those that have terminated.")
-    terminating_replicas = Int(f"Number of pods that are being deleted. {GATED}")
+    terminating_replicas = Int("Number of pods that are being deleted.")
     unavailable_replicas = Int("Number of additional available pods that the Deployment needs.")
     updated_replicas = Int("Number of pods that use the current template.")
 

@@ -7,7 +7,6 @@ from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
 from windlass.apis.resources import REPLICASETS
 from windlass.errors import FieldError
 from windlass_kinds.apps.v1.workload import validate_selector_update, validate_workload
-from windlass_kinds.core.v1.gated_fields import GATED
 from windlass_kinds.core.v1.pods.template import PodTemplateSpec
 from windlass_kinds.core.v1.pods.workload import ReplicaStrategy
 
@@ -36,7 +35,7 @@ class ReplicaSetStatus(ObjectSchema):
     observed_generation = Int("The latest `metadata.generation` that the controller has processed.", bits=64)
     ready_replicas = Int("Number of ready pods.")
     replicas = Int("Number of pods, excluding those that have terminated.", required=True, default=0)
-    terminating_replicas = Int(f"Number of pods that are being deleted. {GATED}")
+    terminating_replicas = Int("Number of pods that are being deleted.")
 
 
 class ReplicaSet(ApiObject):

@@ -30,12 +30,16 @@ class CSIDriverSpec(ObjectSchema):
     attach_required = Bool("Whether volumes must be attached to a node before they are mounted.", default=True)
     fs_group_policy = Str("Whether the ownership of a volume is changed to the pod's `fsGroup`.",
                           default="ReadWriteOnceWithFSType", enum=("File", "None", "ReadWriteOnceWithFSType"))  # fmt: skip
-    node_allocatable_update_period_seconds = Int(f"Seconds between updates of a node's volume limit. {GATED}", bits=64)
+    node_allocatable_update_period_seconds = Int("Seconds between updates of a node's volume limit.", bits=64)
     pod_info_on_mount = Bool(
         "Whether the driver receives the pod's name, namespace and UID when it mounts a volume.", default=False
     )
+    prevent_pod_scheduling_if_missing = Bool(f"Whether pods avoid the nodes that lack the driver. {GATED}")
     requires_republish = Bool("Whether the driver's publish call is repeated periodically.", default=False)
     se_linux_mount = Bool("Whether the driver supports mounting with an SELinux context.", default=False)
+    service_account_token_in_secrets = Bool(
+        "Whether the driver receives the tokens among a call's secrets, instead of in its volume context."
+    )
     storage_capacity = Bool(
         "Whether the scheduler considers the capacity that the driver reports in CSIStorageCapacity objects.",
         default=False,
@@ -85,8 +89,8 @@ class CSIDriverStrategy(Strategy):
     )  # fmt: skip
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
-        """Drop the update period of volume limits."""
-        return drop_fields(new.get("spec") or {}, "spec", "nodeAllocatableUpdatePeriodSeconds")
+        """Drop the gated field."""
+        return drop_fields(new.get("spec") or {}, "spec", "preventPodSchedulingIfMissing")
 
     def is_new_generation(self, new: Obj, old: Obj) -> bool:
         """Count changes of the spec. As in Kubernetes, a new driver has no generation."""

@@ -10,7 +10,6 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import VOLUMEATTACHMENTS
 from windlass.errors import FieldError
-from windlass_kinds.core.v1.gated_fields import GATED
 from windlass_kinds.core.v1.volumes.persistent_volume import PersistentVolumeSpec
 from windlass_kinds.core.v1.volumes.persistent_volume_validation import validate_driver_name, validate_volume_spec
 
@@ -51,7 +50,7 @@ class VolumeAttachmentSpec(ObjectSchema):
 class VolumeError(ObjectSchema):
     """An error from attaching or detaching a volume."""
 
-    error_code = Int(f"The driver's gRPC status code. {GATED}")
+    error_code = Int("The driver's gRPC status code.", minimum=0)
     message = Str("Details in human-readable form.", checks=(checks.max_bytes(1024),))
     time = Time("Time of the error.")
 
@@ -111,11 +110,6 @@ class VolumeAttachmentStrategy(Strategy):
     def prepare_for_create(self, obj: Obj) -> None:
         """Start detached."""
         obj["status"] = {"attached": False}
-
-    def prepare_for_status(self, new: Obj, old: Obj, now: str) -> None:  # noqa: ARG002
-        """Drop the gated error codes."""
-        for field in ("attachError", "detachError"):
-            ((new.get("status") or {}).get(field) or {}).pop("errorCode", None)
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check driver, node and volume."""

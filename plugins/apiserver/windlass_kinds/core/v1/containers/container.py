@@ -5,7 +5,6 @@ from windlass_kinds.core.v1.containers.env import EnvFromSource, EnvVar
 from windlass_kinds.core.v1.containers.probe import Lifecycle, Probe
 from windlass_kinds.core.v1.containers.resources import ContainerResizePolicy, ResourceRequirements
 from windlass_kinds.core.v1.containers.security import SecurityContext
-from windlass_kinds.core.v1.gated_fields import GATED
 
 
 class ContainerPort(ObjectSchema):
@@ -52,7 +51,7 @@ class ContainerRestartRuleOnExitCodes(ObjectSchema):
 class ContainerRestartRule(ObjectSchema):
     """An exception to a container's restart policy."""
 
-    action = Str("What to do if the rule matches: Restart.", required=True)
+    action = Str("What to do if the rule matches: Restart, or RestartAllContainers.", required=True)
     exit_codes = Nested("Exit codes for which the rule matches.", ContainerRestartRuleOnExitCodes)
 
 
@@ -90,8 +89,12 @@ class Container(ObjectSchema):
     )
     resize_policy = ListOf("Whether resizing each resource in place restarts the container.", ContainerResizePolicy)
     resources = Nested("Resource requests and limits, such as CPU and memory.", ResourceRequirements, default={})
-    restart_policy = Str("Set to Always on an init container to run it as a sidecar. Any other use is dropped.")
-    restart_policy_rules = ListOf(f"Exceptions to the restart policy, by exit code. {GATED}", ContainerRestartRule)
+    restart_policy = Str(
+        "Overrides the pod's policy: Always, OnFailure or Never. Always turns an init container into a sidecar."
+    )
+    restart_policy_rules = ListOf(
+        "Exceptions to the restart policy, by exit code. The first match applies.", ContainerRestartRule
+    )
     security_context = Nested(
         "Security settings of the container. They override the pod's `securityContext`.", SecurityContext
     )

@@ -7,7 +7,6 @@ from windlass.apis.core.v1.references import (
     ResourceFieldSelector,
     SecretKeySelector,
 )
-from windlass_kinds.core.v1.gated_fields import GATED
 
 
 class FileKeySelector(ObjectSchema):
@@ -16,7 +15,7 @@ class FileKeySelector(ObjectSchema):
     openapi_map_type = "atomic"
 
     key = Str("Name of the variable in the file.", required=True)
-    optional = Bool("Whether the container can start without the file or the key.")
+    optional = Bool("Whether the container can start without the file or the key.", default=False)
     path = Str("Path of the file, relative to the volume's root.", required=True)
     volume_name = Str("Volume that has the file.", required=True)
 
@@ -26,7 +25,7 @@ class EnvVarSource(ObjectSchema):
 
     config_map_key_ref = Nested("Key of a ConfigMap in the pod's namespace.", ConfigMapKeySelector)
     field_ref = Nested("Field of the pod, such as `metadata.name` or `status.podIP`.", ObjectFieldSelector)
-    file_key_ref = Nested(f"Variable in a file of one of the pod's volumes. {GATED}", FileKeySelector)
+    file_key_ref = Nested("Variable in a file of one of the pod's emptyDir volumes.", FileKeySelector)
     resource_field_ref = Nested("Resource limit or request of a container.", ResourceFieldSelector)
     secret_key_ref = Nested("Key of a Secret in the pod's namespace.", SecretKeySelector)
 

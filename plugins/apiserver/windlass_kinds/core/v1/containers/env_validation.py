@@ -1,12 +1,13 @@
 """Checks of a container's environment variables."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery import names
-from windlass.apimachinery.field_errors import invalid, invalid_each, not_supported, required
+from windlass.apimachinery.field_errors import invalid, invalid_each, not_found, not_supported, required
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.containers.mount_validation import validate_no_backsteps
 
 ENV_FIELD_PATHS = (
     "metadata.name",
@@ -31,7 +32,7 @@ RESOURCE_FIELDS = (
 )
 HUGE_PAGE_FIELDS = ("limits.hugepages-", "requests.hugepages-")
 SUBSCRIPT = re.compile(r"metadata\.(annotations|labels)\['(?P<key>[^']+)'\]")
-SOURCES = ("fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef")
+SOURCES = ("fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef")
 
 
 def validate_env(variables: Sequence[Mapping[str, Any]], path: str) -> list[FieldError]:
@@ -53,11 +54,8 @@ def _validate_source(variable: Mapping[str, Any], path: str) -> list[FieldError]
     source = variable["valueFrom"]
     given = [field for field in SOURCES if source.get(field) is not None]
     if not given:
-        return [
-            invalid(
-                path, "", "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef` or `secretKeyRef`"
-            )
-        ]
+        choices = "`fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`"
+        return [invalid(path, "", f"must specify one of: {choices}")]
     if variable.get("value"):
         return [invalid(path, "", "may not be specified when `value` is not empty")]
     if len(given) > 1:
@@ -67,7 +65,26 @@ def _validate_source(variable: Mapping[str, Any], path: str) -> list[FieldError]
         return validate_field_ref(reference, ENV_FIELD_PATHS, item)
     if given[0] == "resourceFieldRef":
         return validate_resource_field_ref(reference, item)
-    return validate_key_ref(reference, item)
+    return [] if given[0] == "fileKeyRef" else validate_key_ref(reference, item)
+
+
+def validate_env_files(
+    variables: Sequence[Mapping[str, Any]], volumes: Mapping[str, Mapping[str, Any]], path: str
+) -> Iterator[FieldError]:
+    """Check each `fileKeyRef` of a container's `env`; `volumes` are the pod's, by name."""
+    for index, variable in enumerate(variables):
+        reference = (variable.get("valueFrom") or {}).get("fileKeyRef")
+        if reference is None:
+            continue
+        place = f"{path}[{index}].valueFrom.fileKeyRef"
+        if key := reference.get("key"):
+            yield from invalid_each(f"{place}.key", key, names.validate_env_var_name(key))
+        yield from validate_no_backsteps(reference.get("path") or "", f"{place}.path")
+        name = reference.get("volumeName") or ""
+        if name not in volumes:
+            yield not_found(f"{place}.volumeName", name)
+        elif "emptyDir" not in volumes[name]:
+            yield invalid(f"{place}.volumeName", name, "referenced volume must be of type emptyDir")
 
 
 def validate_field_ref(reference: Mapping[str, Any], supported: Sequence[str], path: str) -> list[FieldError]:

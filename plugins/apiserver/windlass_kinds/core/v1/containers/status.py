@@ -2,6 +2,7 @@
 
 from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, MergedList, Nested, ObjectSchema, Quantity, Str, Time
 from windlass_kinds.core.v1.containers.resources import ResourceRequirements
+from windlass_kinds.core.v1.gated_fields import GATED
 
 
 class ContainerStateRunning(ObjectSchema):
@@ -55,6 +56,7 @@ class ResourceHealth(ObjectSchema):
     """Health of one device."""
 
     health = Str("Healthy, Unhealthy or Unknown.")
+    message = Str("The driver's explanation of the health.")
     resource_id = Str("ID of the device.", data_key="resourceID", required=True, default="")
 
 
@@ -65,6 +67,18 @@ class ResourceStatus(ObjectSchema):
     resources = ListOf("Health of each device.", ResourceHealth, list_type="map", list_map_keys=("resourceID",))
 
 
+class ImageVolumeStatus(ObjectSchema):
+    """Status of an image volume."""
+
+    image_ref = Str("Digest of the mounted image.", required=True, allow_empty=True)
+
+
+class VolumeStatus(ObjectSchema):
+    """The part of a mount's status that depends on the type of the volume."""
+
+    image = Nested("Set for an image volume.", ImageVolumeStatus)
+
+
 class VolumeMountStatus(ObjectSchema):
     """Status of a volume mount."""
 
@@ -72,6 +86,7 @@ class VolumeMountStatus(ObjectSchema):
     name = Str("Name of the pod's volume.", required=True, default="")
     read_only = Bool("Whether the mount is read-only.")
     recursive_read_only = Str("Whether `readOnly` also applies to submounts.")
+    volume_status = Nested(f"Details of the mounted volume. {GATED}", VolumeStatus)
 
 
 class ContainerStatus(ObjectSchema):

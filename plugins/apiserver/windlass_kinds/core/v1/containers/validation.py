@@ -5,9 +5,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from windlass.apimachinery import names
-from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, not_supported, required
+from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, required
+from windlass.apimachinery.meta import is_sidecar
 from windlass.errors import FieldError
-from windlass_kinds.core.v1.containers.env_validation import validate_env, validate_env_from
+from windlass_kinds.core.v1.containers.env_validation import validate_env, validate_env_files, validate_env_from
 from windlass_kinds.core.v1.containers.mount_validation import validate_mounts
 from windlass_kinds.core.v1.containers.probe_validation import PORT_RANGE, PROBES, validate_lifecycle, validate_probes
 from windlass_kinds.core.v1.containers.resource_validation import validate_resize_policy, validate_resource_requirements
@@ -64,6 +65,7 @@ def _validate_container(container: Mapping[str, Any], facts: PodFacts, path: str
         *found,
         *validate_ports(container.get("ports") or [], f"{path}.ports", host_network=host_network),
         *validate_env(container.get("env") or [], f"{path}.env"),
+        *validate_env_files(container.get("env") or [], facts.volumes, f"{path}.env"),
         *validate_env_from(container.get("envFrom") or [], f"{path}.envFrom"),
         *validate_mounts(container, facts.volumes, path),
         *validate_probes(container, path),
@@ -76,22 +78,14 @@ def _validate_container(container: Mapping[str, Any], facts: PodFacts, path: str
 
 def _validate_role(field: str, container: Mapping[str, Any], spec: Mapping[str, Any], path: str) -> list[FieldError]:
     """Check the fields that only some types of containers may have."""
-    restart = container.get("restartPolicy")
     if field == "initContainers":
-        if restart not in (None, "", "Always"):
-            return [not_supported(f"{path}.restartPolicy", restart, ("Always",))]
-        disallowed = () if restart else INIT_ONLY_SIDECARS
+        disallowed = () if is_sidecar(container) else INIT_ONLY_SIDECARS
         return [
             forbidden(f"{path}.{name}", "may not be set for init containers without restartPolicy=Always")
             for name in disallowed
             if container.get(name) is not None
         ]
-    found = []
-    if restart:
-        found.append(forbidden(f"{path}.restartPolicy", "may not be set for non-init containers"))
-    if field == "ephemeralContainers":
-        found += _validate_ephemeral(container, spec, path)
-    return found
+    return _validate_ephemeral(container, spec, path) if field == "ephemeralContainers" else []
 
 
 def _validate_ephemeral(container: Mapping[str, Any], spec: Mapping[str, Any], path: str) -> list[FieldError]:

@@ -124,6 +124,7 @@ class NodeStatus(ObjectSchema):
     daemon_endpoints = Nested(
         "Ports of the node's daemons.", NodeDaemonEndpoints, default={"kubeletEndpoint": {"Port": 0}}
     )
+    declared_features = ListOf("Sorted names of the optional features that the host agent has.", Str("One entry."))
     features = Nested("Features that the node's container runtime supports.", NodeFeatures)
     images = ListOf("Container images that are present on the node.", ContainerImage)
     node_info = Nested("Identifiers and software versions of the node.", NodeSystemInfo, default={})

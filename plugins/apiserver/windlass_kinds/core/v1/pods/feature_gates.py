@@ -8,14 +8,14 @@ from collections.abc import Iterator
 from typing import Any
 
 from windlass.apimachinery.memoize import memoize_by_value
-from windlass.apimachinery.meta import get_controller_of, is_sidecar
+from windlass.apimachinery.meta import get_controller_of
 from windlass.apimachinery.quantity import round_amounts, round_to_millis
 from windlass.apimachinery.types import Obj
 from windlass_kinds.core.v1.gated_fields import dropped_warning
 from windlass_kinds.core.v1.pods.defaults import all_containers, containers_with_paths
 from windlass_kinds.core.v1.pods.status_validation import STATUS_FIELDS
 
-FORMERLY_STORED = frozenset({"clusterTrustBundle", "image"})
+FORMERLY_STORED = frozenset({"clusterTrustBundle"})
 WORKLOAD_VERSIONS = ("apps/v1", "batch/v1")
 
 
@@ -38,9 +38,7 @@ def drop_gated_pod_fields(spec: Obj, stored: Obj, path: str, *, is_copy: bool = 
         if field in in_use:
             continue
         warnings.append(dropped_warning(f"{place}.{field}"))
-        if field == "image":
-            _drop_volume(spec, holder)
-        elif field == "stopSignal" and len(holder) == 1:
+        if field == "stopSignal" and len(holder) == 1:
             _drop_lifecycle(spec, holder)
         else:
             del holder[field]
@@ -51,12 +49,18 @@ def drop_gated_pod_fields(spec: Obj, stored: Obj, path: str, *, is_copy: bool = 
 
 def drop_gated_status_fields(status: Obj) -> None:
     """Drop the gated fields of a PodStatus and round its amounts."""
-    status.pop("extendedResourceClaimStatus", None)
+    status.pop("nodeAllocatableResourceClaimStatuses", None)
+    _round_status(status)
     for field in STATUS_FIELDS:
         for container in status.get(field) or ():
-            container.pop("allocatedResourcesStatus", None)
-            resources = container.get("resources") or {}
-            round_amounts(container.get("allocatedResources"), resources.get("limits"), resources.get("requests"))
+            _round_status(container)
+            for mount in container.get("volumeMounts") or ():
+                mount.pop("volumeStatus", None)
+
+
+def _round_status(status: Obj) -> None:
+    resources = status.get("resources") or {}
+    round_amounts(status.get("allocatedResources"), resources.get("limits"), resources.get("requests"))
 
 
 @memoize_by_value
@@ -66,14 +70,6 @@ def _has_nothing_to_drop(spec: Obj) -> bool:
 
 def _is_rounded(spec: Obj) -> bool:
     return all(round_to_millis(amount) == amount for amounts in _amounts(spec) for amount in amounts.values())
-
-
-def _drop_volume(spec: Obj, volume: Obj) -> None:
-    """Remove a volume and its mounts."""
-    lists = [(spec, "volumes"), *((container, "volumeMounts") for container in all_containers(spec))]
-    for holder, field in lists:
-        if kept := [item for item in holder.pop(field, ()) if item.get("name") != volume.get("name")]:
-            holder[field] = kept
 
 
 def _drop_lifecycle(spec: Obj, lifecycle: Obj) -> None:
@@ -100,16 +96,10 @@ def _gated(spec: Obj, path: str) -> Iterator[tuple[str, Obj, str]]:
 
 
 def _holders(spec: Obj, path: str) -> Iterator[tuple[str, Any, tuple[str, ...]]]:
-    yield path, spec, ("hostnameOverride",)
+    yield path, spec, ("schedulingGroup",)
     for place, container in containers_with_paths(spec, path):
-        may_restart = is_sidecar(container) and ".initContainers[" in place
-        yield place, container, ("restartPolicyRules",) if may_restart else ("restartPolicy", "restartPolicyRules")
         yield f"{place}.lifecycle", container.get("lifecycle"), ("stopSignal",)
-        for index, variable in enumerate(container.get("env") or ()):
-            if "valueFrom" in variable:
-                yield f"{place}.env[{index}].valueFrom", variable["valueFrom"], ("fileKeyRef",)
     for index, volume in enumerate(spec.get("volumes") or ()):
         place = f"{path}.volumes[{index}]"
-        yield place, volume, ("image",)
         for number, source in enumerate((volume.get("projected") or {}).get("sources") or ()):
             yield f"{place}.projected.sources[{number}]", source, ("clusterTrustBundle", "podCertificate")

@@ -64,7 +64,8 @@ class PodStrategy(Strategy):
     default_grace_period_seconds = DEFAULT_GRACE_SECONDS
     unchecked_paths = (
         "status.conditions.status",
-        "status.extendedResourceClaimStatus",
+        "status.nodeAllocatableResourceClaimStatuses",
+        "status.resources",
         "status.podIPs.ip",
         *(f"status.{field}.resources" for field in STATUS_FIELDS),
     )
@@ -229,10 +230,10 @@ class EphemeralContainersStrategy(PodStrategy):
 
 
 class ResizeStrategy(PodStrategy):
-    """Behaviour of `pods/resize`: the resources of containers change, and nothing else."""
+    """Behaviour of `pods/resize`: the resources of the pod and its containers change, and nothing else."""
 
     def prepare_for_update(self, new: Obj, old: Obj) -> None:
-        """Keep everything but the containers' resources as it was."""
+        """Keep everything but the resources as it was."""
         copy_resources(_reset(new, old), new["spec"])
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:

@@ -1,4 +1,4 @@
-"""The `pods/resize` subresource: the cpu and memory of containers and sidecars can change, and nothing else."""
+"""The `pods/resize` subresource: the cpu and memory of a pod and its containers can change, and nothing else."""
 
 from collections.abc import Iterator
 
@@ -16,7 +16,10 @@ WRITTEN = ("resources", "resizePolicy")
 
 
 def copy_resources(requested: Obj, spec: Obj) -> None:
-    """Copy the containers' resources from the spec of a request. Other containers are copied whole, to be rejected."""
+    """Copy the resources from the spec of a request. Other containers are copied whole, to be rejected."""
+    spec.pop("resources", None)
+    if "resources" in requested:
+        spec["resources"] = requested["resources"]
     for group in GROUPS:
         if _names(requested, group) != _names(spec, group):
             spec[group] = requested.get(group) or []
@@ -39,17 +42,20 @@ def validate_resize(new: Obj, old: Obj) -> Iterator[FieldError]:
             yield forbidden(f"spec.{group}", "containers may not be added, removed, renamed or reordered on resize")
             continue
         for index, (container, former) in enumerate(zip(after.get(group) or (), before.get(group) or (), strict=True)):
-            is_running = group == "containers" or is_sidecar(former)
-            yield from _validate_container(container, former, f"spec.{group}[{index}]", is_resizable=is_running)
-    if any(after.get(field) != before.get(field) for field in (after.keys() | before.keys()) - set(GROUPS)):
-        yield forbidden("spec", "only cpu and memory resources are mutable")
+            path = f"spec.{group}[{index}]"
+            yield from _validate_resources(container, former, path)
+            if group == "initContainers" and not is_sidecar(former):
+                yield from _validate_init_container(container, former, path)
+    yield from _validate_resources(_without_containers(after), _without_containers(before), "spec")
+
+
+def _without_containers(spec: Obj) -> Obj:
+    return {field: value for field, value in spec.items() if field not in GROUPS}
 
 
 def _why_not_resizable(pod: Obj) -> str:
     if MIRROR in annotations_of(pod):
         return "static pods cannot be resized"
-    if pod["spec"].get("resources") is not None:
-        return "pods with pod-level resources cannot be resized"
     if (pod["spec"].get("os") or {}).get("name") == "windows":
         return "windows pods cannot be resized"
     # A node that can resize reports the resources of each running container.
@@ -60,15 +66,19 @@ def _why_not_resizable(pod: Obj) -> str:
     return ""
 
 
-def _validate_container(new: Obj, old: Obj, path: str, *, is_resizable: bool) -> Iterator[FieldError]:
+def _validate_resources(new: Obj, old: Obj, path: str) -> Iterator[FieldError]:
     after, before = new.get("resources") or {}, old.get("resources") or {}
     for part in ("requests", "limits"):
         if (before.get(part) or {}).keys() - (after.get(part) or {}).keys():
             yield forbidden(f"{path}.resources.{part}", f"resource {part} cannot be removed")
     if _without(new, RESIZABLE) != _without(old, RESIZABLE):
         yield forbidden(path, "only cpu and memory resources are mutable")
-    elif not is_resizable and _without(new, ()) != _without(old, ()):
-        yield forbidden(f"{path}.resources", "resources for non-sidecar init containers are immutable")
+
+
+def _validate_init_container(new: Obj, old: Obj, path: str) -> Iterator[FieldError]:
+    restarts = any(policy.get("restartPolicy") == "RestartContainer" for policy in new.get("resizePolicy") or ())
+    if restarts and _without(new, ()) != _without(old, ()):
+        yield forbidden(path, "non-sidecar init containers with a resize policy of RestartContainer cannot be resized")
 
 
 def _without(container: Obj, names: tuple[str, ...]) -> Obj:

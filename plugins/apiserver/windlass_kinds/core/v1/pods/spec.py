@@ -59,6 +59,12 @@ class PodSchedulingGate(ObjectSchema):
     name = Str("Name of the gate.", required=True)
 
 
+class PodSchedulingGroup(ObjectSchema):
+    """The group of pods with which a pod is scheduled."""
+
+    pod_group_name = Str("Name of a PodGroup in the pod's namespace.")
+
+
 class PodSpec(ObjectSchema):
     """Desired state of a pod."""
 
@@ -94,7 +100,7 @@ class PodSpec(ObjectSchema):
         "Whether the pod uses the node's user namespace. If false, its root user is unprivileged on the node. Defaults to true."
     )
     hostname = Str("Host name of the pod. Defaults to the pod's name.")
-    hostname_override = Str(f"Host name that the pod sees, without an effect on its DNS records. {GATED}")
+    hostname_override = Str("Host name that the pod sees, without an effect on its DNS records.")
     image_pull_secrets = MergedList(
         "Secrets in the pod's namespace that contain registry credentials for pulling its images.",
         LocalObjectReference,
@@ -142,6 +148,7 @@ class PodSpec(ObjectSchema):
     scheduling_gates = MergedList(
         "Gates that prevent scheduling. The pod stays Pending until all are removed.", PodSchedulingGate, "name"
     )
+    scheduling_group = Nested(f"Group with which the pod is scheduled. {GATED}", PodSchedulingGroup)
     security_context = Nested(
         "Security settings for all containers. A container's own `securityContext` takes precedence.",
         PodSecurityContext,

@@ -1,7 +1,8 @@
 """The status of a pod."""
 
-from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, ObjectSchema, Str, Time
+from windlass.apimachinery.schema import Int, ListOf, MapOf, MergedList, Nested, ObjectSchema, Quantity, Str, Time
 from windlass.apis.meta.v1 import StatusCondition
+from windlass_kinds.core.v1.containers.resources import ResourceRequirements
 from windlass_kinds.core.v1.containers.status import ContainerStatus
 from windlass_kinds.core.v1.gated_fields import GATED
 
@@ -50,16 +51,25 @@ class PodExtendedResourceClaimStatus(ObjectSchema):
     resource_claim_name = Str("Name of the generated ResourceClaim.", required=True)
 
 
+class NodeAllocatableResourceClaimStatus(ObjectSchema):
+    """The resources of the node, such as CPU, that a pod gets through a ResourceClaim."""
+
+    containers = ListOf("Containers that use the claim.", Str("One entry."), list_type="set")
+    resource_claim_name = Str("Name of the ResourceClaim.", required=True)
+    resources = MapOf("Amount of each resource.", Quantity("Value of the key."), required=True)
+
+
 class PodStatus(ObjectSchema):
     """Observed state of a pod."""
 
     often_equal = ("conditions",)
 
+    allocated_resources = MapOf("Requests that the node has allocated to the whole pod.", Quantity("Value of the key."))
     conditions = MergedList("Status conditions, such as PodScheduled and Ready.", PodCondition, "type")
     container_statuses = ListOf("Status of each application container.", ContainerStatus)
     ephemeral_container_statuses = ListOf("Status of each ephemeral container.", ContainerStatus)
     extended_resource_claim_status = Nested(
-        f"ResourceClaim that provides the pod's extended resources. {GATED}", PodExtendedResourceClaimStatus
+        "ResourceClaim that provides the pod's extended resources.", PodExtendedResourceClaimStatus
     )
     host_ip = Str("Primary IP address of the pod's node.", data_key="hostIP")
     host_i_ps = ListOf(
@@ -67,6 +77,9 @@ class PodStatus(ObjectSchema):
     )
     init_container_statuses = ListOf("Status of each init container.", ContainerStatus)
     message = Str("Human-readable explanation of the pod's state.")
+    node_allocatable_resource_claim_statuses = ListOf(
+        f"Resources of the node that come from claims. {GATED}", NodeAllocatableResourceClaimStatus
+    )
     nominated_node_name = Str("Node on which other pods are being preempted for this pod.")
     observed_generation = Int("The latest `metadata.generation` that the host agent has processed.", bits=64, minimum=0)
     phase = Str("Lifecycle phase: Pending, Running, Succeeded, Failed or Unknown.")
@@ -83,4 +96,5 @@ class PodStatus(ObjectSchema):
         patch_strategy="merge,retainKeys",
         patch_merge_key="name",
     )
+    resources = Nested("Requests and limits that currently apply to the whole pod.", ResourceRequirements)
     start_time = Time("Time when the host agent accepted the pod, before it pulled any images.")

@@ -5,10 +5,10 @@ from typing import Any
 
 from windlass.apimachinery import checks, names
 from windlass.apimachinery.field_errors import duplicates, forbidden, invalid, invalid_each
-from windlass.apimachinery.meta import is_sidecar
 from windlass.apimachinery.types import Obj
 from windlass.errors import FieldError
 from windlass_kinds.core.v1.containers.security_validation import MAX_ID
+from windlass_kinds.core.v1.pods.defaults import all_containers
 
 Pod = Mapping[str, Any]
 STATUS_FIELDS = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
@@ -59,20 +59,35 @@ def _validate_addresses(addresses: Sequence[str], path: str) -> Iterator[FieldEr
 
 def validate_state_transitions(new: Pod, old: Pod) -> Iterator[FieldError]:
     """Reject a status that loses the result of a container that is not restarted."""
-    policy = (old.get("spec") or {}).get("restartPolicy")
-    sidecars = {one["name"] for one in old["spec"].get("initContainers") or () if is_sidecar(one)}
-    after, before = new.get("status") or {}, old.get("status") or {}
+    after = new.get("status") or {}
+    before = old.get("status") or {}
     for field in STATUS_FIELDS:
-        effective = "Never" if field == "ephemeralContainerStatuses" else policy
-        if effective == "Always":
-            continue
         results = {one.get("name"): _terminated(one, "state") for one in before.get(field) or ()}
         for index, one in enumerate(after.get(field) or ()):
             result = results.get(one.get("name"))
-            if result is None or one.get("name") in sidecars or (effective == "OnFailure" and result.get("exitCode")):
+            if result is None or _terminated(one, "state") is not None or _terminated(one, "lastState") is not None:
                 continue
-            if _terminated(one, "state") is None and _terminated(one, "lastState") is None:
+            is_ephemeral = field == "ephemeralContainerStatuses"
+            if is_ephemeral or not _may_restart(old["spec"], one.get("name"), result.get("exitCode", 0)):
                 yield forbidden(f"status.{field}[{index}].state", "may not be transitioned to non-terminated state")
+
+
+def _may_restart(spec: Pod, name: str, exit_code: int) -> bool:
+    policy = spec.get("restartPolicy")
+    for container in all_containers(spec):
+        rules = container.get("restartPolicyRules") or ()
+        if any(rule.get("action") == "RestartAllContainers" for rule in rules):
+            return True
+        if container.get("name") == name:
+            if any(_matches(rule.get("exitCodes") or {}, exit_code) for rule in rules):
+                return True
+            policy = container.get("restartPolicy") or policy
+    return policy == "Always" or (policy == "OnFailure" and exit_code != 0)
+
+
+def _matches(codes: Obj, exit_code: int) -> bool:
+    is_listed = exit_code in (codes.get("values") or ())
+    return is_listed if codes.get("operator") == "In" else not is_listed
 
 
 def _terminated(container: Mapping[str, Any], field: str) -> Any:

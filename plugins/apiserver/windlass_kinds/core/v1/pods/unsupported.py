@@ -10,8 +10,8 @@ from windlass_kinds.core.v1.volumes.volume import Volume
 
 AGENT = "host agent"
 SERVED_VOLUMES = frozenset({
-    "name", "configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "hostPath", "nfs", "persistentVolumeClaim",
-    "projected", "secret",
+    "name", "configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "hostPath", "image", "nfs",
+    "persistentVolumeClaim", "projected", "secret",
 })  # fmt: skip
 """The volume sources that have a built-in driver. A `csi` volume needs the third-party driver that it names."""
 

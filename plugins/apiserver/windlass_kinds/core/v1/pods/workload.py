@@ -60,10 +60,6 @@ class WorkloadStrategy(Strategy):
         """Set the template's defaults."""
         default_pod_spec(self.pod_spec(obj))
 
-    def prepare_for_status(self, new: Obj, old: Obj, now: str) -> None:  # noqa: ARG002
-        """Drop the gated count of Deployments and ReplicaSets."""
-        value_at(new, "status").pop("terminatingReplicas", None)
-
     def validate_status(self, obj: Obj) -> list[FieldError]:
         """Check that no count is negative, or larger than a count that includes it."""
         status = obj.get("status") or {}

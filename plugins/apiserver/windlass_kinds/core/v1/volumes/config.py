@@ -1,6 +1,6 @@
 """Volumes whose content comes from API objects."""
 
-from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
+from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.references import ObjectFieldSelector, ResourceFieldSelector
 from windlass.apis.meta.v1 import LabelSelector
 from windlass_kinds.core.v1.gated_fields import GATED
@@ -103,6 +103,7 @@ class PodCertificateProjection(ObjectSchema):
     key_type = Str("Algorithm of the key, such as ED25519.", required=True)
     max_expiration_seconds = Int("Longest lifetime to request for the certificate, in seconds.")
     signer_name = Str("Signer that issues the certificate.", required=True)
+    user_annotations = MapOf("Further data for the signer.", Str("Value of the key."))
 
 
 class VolumeProjection(ObjectSchema):

@@ -13,11 +13,10 @@ POD = {"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]}
 def test_each_dropped_field_is_named(served, owners):
     pods = served("v1", "Pod")
     container = {"name": "a", "image": "a", "restartPolicy": "Never", "lifecycle": {"stopSignal": "SIGINT"}}
-    pod = pods.decode({"spec": {"containers": [container], "hostnameOverride": "a"}}).obj
+    pod = pods.decode({"spec": {"containers": [container], "schedulingGroup": {}}}).obj
     pod["metadata"] = {"ownerReferences": owners}
     assert [text.partition(":")[0] for text in pods.strategy.drop_disabled_fields(pod, None)] == [
-        "spec.hostnameOverride",
-        "spec.containers[0].restartPolicy",
+        "spec.schedulingGroup",
         "spec.containers[0].lifecycle.stopSignal",
     ]
 

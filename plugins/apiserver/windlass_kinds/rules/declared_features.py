@@ -1,0 +1,69 @@
+"""The features that a pod needs its node to list in `status.declaredFeatures`. Pure.
+
+An agent ignores the fields that are newer than itself. So Windlass's agents also declare some features that a kubelet
+has without declaring them.
+"""
+
+import re
+from collections.abc import Iterable
+
+from windlass.apimachinery.meta import is_sidecar
+from windlass.apimachinery.types import ObjView
+from windlass_kinds.rules.restart_rules import can_restart_all, has_own_policies
+
+ENV_FILES = "EnvFiles"
+HOSTNAME_OVERRIDE = "HostnameOverride"
+IMAGE_VOLUME = "ImageVolume"
+INIT_CONTAINER_RESIZE = "InPlacePodVerticalScalingInitContainers"
+POD_LEVEL_RESIZE = "InPlacePodLevelResourcesVerticalScaling"
+RESTART_ALL_CONTAINERS = "RestartAllContainersOnContainerExits"
+RESTART_RULES = "ContainerRestartRules"
+IMPLIED_BY_KUBELETS = frozenset({ENV_FILES, HOSTNAME_OVERRIDE, IMAGE_VOLUME, RESTART_RULES})
+_AGENT_WITHOUT_FEATURES = re.compile(r"windlass\.0\.[0-4]\.")
+
+
+def required_for_scheduling(spec: ObjView) -> frozenset[str]:
+    """Return the features that a node needs to run a pod."""
+    containers = [
+        container
+        for field in ("initContainers", "containers", "ephemeralContainers")
+        for container in spec.get(field) or ()
+    ]
+    needs = {
+        ENV_FILES: any(map(_reads_env_file, containers)),
+        HOSTNAME_OVERRIDE: bool(spec.get("hostnameOverride")),
+        IMAGE_VOLUME: _mounts_image(spec, containers),
+        RESTART_ALL_CONTAINERS: can_restart_all(spec),
+        RESTART_RULES: has_own_policies(spec),
+    }
+    return frozenset(name for name, is_needed in needs.items() if is_needed)
+
+
+def required_for_update(old_spec: ObjView, new_spec: ObjView) -> frozenset[str]:
+    """Return the features that a node needs to follow a resize, or to run a new ephemeral container."""
+    required = required_for_scheduling(new_spec) - required_for_scheduling(old_spec)
+    if (old_spec.get("resources") or {}) != (new_spec.get("resources") or {}):
+        required |= {POD_LEVEL_RESIZE}
+    for old, new in zip(old_spec.get("initContainers") or (), new_spec.get("initContainers") or (), strict=False):
+        if not is_sidecar(old) and (old.get("resources") or {}) != (new.get("resources") or {}):
+            required |= {INIT_CONTAINER_RESIZE}
+    return required
+
+
+def missing_on(node: ObjView, required: Iterable[str]) -> list[str]:
+    """Return the required features that a Node lacks, sorted."""
+    status = node.get("status") or {}
+    version = (status.get("nodeInfo") or {}).get("kubeletVersion") or ""
+    if _AGENT_WITHOUT_FEATURES.search(version):
+        return sorted(required)  # after a downgrade, the Node still has the newer agent's list
+    implied = () if "windlass" in version else IMPLIED_BY_KUBELETS
+    return sorted(set(required).difference(status.get("declaredFeatures") or (), implied))
+
+
+def _reads_env_file(container: ObjView) -> bool:
+    return any((variable.get("valueFrom") or {}).get("fileKeyRef") for variable in container.get("env") or ())
+
+
+def _mounts_image(spec: ObjView, containers: Iterable[ObjView]) -> bool:
+    names = {volume.get("name") for volume in spec.get("volumes") or () if volume.get("image")}
+    return any(mount.get("name") in names for container in containers for mount in container.get("volumeMounts") or ())

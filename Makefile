@@ -138,6 +138,11 @@ test-reference-nodes: setup-reference
 test-reference-claims: setup-reference
 	$(BIN)/python -m tests.reference.claims --kubernetes
 
+.PHONY: test-conformance
+test-conformance: setup-long
+	$(if $(E2E_TEST),,$(error Give the path of Kubernetes' e2e.test, as in: make test-conformance E2E_TEST=bin/e2e.test))
+	$(BIN)/python -m tests.reference.conformance $(E2E_TEST) $(ARGS)
+
 test-vm:
 	@.ci/setup vm
 	$(BIN)/pytest --tb=short tests/vm

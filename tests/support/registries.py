@@ -44,10 +44,11 @@ def packed(tar):
     return gzip.compress(tar, 1, mtime=0)
 
 
-def issue_certificate(folder, host="127.0.0.1"):
+def issue_certificate(folder, host="127.0.0.1", names=()):
     """Return the files of a new CA, and of a server's certificate and key."""
     authority = CertificateAuthority(folder)
-    return authority.certificate_path, *authority.issue("server", CertificateRequest("registry", hosts=[host]))
+    request = CertificateRequest("registry", hosts=[host, *names])
+    return authority.certificate_path, *authority.issue("server", request)
 
 
 def error(status, message="", **headers):
@@ -168,16 +169,18 @@ class DockerRegistry:
 
 
 @contextmanager
-def docker_registry(folder, *, needs_password=True):
-    ca_file, certificate, key = issue_certificate(folder)
-    port = free_port()
+def docker_registry(folder, *, needs_password=True, address="127.0.0.1", port=None, names=()):
+    """`names` are further hosts for its certificate."""
+    folder.mkdir(parents=True, exist_ok=True)
+    ca_file, certificate, key = issue_certificate(folder, address, names)
+    port = port or free_port()
     (folder / "htpasswd").write_text(HTPASSWD)
     config = {
         "version": "0.1",
         "storage": {"filesystem": {"rootdirectory": str(folder / "storage")}},
         "auth": {"htpasswd": {"realm": "test", "path": str(folder / "htpasswd")}} if needs_password else {},
         "http": {
-            "addr": f"127.0.0.1:{port}",
+            "addr": f"{address}:{port}",
             "relativeurls": True,
             "tls": {"certificate": str(certificate), "key": str(key)},
         },
@@ -186,12 +189,12 @@ def docker_registry(folder, *, needs_password=True):
     command = ["docker-registry", "serve", folder / "config.yml"]
     with (folder / "log").open("wb") as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
         try:
-            wait_until(lambda: _is_listening(port), details=(folder / "log").read_text)
-            yield DockerRegistry(f"127.0.0.1:{port}", ca_file)
+            wait_until(lambda: _is_listening(address, port), details=(folder / "log").read_text)
+            yield DockerRegistry(f"{address}:{port}", ca_file)
         finally:
             process.kill()
 
 
-def _is_listening(port):
+def _is_listening(address, port):
     with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
+        return probe.connect_ex((address, port)) == 0

@@ -1,0 +1,1 @@
+"""Runs Kubernetes' own end-to-end suite, which the user supplies, against two simulated machines."""

@@ -5,19 +5,27 @@ Besides the attributes that `AdmissionPlugin` lists, a built-in plugin may set t
 - `admits_connect` and `validates_connect`: the method is also called for CONNECT, whose object has no metadata.
 - `sees_own_writes`: the plugin is also called for the writes of the API server's controllers.
 - `reports_changes`: an `async def admit` returns whether it changed the object, which saves encoding it before and after.
+  It returns a `SecondPass` instead if it has to run again after the other plugins.
 
 Warnings about a CONNECT request do not reach a WebSocket or SPDY client.
 """
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import lru_cache
 from inspect import iscoroutinefunction
-from typing import Any
+from typing import Any, NamedTuple
 
 from windlass.caches import transient
 from windlass.plugin.interfaces.admission import AdmissionRequest
 
 KNOWN_RESOURCES = 1024
+
+
+class SecondPass(NamedTuple):
+    """Whether a plugin has changed the object so far, and its reinvocation, which returns whether it changed it."""
+
+    changed: bool
+    run: Callable[[], Awaitable[bool]]
 
 
 class AdmissionChain:

@@ -33,8 +33,10 @@ def patch_types(*, custom: bool = False) -> tuple[str, ...]:
     return (JSON_PATCH, MERGE_PATCH, *(() if custom else (STRATEGIC_PATCH,)), APPLY_PATCH)
 
 
-def apply_json_patch(original: dict[str, Any], operations: Any) -> Any:
+def apply_json_patch(original: dict[str, Any], operations: Any, *, tests_are_conditions: bool = False) -> Any:
     """Apply a JSON Patch to a copy and return it; `original` and `operations` stay as they are.
+
+    With `tests_are_conditions`, a failed `test` returns an unchanged copy.
 
     Raises TooLargeError above MAX_OPERATIONS, MAX_COPIED_BYTES or MAX_RESULT_BYTES, BadRequestError if the patch is
     not a list of objects, InvalidError for an operation that is malformed or fails.
@@ -54,6 +56,8 @@ def apply_json_patch(original: dict[str, Any], operations: Any) -> Any:
         try:
             document.apply(operation)
         except _OperationError as error:
+            if tests_are_conditions and isinstance(error, _FailedTestError):
+                return deep_copy_json(original)
             raise InvalidError(f"{_REJECTED}: operation {index} of the JSON patch: {error}") from None
     if len(_encode(document.root)) > MAX_RESULT_BYTES:
         raise TooLargeError(f"the result of the JSON patch exceeds {MAX_RESULT_BYTES} bytes")
@@ -62,6 +66,10 @@ def apply_json_patch(original: dict[str, Any], operations: Any) -> Any:
 
 class _OperationError(Exception):
     """An operation is malformed or cannot be applied to the document."""
+
+
+class _FailedTestError(_OperationError):
+    """A `test` operation found another value."""
 
 
 class _Document:
@@ -89,7 +97,7 @@ class _Document:
         elif name != "test":
             raise _OperationError(f"unknown op {name!r:.200}: use add, remove, replace, move, copy or test")
         elif _encode(self._get(path), orjson.OPT_SORT_KEYS) != _encode(value, orjson.OPT_SORT_KEYS):
-            raise _OperationError(f"testing path {path} value failed")
+            raise _FailedTestError(f"testing path {path} value failed")
 
     def _locate(self, path: str, *, inserting: bool = False) -> tuple[Any, Any]:
         """Return the object or list that contains a path, and the key or index in it."""

@@ -4,6 +4,7 @@ from functools import partial
 
 import orjson
 
+from windlass.admission.chain import SecondPass
 from windlass.aio.fairness import offload, offload_if_costly
 from windlass.apimachinery.scheme import KindDefinition, Strategy
 from windlass.apimachinery.types import Obj
@@ -53,9 +54,15 @@ async def admit(backend: Backend, request: AdmissionRequest, *, large: bool = Fa
     if not backend.cache.is_synced:  # it may lack webhooks, policies and quotas
         await backend.cache.read_barrier(backend.barrier_timeout_seconds)
     chain, changed = backend.admission, False
+    second_passes: list[SecondPass] = []
     for plugin in chain.admitting(request):
         if getattr(plugin, "reports_changes", False):
-            changed |= await plugin.admit(request)
+            result = await plugin.admit(request)
+            if isinstance(result, SecondPass):
+                second_passes.append(result)
+                changed |= result.changed
+            else:
+                changed |= result
             continue
         known = changed or getattr(plugin, "keeps_schema", False)
         before = b"" if known else orjson.dumps(request.obj)
@@ -67,6 +74,8 @@ async def admit(backend: Backend, request: AdmissionRequest, *, large: bool = Fa
             plugin.admit(request)
         if not known:
             changed = orjson.dumps(request.obj) != before
+    for second_pass in second_passes:
+        changed |= await second_pass.run()
     return changed
 
 

@@ -13,6 +13,8 @@ from windlass.plugin.interfaces.admission import AdmissionRequest
 Part = Mapping[str, Any]
 GROUP = "admissionregistration.k8s.io"
 """Webhooks and policies do not apply to their own API group, so a broken webhook can always be deleted."""
+IDENTITY = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "generation")
+"""The metadata that webhooks and policies cannot change."""
 
 
 @dataclass(slots=True)

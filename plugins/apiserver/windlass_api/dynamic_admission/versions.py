@@ -59,6 +59,12 @@ def read_as(resource: Resource, stored: Sequence[Part], reader: ObjectReader) ->
     return stored if kind is None else convert_now([dict(obj) for obj in stored], None, kind)
 
 
+def kind_of(request: AdmissionRequest) -> KindDefinition | None:
+    """Return the kind of `request.obj`, or None if it is a subresource's own, such as Eviction."""
+    kind = _kinds_of(request.reader, Resource(request.group, request.version, request.resource)).get(request.version)
+    return kind if kind is not None and kind.kind == (request.obj or {}).get("kind") else None
+
+
 def _kinds_of(reader: ObjectReader, resource: Resource) -> dict[str, KindDefinition]:
     kinds = reader.versions_of(resource.qualified) if isinstance(reader, CacheReader) else ()
     return {kind.version: kind for kind in kinds}

@@ -1,1 +1,1 @@
-"""ValidatingAdmissionPolicies: admission rules that users write in CEL."""
+"""Validating and mutating admission policies, which users write in CEL."""

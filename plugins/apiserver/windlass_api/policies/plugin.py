@@ -1,6 +1,6 @@
-"""Register ValidatingAdmissionPolicies and their bindings, and enforce them."""
+"""Register admission policies and their bindings, and enforce them."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from windlass import DriverRegistration, hookimpl
 from windlass.plugin.interfaces.restore import RestoreRules
@@ -8,7 +8,9 @@ from windlass_kinds.registration import hook, kinds_hook
 
 # ruff: noqa: PLC0415 - only the API server pays for these imports
 windlass_requires = ("windlass-kinds",)
-register_kinds = kinds_hook("windlass_kinds.admissionregistration.v1.policy")
+register_kinds = kinds_hook(
+    "windlass_kinds.admissionregistration.v1.policy", "windlass_kinds.admissionregistration.v1.mutating_policy"
+)
 register_restore_rules = hook(
     RestoreRules("windlass-admission-policies", keep="windlass_kinds.restoring.policies:keep_admission_policies")
 )
@@ -20,9 +22,21 @@ def _policies(_config: object) -> object:
     return ValidatingAdmissionPolicies()
 
 
+def _mutating_policies(_config: object) -> object:
+    from windlass_api.policies.mutation.policies import MutatingAdmissionPolicies
+
+    return MutatingAdmissionPolicies()
+
+
+def _registration(kind: str, factory: Callable[[object], object], description: str) -> DriverRegistration:
+    requires = ("windlass-admission", f"kinds/{kind}", f"kinds/{kind}Binding")
+    return DriverRegistration(kind, factory, description, requires=requires)
+
+
 @hookimpl
 def register_admission_plugins() -> Sequence[DriverRegistration]:
     """Enforce the policies. Configurations block `windlass-admission` to turn this off too."""
-    requires = ("windlass-admission", "kinds/ValidatingAdmissionPolicy", "kinds/ValidatingAdmissionPolicyBinding")
-    description = "enforces the bound CEL policies"
-    return [DriverRegistration("ValidatingAdmissionPolicy", _policies, description, requires=requires)]
+    return [
+        _registration("MutatingAdmissionPolicy", _mutating_policies, "applies the mutations of the bound CEL policies"),
+        _registration("ValidatingAdmissionPolicy", _policies, "enforces the bound CEL policies"),
+    ]

@@ -2,10 +2,12 @@
 
 import asyncio
 from collections.abc import Iterator, Mapping
+from functools import partial
 from typing import Any
 
 import orjson
 
+from windlass.admission.chain import SecondPass
 from windlass.aio.fairness import is_large, offload, offload_if_costly
 from windlass.apimachinery.meta import new_uid
 from windlass.apimachinery.status import from_status
@@ -33,7 +35,7 @@ class MutatingWebhooks:
     sees_own_writes = True
     reports_changes = True
 
-    async def admit(self, request: AdmissionRequest) -> bool:
+    async def admit(self, request: AdmissionRequest) -> bool | SecondPass:
         """Call the mutating webhooks in order, and return whether one changed `request.obj`.
 
         Raises if one denies the write.
@@ -48,11 +50,17 @@ class MutatingWebhooks:
                 changed |= await _mutate(webhook, shown, request)
                 if webhook.get("reinvocationPolicy") == "IfNeeded":
                     reinvocable.append((webhook, _encoded(request)))
-        for webhook, after_call in reinvocable:
-            shown = None if after_call == _encoded(request) else await _shown_to(webhook, request)
-            if shown is not None:
-                await _mutate(webhook, shown, request)
-        return changed
+        return SecondPass(changed, partial(_reinvoke, reinvocable, request)) if reinvocable else changed
+
+
+async def _reinvoke(reinvocable: list[tuple[Part, bytes]], request: AdmissionRequest) -> bool:
+    """Call the webhooks after whose first call the object has changed. Return whether one changed it again."""
+    changed = False
+    for webhook, after_call in reinvocable:
+        shown = None if after_call == _encoded(request) else await _shown_to(webhook, request)
+        if shown is not None:
+            changed |= await _mutate(webhook, shown, request)
+    return changed
 
 
 class ValidatingWebhooks:

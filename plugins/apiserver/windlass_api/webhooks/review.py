@@ -11,9 +11,8 @@ from windlass.apimachinery.patches.patch import apply_json_patch
 from windlass.apimachinery.types import Obj
 from windlass.errors import ApiError
 from windlass.plugin.interfaces.admission import AdmissionRequest
-from windlass_api.dynamic_admission.matching import request_attributes
+from windlass_api.dynamic_admission.matching import IDENTITY, request_attributes
 
-IDENTITY = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "generation")
 OPTIONS = {"CREATE": "CreateOptions", "UPDATE": "UpdateOptions", "DELETE": "DeleteOptions"}
 
 

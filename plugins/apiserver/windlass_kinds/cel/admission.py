@@ -50,9 +50,9 @@ class Environment:
         types = {**_TYPES, "variables": Type("kubernetes.variables", fields=self._declared)}
         self._types = {name: types.get(name, DYN) for name in names}
 
-    def compile(self, text: str) -> Program:
-        """Compile a stored expression."""
-        return compile_expression(text, self._types)
+    def compile(self, text: str, *, can_patch: bool = False) -> Program:
+        """Compile a stored expression. `can_patch` is for the mutations of a policy."""
+        return compile_expression(text, self._types, can_patch=can_patch)
 
     def declare(self, name: str, text: str) -> Program:
         """Compile one of a policy's `variables`, and make it known to later expressions."""
@@ -67,19 +67,21 @@ class Environment:
         yield from self.validate(text, f"{path}.expression")
         self.declare(name, text)
 
-    def validate(self, text: str, path: str, *results: str, hidden: str = "") -> Iterator[FieldError]:
+    def validate(
+        self, text: str, path: str, *results: str, hidden: str = "", can_patch: bool = False
+    ) -> Iterator[FieldError]:
         """Check a new expression that may not use the variable `hidden`. Without `results`, it may be of any type."""
         if not text.strip():
             yield required(path)
             return
         try:
             found = check_expression(
-                text, {name: declared for name, declared in self._types.items() if name != hidden}
+                text, {name: declared for name, declared in self._types.items() if name != hidden}, can_patch=can_patch
             ).type
         except CompileError as error:
             yield invalid(path, text, f"compilation failed: {error}")
             return
-        if results and found.name not in results:
+        if results and str(found) not in results:
             yield invalid(path, text, f"must evaluate to {' or '.join(results)} but got {found}")
 
 

@@ -7,6 +7,7 @@ from windlass.aio.fairness import spend
 from windlass_kinds.cel.errors import CompileError
 from windlass_kinds.cel.inference import Inference, more_general
 from windlass_kinds.cel.library import FUNCTIONS, Overload, Use, overloads_of
+from windlass_kinds.cel.library.patches import ESCAPE_KEY, is_object_name, patch_type
 from windlass_kinds.cel.syntax import RESERVED, Node, parse
 from windlass_kinds.cel.types import BOOL, DYN, INT, Type, list_of, map_of, optional_of
 from windlass_kinds.cel.values import TYPE_NAMES, static_name
@@ -30,17 +31,21 @@ class Checked(NamedTuple):
         return self.types[self.tree]
 
 
-def check_types(source: str, variables: Scope, *, can_bind: bool = False) -> Checked:
-    """Parse an expression and check its types. `can_bind` enables `cel.bind`. Raises CompileError."""
+def check_types(source: str, variables: Scope, *, can_bind: bool = False, can_patch: bool = False) -> Checked:
+    """Parse an expression and check its types. Raises CompileError.
+
+    `can_bind` enables `cel.bind`, and `can_patch` enables `library.patches`.
+    """
     spend(len(source) * MICROSECONDS_PER_CHARACTER)
-    return _Checker(source, variables, can_bind=can_bind).whole()
+    return _Checker(source, variables, can_bind=can_bind, can_patch=can_patch).whole()
 
 
 class _Checker:
     """Checks one expression. `scope` holds the variables of the enclosing macros."""
 
-    def __init__(self, source: str, variables: Scope, *, can_bind: bool) -> None:
+    def __init__(self, source: str, variables: Scope, *, can_bind: bool, can_patch: bool) -> None:
         self._source, self._variables, self._can_bind = source, variables, can_bind
+        self._can_patch = can_patch
         self._inference = Inference(source)
         self._types: dict[Node, Type] = {}
         self._overloads: dict[Node, list[Overload]] = {}
@@ -98,6 +103,14 @@ class _Checker:
     def _map(self, node: Node, scope: Scope) -> Type:
         return map_of(self._join(node.parts[::2], scope), self._join(node.parts[1::2], scope))
 
+    def _construct(self, node: Node, scope: Scope) -> Type:
+        constructed = patch_type(node.value) if self._can_patch else None
+        if constructed is None:
+            raise self._undeclared(node, node.value)
+        for name, value in zip(node.parts[::2], node.parts[1::2], strict=True):
+            self._expect(value, self._check(value, scope), self._field(name, constructed))
+        return constructed
+
     def _entry(self, node: Node, scope: Scope) -> Type:
         return self._content(node, self._check(node.parts[0], scope))
 
@@ -123,6 +136,8 @@ class _Checker:
         return BOOL
 
     def _field(self, node: Node, operand: Type) -> Type:
+        if is_object_name(operand.name):
+            return DYN
         if operand.fields is not None:
             found = operand.fields.get(f"__{node.value}__" if node.value in RESERVED else node.value)
             found = found or operand.fields.get(node.value)
@@ -144,7 +159,7 @@ class _Checker:
             for part, argument in zip(node.parts, arguments, strict=True):
                 self._expect(part, argument, BOOL)
             return BOOL
-        if node.value not in FUNCTIONS:
+        if node.value not in FUNCTIONS or (node.value == ESCAPE_KEY and not self._can_patch):
             raise self._undeclared(node, node.value)
         results, matching = [], []
         for overload in overloads_of(node.value, len(arguments), is_method=node.kind == "method"):

@@ -16,6 +16,7 @@ from windlass_kinds.cel.checker import check_types
 from windlass_kinds.cel.errors import CompileError, EvaluationError, no_overload
 from windlass_kinds.cel.evaluation import BUDGET, LAZY, Run, Scope, build_loop, charged
 from windlass_kinds.cel.library import Dispatch, Overload, Use, overloads_of
+from windlass_kinds.cel.library.patches import Constructed
 from windlass_kinds.cel.library.regex import SEARCHES
 from windlass_kinds.cel.schemas import unescaped
 from windlass_kinds.cel.syntax import Node, parse
@@ -44,11 +45,13 @@ class Program:
             raise EvaluationError(f"a value does not match its schema: {error}") from None
 
 
-def compile_expression(source: str, variables: Mapping[str, Type], *, can_bind: bool = False) -> Program:
+def compile_expression(
+    source: str, variables: Mapping[str, Type], *, can_bind: bool = False, can_patch: bool = False
+) -> Program:
     """Compile a stored expression. Any error in it is reported when it runs. `can_bind` enables `cel.bind`."""
     try:
         with suppress(CompileError):
-            checked = check_types(source, variables, can_bind=can_bind)
+            checked = check_types(source, variables, can_bind=can_bind, can_patch=can_patch)
             return _Compiler(checked.overloads).program(checked.tree, checked.type)
         return _Compiler({}).program(parse(source), DYN)
     except (CompileError, RecursionError) as error:
@@ -180,6 +183,11 @@ def _map(_node: Node, parts: list[Run]) -> Run:
     }
 
 
+def _construct(node: Node, parts: list[Run]) -> Run:
+    fields = _map(node, parts)
+    return lambda variables: Constructed(node.value, fields(variables))
+
+
 def _entry(_node: Node, parts: list[Run]) -> Run:
     def entry(variables: Scope) -> Any:
         optional = parts[0](variables)
@@ -222,6 +230,7 @@ _BUILDERS: dict[str, Callable[[Node, list[Run]], Run]] = {
     "has": _has,
     "list": _list,
     "map": _map,
+    "construct": _construct,
     "entry": _entry,
     "bind": _bind,
 }

@@ -17,10 +17,12 @@ _VARYING: Any = object()
 """Stands for a value that is not constant."""
 
 
-def check_expression(source: str, variables: Mapping[str, Type], *, can_bind: bool = False) -> Checked:
+def check_expression(
+    source: str, variables: Mapping[str, Type], *, can_bind: bool = False, can_patch: bool = False
+) -> Checked:
     """Check an expression as Kubernetes does before storing it. `can_bind` enables `cel.bind`. Raises CompileError."""
     try:
-        checked = check_types(source, variables, can_bind=can_bind)
+        checked = check_types(source, variables, can_bind=can_bind, can_patch=can_patch)
         _fold(checked, checked.tree, Budget(), may_mix=False)
     except RecursionError:
         raise CompileError(source, 0, "the expression is nested too deeply") from None

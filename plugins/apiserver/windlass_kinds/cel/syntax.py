@@ -42,6 +42,7 @@ class Node:
     | select, optional_select, has | the field | the operand |
     | call, method | the function, or an operator such as `_+_` | the arguments; the target of a method is the first |
     | list, map | | the items; keys and values in turn |
+    | construct | the name of the type | the names of fields, as literals, and values in turn |
     | entry | | an optional item or value, as in `[?a]` |
     | loop, bind | the macro | the range or the bound value, an optional filter, and the body |
     """
@@ -162,8 +163,19 @@ class _Parser:
             elif self._take("["):
                 node = Node("call", at, "_[?_]" if self._take("?") else "_[_]", (node, self._expression()))
                 self._expect("]")
+            elif self._token.text == "{" and _dotted_name(node):
+                node = self._construction(_dotted_name(node))
             else:
                 return node
+
+    def _construction(self, type_name: str) -> Node:
+        at = self._next().at
+        parts: list[Node] = []
+        for key, value in self._sequence("}", self._entry):
+            if key.kind != "name":
+                raise CompileError(self._source, key.at, "Syntax error: a field name must be an identifier")
+            parts += [Node("literal", key.at, key.value), value]
+        return Node("construct", at, type_name, tuple(parts))
 
     def _selection(self, operand: Node, at: int) -> Node:
         is_optional, name = self._take("?"), self._identifier().text

@@ -28,7 +28,7 @@ class Type:
     @property
     def is_variable(self) -> bool:
         """Whether this stands for a type that is inferred, as `T` does in `list(T)`."""
-        return self.name[0].isupper()
+        return self.name[0].isupper() and self.fields is None
 
     @property
     def is_dynamic(self) -> bool:

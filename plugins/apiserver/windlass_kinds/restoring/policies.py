@@ -10,6 +10,10 @@ from windlass.plugin.interfaces.restore import Restore
 
 SEE = "(see --allow-revoked-access)"
 COMPOSE_PROJECT = "compose.windlass.dev/project"
+POLICIES_AND_BINDINGS = (
+    (resources.VALIDATINGADMISSIONPOLICIES, resources.VALIDATINGADMISSIONPOLICYBINDINGS),
+    (resources.MUTATINGADMISSIONPOLICIES, resources.MUTATINGADMISSIONPOLICYBINDINGS),
+)
 WEBHOOKS = (resources.VALIDATINGWEBHOOKCONFIGURATIONS, resources.MUTATINGWEBHOOKCONFIGURATIONS)
 
 
@@ -38,12 +42,15 @@ def keep_admission_policies(restore: Restore) -> None:
     """Keep the present policies and bindings, except bindings whose parameters may be missing afterwards."""
     if restore.allows_revoked_access:
         return
-    bindings = resources.VALIDATINGADMISSIONPOLICYBINDINGS
-    names = restore.keep_existing(resources.VALIDATINGADMISSIONPOLICIES)
-    names += restore.keep_existing(bindings, lambda binding: not binding["spec"].get("paramRef"))
+    names: list[str] = []
+    for policies, bindings in POLICIES_AND_BINDINGS:
+        names += restore.keep_existing(policies)
+        names += restore.keep_existing(bindings, lambda binding: not binding["spec"].get("paramRef"))
+        for name in _undone(restore, bindings, "spec"):
+            restore.warnings.append(
+                f"the admission policy binding {name} goes back with its parameters; apply it again"
+            )
     restore.note(f"leave admission policies and bindings as they are now {SEE}", sorted(set(names)))
-    for name in _undone(restore, bindings, "spec"):
-        restore.warnings.append(f"the admission policy binding {name} goes back with its parameters; apply it again")
 
 
 def warn_of_webhooks(restore: Restore) -> None:

@@ -11,7 +11,7 @@ from windlass_kinds.cel.admission import Environment
 Part = Mapping[str, Any]
 
 
-class _Variables(dict[str, Any]):
+class LazyVariables(dict[str, Any]):
     """The values of a policy's `variables`, each evaluated on first use."""
 
     def __init__(self, programs: Mapping[str, Program], others: Mapping[str, Any], budget: Budget) -> None:
@@ -48,7 +48,7 @@ class CompiledPolicy:
     def violations(self, inputs: Mapping[str, Any]) -> Iterator[Violation]:
         """Yield the violated rules and, unless `failurePolicy` is Ignore, the expressions that raise an error."""
         budget = Budget()
-        scope = {**inputs, "variables": _Variables(self._variables, inputs, budget)}
+        scope = {**inputs, "variables": LazyVariables(self._variables, inputs, budget)}
         try:
             if not all(condition.run(scope, budget) is True for condition in self._conditions):
                 return

@@ -4,8 +4,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from windlass.aio.fairness import spend
-from windlass.apimachinery.meta import labels_of
-from windlass.apimachinery.selectors import from_label_selector
 from windlass.errors import (
     ApiError,
     ErrorDetails,
@@ -19,7 +17,8 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.plugin.interfaces.authn import ObjectReader
 from windlass_api.dynamic_admission.matching import is_exempt, matches, namespace_of, variables
-from windlass_api.dynamic_admission.versions import in_version_of, read_as
+from windlass_api.dynamic_admission.versions import in_version_of
+from windlass_api.policies.enforcement.parameters import parameters_of
 from windlass_api.policies.enforcement.violation import Violation
 
 if TYPE_CHECKING:  # the expression language is imported when there is a policy
@@ -76,7 +75,7 @@ class ValidatingAdmissionPolicies:
         spend(POLICY_COST)
         try:
             shown = in_version_of((policy["spec"].get("matchConstraints") or {}).get("resourceRules") or (), request)
-            all_parameters = [*_parameters(policy["spec"], binding["spec"], request)]
+            all_parameters = [*parameters_of(policy["spec"], binding["spec"], request)]
         except ApiError as error:
             if policy["spec"].get("failurePolicy") != "Ignore":
                 yield Violation(f"failed to convert an object: {error}")
@@ -97,30 +96,6 @@ class ValidatingAdmissionPolicies:
             self._compiled = {key: kept for key, kept in self._compiled.copy().items() if reader.get(POLICIES, "", key)}
             known = self._compiled[name] = (version, CompiledPolicy(policy["spec"]))
         return known[1]
-
-
-def _parameters(policy: Part, binding: Part, request: AdmissionRequest) -> Iterator[Any]:
-    """Yield each parameter object, or None for a policy without parameters."""
-    kind, reference = policy.get("paramKind"), binding.get("paramRef")
-    if kind is None or reference is None:
-        yield None
-        return
-    resource = request.reader.resource_of(kind["apiVersion"], kind["kind"])
-    if resource is None:
-        yield Violation(f"failed to find resource referenced by paramKind: '{kind['apiVersion']}, Kind={kind['kind']}'")
-        return
-    namespace = reference.get("namespace") or (request.namespace if resource.namespaced else "")
-    found: Sequence[Part]
-    if reference.get("name"):
-        named = request.reader.get(resource.qualified, namespace, reference["name"])
-        found = [] if named is None else read_as(resource, [named], request.reader)
-    else:
-        selector = from_label_selector(reference.get("selector") or {})
-        listed = read_as(resource, request.reader.list(resource.qualified, namespace), request.reader)
-        found = [obj for obj in listed if selector.matches(labels_of(obj))]
-    yield from found
-    if not found and reference.get("parameterNotFoundAction") != "Allow":
-        yield Violation("no params found for policy binding with `Deny` parameterNotFoundAction")
 
 
 def _actions(binding: Part) -> Sequence[str]:

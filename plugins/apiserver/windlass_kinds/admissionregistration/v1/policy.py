@@ -154,6 +154,9 @@ def variables_of(spec: Obj) -> tuple[str, ...]:
     return (*CONDITION_VARIABLES, "variables", *(("params",) if spec.get("paramKind") else ()))
 
 
+PARAM_KIND = Column("ParamKind", lambda obj, _now: _param_kind(obj), description="Kind of the parameter objects.")
+
+
 class PolicyStrategy(Strategy):
     """Behaviour of policies."""
 
@@ -163,7 +166,7 @@ class PolicyStrategy(Strategy):
     columns = (
         Column("Validations", lambda obj, _now: len((obj.get("spec") or {}).get("validations") or ()), type="integer",
                description="Number of validation rules."),
-        Column("ParamKind", lambda obj, _now: _param_kind(obj), description="Kind of the parameter objects."),
+        PARAM_KIND,
         AGE,
     )  # fmt: skip
 
@@ -184,6 +187,20 @@ def _param_kind(obj: Obj) -> str:
 def _validate_policy(spec: Obj, name: str) -> Iterator[FieldError]:
     if not spec.get("validations") and not spec.get("auditAnnotations"):
         yield required("spec.validations", "validations or auditAnnotations must contain at least one item")
+    environment = environment_of(variables_of(spec))
+    yield from validate_policy_inputs(spec, environment)
+    for index, rule in enumerate(spec.get("validations") or ()):
+        yield from _validate_validation(rule, f"spec.validations[{index}]", environment)
+    annotations = spec.get("auditAnnotations") or ()
+    yield from duplicates("spec.auditAnnotations", (annotation["key"] for annotation in annotations), "key")
+    for index, one in enumerate(annotations):
+        path = f"spec.auditAnnotations[{index}]"
+        yield from checks.qualified_name(f"{name}/{one['key']}", f"{path}.key")
+        yield from environment.validate(one["valueExpression"], f"{path}.valueExpression", "string", "null")
+
+
+def validate_policy_inputs(spec: Obj, environment: "Environment") -> Iterator[FieldError]:
+    """Check what any policy matches, its parameters and its variables, which are declared in `environment`."""
     if spec.get("matchConstraints") is None:
         yield required("spec.matchConstraints")
     elif not spec["matchConstraints"].get("resourceRules"):
@@ -193,17 +210,8 @@ def _validate_policy(spec: Obj, name: str) -> Iterator[FieldError]:
         yield from _validate_param_kind(spec["paramKind"], "spec.paramKind")
     known = [name for name in variables_of(spec) if name != "variables"]
     yield from validate_conditions(spec.get("matchConditions") or [], "spec.matchConditions", known)
-    environment = environment_of(variables_of(spec))
     for index, variable in enumerate(spec.get("variables") or ()):
         yield from environment.validate_variable(variable["name"], variable["expression"], f"spec.variables[{index}]")
-    for index, rule in enumerate(spec.get("validations") or ()):
-        yield from _validate_validation(rule, f"spec.validations[{index}]", environment)
-    annotations = spec.get("auditAnnotations") or ()
-    yield from duplicates("spec.auditAnnotations", (annotation["key"] for annotation in annotations), "key")
-    for index, one in enumerate(annotations):
-        path = f"spec.auditAnnotations[{index}]"
-        yield from checks.qualified_name(f"{name}/{one['key']}", f"{path}.key")
-        yield from environment.validate(one["valueExpression"], f"{path}.valueExpression", "string", "null")
 
 
 def _validate_param_kind(kind: Obj, path: str) -> Iterator[FieldError]:
@@ -254,7 +262,8 @@ class BindingStrategy(Strategy):
         return list(_validate_binding(obj.get("spec") or {}))
 
 
-def _validate_binding(spec: Obj) -> Iterator[FieldError]:
+def validate_binding_inputs(spec: Obj) -> Iterator[FieldError]:
+    """Check the policy reference, the parameters and the rules of any binding."""
     if not spec.get("policyName"):
         yield required("spec.policyName")
     reference = spec.get("paramRef")
@@ -264,6 +273,10 @@ def _validate_binding(spec: Obj) -> Iterator[FieldError]:
         if not reference.get("parameterNotFoundAction"):
             yield required("spec.paramRef.parameterNotFoundAction")
     yield from validate_match(spec.get("matchResources") or {}, "spec.matchResources")
+
+
+def _validate_binding(spec: Obj) -> Iterator[FieldError]:
+    yield from validate_binding_inputs(spec)
     actions = spec.get("validationActions") or []
     yield from duplicates("spec.validationActions", actions)
     if not actions:

@@ -9,6 +9,7 @@ from windlass_kinds.cel.library import (  # noqa: F401
     lists,
     operators,
     optionals,
+    patches,
     quantities,
     regex,
     strings,

@@ -21,7 +21,7 @@ DEFAULT_ORDER = [
     "DefaultTolerationSeconds",
     "CertificateSubjectRestriction", "LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize",
     "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ResourceClaimAdminAccess",
-    *ADD_ONS, "ValidatingAdmissionPolicy", "NodeEncryption", "PodSecurity",
+    *ADD_ONS, "MutatingAdmissionPolicy", "ValidatingAdmissionPolicy", "NodeEncryption", "PodSecurity",
 ]  # fmt: skip
 LAST = ["QueueAdmission", "WindlassMembers", "RunOutput", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
 

@@ -28,4 +28,5 @@ def test_every_function_is_used_by_a_valid_expression(recording):
         if not verdict.startswith("rejected")
     )
     named = [name for name, overloads in FUNCTIONS.items() if name[0].isalpha() and overloads[0].use is Use.ALWAYS]
+    named.remove("jsonpatch.escapeKey")  # only mutations have it: see test_mutating_policies.py
     assert [name for name in named if (name[:-1] if name.endswith("}") else f"{name}(") not in valid] == []

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 SNAPSHOT_SECONDS = 300.0
 """Kubernetes' default compaction interval, after which its continue tokens expire."""
+REBUILT_SECONDS = 60.0
+"""For a snapshot from the history. With the full time, a token in use would last twice as long as in Kubernetes."""
 MAX_SNAPSHOTS = 512
 MAX_FINISHED = 16
 """A list that was read to its end is needed only if a client repeats a request."""
@@ -78,10 +80,11 @@ class Snapshots:
         self._clock = clock
         self._snapshots: OrderedDict[SnapshotKey, _Snapshot] = OrderedDict()
 
-    def keep(self, key: SnapshotKey, items: "Sequence[CachedObject]") -> None:
+    def keep(self, key: SnapshotKey, items: "Sequence[CachedObject]", *, is_rebuilt: bool = False) -> None:
         """Keep a list for its later pages."""
-        readers = self._snapshots.pop(key).readers if key in self._snapshots else 0
-        self._snapshots[key] = _Snapshot(items, self._clock.monotonic() + SNAPSHOT_SECONDS, readers + 1)
+        expires = self._clock.monotonic() + (REBUILT_SECONDS if is_rebuilt else SNAPSHOT_SECONDS)
+        kept = self._snapshots.pop(key, _Snapshot(items, expires, readers=0))
+        self._snapshots[key] = _Snapshot(items, max(expires, kept.expires), kept.readers + 1)
         self._evict()
 
     def find(self, key: SnapshotKey) -> "Sequence[CachedObject] | None":
@@ -97,7 +100,7 @@ class Snapshots:
 
     def _evict(self) -> None:
         now = self._clock.monotonic()
-        while self._snapshots and (
-            len(self._snapshots) > MAX_SNAPSHOTS or next(iter(self._snapshots.values())).expires <= now
-        ):
+        for expired in [key for key, kept in self._snapshots.items() if kept.expires <= now]:
+            del self._snapshots[expired]
+        while len(self._snapshots) > MAX_SNAPSHOTS:
             self._snapshots.popitem(last=False)

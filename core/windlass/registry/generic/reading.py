@@ -161,7 +161,8 @@ class Lister:
         share it.
         """
         cache, selectors = self._backend.cache, (selection.namespace, selection.labels, selection.fields)
-        if revision is None or revision == cache.revision:
+        is_rebuilt = revision not in (None, cache.revision)
+        if revision is None or not is_rebuilt:
             revision = cache.revision
             items = await cache.kind_cache(self._kind).snapshot(*selectors)()
         elif cache.expired_revision <= revision < cache.revision:
@@ -173,7 +174,7 @@ class Lister:
         start = bisect.bisect_right(items, after, key=position_of) if after else 0
         if not options.limit or len(items) - start <= options.limit:
             return Listing(items[start:] if start else items, revision)
-        self._snapshots.keep(self._key(selection, options, revision), items)
+        self._snapshots.keep(self._key(selection, options, revision), items, is_rebuilt=is_rebuilt)
         return self._page(items, start, revision, options)
 
     async def _continue(self, selection: Selection, options: ListOptions, token: Token) -> Listing:

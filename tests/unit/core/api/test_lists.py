@@ -130,6 +130,19 @@ async def test_a_list_continues_without_its_snapshot(api, make):
     )
 
 
+async def test_a_token_in_use_expires_within_ten_minutes(api, make):
+    await fill(api, make, 3)
+    first = await api.get(f"{CMS}?limit=1")
+    second = f"{CMS}?limit=1&continue={first['metadata']['continue']}"
+    await api.ok("DELETE", f"{CMS}/c002")
+    api.clock.move(SNAPSHOT_SECONDS + 1)
+    await api.get(f"{CMS}?limit=1")  # another client's snapshot, which expires later
+    assert names(await api.get(second)) == ["c001"]
+    api.clock.move(120)
+    api.cache.expire_history(api.cache.revision)
+    assert (await api.call("GET", second)).status == 410
+
+
 async def test_remaining_count_is_left_out_under_a_selector(api, make):
     await fill(api, make)
     page = await api.get(f"{CMS}?limit=2&labelSelector=all")

@@ -1,4 +1,4 @@
-"""Distinguish the applications in a set that the user has not named, such as two repositories at one path of a CI runner.
+"""Distinguish the applications in a set that the user has not named, such as two repositories at one CI path.
 
 Each apply records its application's ID on its objects. Files continue an application if they have one of those objects,
 and that object is significant for both: two applications may well share a Namespace, and two with different workloads
@@ -51,7 +51,7 @@ class Application:
 
     id: str = ""
     significance: int = Significance.SUPPORT
-    """That of the most significant object in the files."""
+    """The highest significance among the objects in the files."""
     has_unrecorded: bool = True
     """Whether the application was applied by 0.3.0, so that members without this label may belong to it."""
 
@@ -97,7 +97,10 @@ class Recognition:
         return not all(self._is_certain(name) for name in self._common if name)
 
     def application(self, *, is_confirmed: bool) -> tuple[Application, bool]:
-        """Return the files' application, and whether it exists. With `is_confirmed`, any common object continues one."""
+        """Return the files' application, and whether it exists already.
+
+        With `is_confirmed`, the user has declared the set to be theirs, so any common object continues an application.
+        """
         continued = [name for name in self._common if is_confirmed or self._continues(name)]
         records = [Application.of(obj) for name in continued for obj in self._common[name].values()]
         has_unrecorded = any(record.has_unrecorded for record in records)
@@ -110,6 +113,7 @@ class Recognition:
         return replace(self._new, id=best[0], has_unrecorded=has_unrecorded), True
 
     def _rank(self, name: str) -> tuple[bool, Significance]:
+        """Order the candidates: first one that began with exactly these objects, then by what is in common."""
         return name == self._new.id, _highest_significance(self._common[name])
 
     def _is_certain(self, name: str) -> bool:
@@ -120,12 +124,14 @@ class Recognition:
         return self._has_significant_object(name) and _namespaces(self._wanted) <= _namespaces(common)
 
     def _has_significant_object(self, name: str) -> bool:
+        """Return whether a common object has the highest significance of either the files or the application."""
         return any(
             significance_of(identity) >= min(self._new.significance, Application.of(obj).significance)
             for identity, obj in self._common[name].items()
         )
 
     def _continues(self, name: str) -> bool:
+        """Return whether the files are a later version of the application with the ID `name`."""
         if not name:  # 0.3.0 did not record which of its other members belong together
             return self._has_significant_object(name)
         if self._is_certain(name):

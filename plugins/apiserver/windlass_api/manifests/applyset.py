@@ -5,7 +5,7 @@ cannot show that, and controllers and exports copy it to other objects. So an ob
 
 - `CREATED`: an apply created this very object. See `creation`.
 - `MARK`: the set was the last to apply it, as its creator or only to configure it. Any other apply removes the mark.
-- `APPLICATION` and `ORIGIN`: whose it is, if several files happen to get the set's name. See `application` and `origin`.
+- `APPLICATION` and `ORIGIN`: its owner, if unrelated files get the same set name. See `application` and `origin`.
 
 They are labels, so that applying needs no permission beyond the objects themselves. Pruning also writes the set's
 parent, the ConfigMap `windlass-applyset-NAME`, and needs permission to list the objects.

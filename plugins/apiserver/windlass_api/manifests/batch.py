@@ -91,14 +91,15 @@ class Batch:
         self._ownership: Ownership | None = None
 
     async def read(self, manifests: Sequence[Manifest], *, is_strict: bool) -> dict[Identity, Obj]:
-        """Return the stored objects, with {} for one that cannot be read. With `is_strict`, a server error is raised."""
+        """Return the stored objects, with {} for one that cannot be read. With `is_strict`, raise a server error."""
         tolerated = (BadRequestError, ForbiddenError, NotFoundError) if is_strict else (ApiError,)
         stored: dict[Identity, Obj] = {}
         for manifest in manifests:
             result = Result(manifest, namespace=manifest.namespace)
             obj = None
             with suppress(*tolerated):
-                obj = await self._subrequests.get(self._place(result, await self._resolve(manifest)))
+                resource = await self._resolve(manifest)
+                obj = await self._subrequests.get(self._place(result, resource))
             stored[result.identity] = obj or {}
         return stored
 
@@ -134,6 +135,7 @@ class Batch:
         try:
             resource = await self._resolve(manifest)
         except UnknownKindError:
+            # The kind may be served in a moment if this request has applied its CRD.
             if (manifest.api_version, manifest.kind) not in self._definitions:
                 raise
             if self._options.dry_run:
@@ -173,7 +175,7 @@ class Batch:
 
     def _membership(self, result: Result, before: Obj | None) -> Membership:
         if before is None:
-            return Membership({})
+            return Membership({})  # an object that cannot be read may have another owner
         if self._ownership is not None:
             return self._ownership.membership(result.identity, before, self._options.field_manager)
         return Membership(labels_to_keep(result.identity, before, self._options.field_manager) if before else {})
@@ -195,7 +197,8 @@ class Batch:
         if not before and response.status != 201:  # another client created it between the read and the write
             assert self._ownership is not None
             result.membership = self._ownership.labels(result.identity, configured=True)
-            return dict(orjson.loads((await self._write(path, result, is_new=False)).body))
+            response = await self._write(path, result, is_new=False)
+            return dict(orjson.loads(response.body))
         if labels_of(applied).get(CREATED) != creation_record(applied):
             with suppress(ApiError):  # the next apply adds the record
                 return await set_labels(self._subrequests, path, applied, {CREATED: creation_record(applied)})
@@ -207,6 +210,7 @@ class Batch:
         """Write an object with the labels of its ApplySet."""
         labels = membership.labels
         if labels and before == {} and _inherits_labels(result.manifest) and not self._options.dry_run:
+            # Add the set's labels in a second write, or the object would not inherit those of its pod template.
             created = await self._write(path, result, is_new=True)
             result.membership = labels
             await self._write(path, result, is_new=True)
@@ -290,6 +294,7 @@ class Batch:
         return Member(result.identity, resource, stored)
 
     async def _may_delete_adopted(self, result: Result, member: Member) -> bool:
+        """Return whether an object that the files did not create can be deleted without losing more than they have."""
         if self._options.only_created or not member.obj:
             return False
         return await is_fully_declared(self._subrequests, member, _placed_object(result, is_new=True))
@@ -324,6 +329,7 @@ class Batch:
                 "metadata.namespace",
                 f'the object is in namespace "{result.namespace}", but the request is for namespace "{namespace}"',
             )
+        # Such a name would direct the subrequest to another path.
         for field, value in (("metadata.name", manifest.name), ("metadata.namespace", result.namespace)):
             if value in (".", "..") or "/" in value or "%" in value:
                 raise _bad_field(field, f"{field} {value!r} may not be '.' or '..', or contain '/' or '%'")
@@ -406,9 +412,8 @@ def _placed_object(result: Result, *, is_new: bool) -> Obj:
     metadata = obj["metadata"]
     labels = metadata.get("labels") or {}
     if isinstance(labels, dict) and (result.membership or labels.keys() & _OWN_RECORDS):
-        metadata["labels"] = {
-            key: value for key, value in labels.items() if key not in _OWN_RECORDS
-        } | result.membership
+        user_labels = {key: value for key, value in labels.items() if key not in _OWN_RECORDS}
+        metadata["labels"] = user_labels | result.membership
     return obj
 
 

@@ -67,7 +67,7 @@ def read_body(
     if len(dict(files)) < len(files):
         raise BadRequestError("two files have the same name; give each part its own `filename`")
     if converter.request.is_deletion and conversion.apply_set:
-        return [], conversion
+        return [], conversion  # a deletion without objects prunes the entire set
     return _parse(list(converted.items()), max_bytes, ""), conversion
 
 

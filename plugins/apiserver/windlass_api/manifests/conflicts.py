@@ -25,7 +25,7 @@ _OWNER = re.compile(r'conflict with "(?P<name>.*?)"(?P<scale> with subresource "
 
 
 def takeover_warnings(error: ApiError, *, overrides_edits: bool) -> list[str] | None:
-    """Return a warning per editor if the file wins a conflict, otherwise None. The labels of its ApplySet always win."""
+    """Return a warning per editor if the file wins a conflict, otherwise None. Its ApplySet's labels always win."""
     by_owner = _by_owner(error)
     causes = error.details.causes
     edits = {owner.string for owner, _ in by_owner if overrides_edits and owner["update"] and owner["name"] in EDITORS}
@@ -42,17 +42,24 @@ def conflict_hints(error: ApiError) -> Iterator[str]:
         if owner["scale"] and not editor:
             yield f"an autoscaler sets {fields}; remove `replicas` from the file, or delete the autoscaler"
         else:
-            yield f"{editor or name} has set {fields}; remove that from the file, or overwrite it with --force-conflicts"
+            manager = editor or name
+            yield f"{manager} has set {fields}; remove that from the file, or overwrite it with --force-conflicts"
     if "the object has been modified" in error.message:
         yield "the object has changed since it was exported; remove `metadata.resourceVersion` to apply it anyway"
 
 
 def _by_owner(error: ApiError) -> list[tuple[re.Match[str], str]]:
+    """Return each conflicting field manager, as a match of `_OWNER`, with its fields formatted for a message."""
     causes: dict[str, list[FieldError]] = {}
     for cause in error.details.causes:
         if cause.reason == CAUSE and not _is_of_record(cause):
             causes.setdefault(cause.message, []).append(cause)
-    return [(owner, _listed(found)) for message, found in causes.items() if (owner := _OWNER.fullmatch(message))]
+    owners = []
+    for message, found in causes.items():
+        owner = _OWNER.fullmatch(message)
+        if owner:
+            owners.append((owner, _listed(found)))
+    return owners
 
 
 def _is_of_record(cause: FieldError) -> bool:

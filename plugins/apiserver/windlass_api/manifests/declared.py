@@ -67,5 +67,5 @@ async def _has_required_fields(subrequests: Subrequests, member: Member, declare
         # Other causes can come from the stored object itself, which holds its node ports, for example.
         return all(cause.reason != "FieldValueRequired" for cause in error.details.causes)
     except ForbiddenError:
-        return False  # in doubt, the object stays
+        return False  # it cannot be checked, so the object is kept
     return True

@@ -66,7 +66,10 @@ class MemberSearch:
         return members
 
     async def owners_of_data(self, members: Collection[Member]) -> set[str]:
-        """Return the UIDs of the members whose deletion the garbage collector would extend to data. Call `find` first."""
+        """Return the UIDs of the members whose deletion the garbage collector would extend to data.
+
+        It follows the owner references upwards from each object of `DATA_KINDS`. Call `find` first.
+        """
         uids = {member.obj["metadata"]["uid"]: member.identity.namespace for member in members}
         namespaces = set(uids.values())
         pending: list[Obj] = []
@@ -79,7 +82,7 @@ class MemberSearch:
             metadata = pending.pop()["metadata"]
             namespace = metadata.get("namespace", "")
             if namespace and not namespaces & {"", namespace}:
-                continue
+                continue  # no member can own an object in this namespace
             for reference in metadata.get("ownerReferences") or ():
                 key = (namespace, *(reference[name] for name in ("apiVersion", "kind", "name", "uid")))
                 # The claim of a pod is an ephemeral volume, which no rollout keeps.
@@ -129,6 +132,7 @@ class MemberSearch:
         try:
             return [await self._subrequests.get(path_of(resource, namespace, reference["name"]))]
         except ApiError as error:
+            # Ignoring an overloaded or failing server could hide an owner, whose data would then be pruned.
             if is_needed and error.code >= 429:
                 raise
             return []

@@ -1,4 +1,4 @@
-"""The Namespace in an application's files, which other applications may share, and which its user may be unable to write."""
+"""The Namespace in an application's files. Other applications may share it, and the user may be unable to write it."""
 
 from windlass.apimachinery.types import Obj
 from windlass.objects import annotations_of, labels_of
@@ -17,11 +17,8 @@ def is_optional(obj: Obj) -> bool:
     metadata = obj["metadata"]
     if _adds_labels(obj):
         metadata = {key: value for key, value in metadata.items() if key not in ("labels", "annotations")}
-    return obj | {"metadata": metadata} == {
-        "apiVersion": "v1",
-        "kind": "Namespace",
-        "metadata": {"name": metadata["name"]},
-    }
+    bare_namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": metadata["name"]}}
+    return obj | {"metadata": metadata} == bare_namespace
 
 
 def missing_label_warnings(obj: Obj, stored: Obj) -> list[str]:
@@ -46,7 +43,8 @@ def earlier_labels(obj: Obj, stored: Obj, field_manager: str) -> dict[str, str]:
 
 def _adds_labels(obj: Obj) -> bool:
     """Return whether a Namespace has only that annotation. The manifest has not been validated yet."""
-    annotations, labels = (obj["metadata"].get(key) or {} for key in ("annotations", "labels"))
+    annotations = obj["metadata"].get("annotations") or {}
+    labels = obj["metadata"].get("labels") or {}
     is_valid = isinstance(annotations, dict) and isinstance(labels, dict)
     return (
         obj["kind"] == "Namespace"

@@ -11,6 +11,7 @@ from windlass.objects import labels_of
 from windlass_api.manifests.applyset import ORIGIN, short_hash
 
 PROOFS = ("content", "name", "repository", "directory")
+"""The properties that identify a project, in the order of precedence."""
 _UNKNOWN = "0"
 
 
@@ -59,4 +60,7 @@ class Origin:
         equal = {key: ours == theirs for key, ours, theirs in proofs if not {ours, theirs} & {"", _UNKNOWN}}
         if self.ignores_directory:
             equal.pop("directory", None)
-        return not equal.pop("content", False) and not next(iter(equal.values()), True)
+        if equal.pop("content", False):
+            return False
+        is_same_place = next(iter(equal.values()), True)
+        return not is_same_place

@@ -1,4 +1,8 @@
-"""Decide which objects are those of a request's files, and which labels record that. Pure."""
+"""Decide which objects belong to the files of a request, and which labels record that. No I/O.
+
+Files own the objects that they created, and only configure those that existed before. Only an owned object is pruned. A
+project is a set of converted files, such as a Compose project, and has an `Origin`. `applyset` describes the labels.
+"""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -60,14 +64,17 @@ class Ownership:
         """Raise 409 if a project would overwrite another one's objects. Projects may share a namespace."""
         if not self.is_project or self.apply_set.take_over:
             return
-        taken = {
-            identity: owner
-            for identity, obj in self._stored.items()
-            if identity.group_kind != "Namespace" and (owner := self._other_owner(identity, obj))
-        }
+        taken = {}
+        for identity, obj in self._stored.items():
+            if identity.group_kind == "Namespace":
+                continue
+            owner = self._other_owner(identity, obj)
+            if owner:
+                taken[identity] = owner
         if taken:
+            first_owner = next(iter(taken.values()))
             raise ConflictError(
-                f"nothing was changed, because these files would overwrite {listed(taken)} of {next(iter(taken.values()))}. "
+                f"nothing was changed, because these files would overwrite {listed(taken)} of {first_owner}. "
                 "To run both, give this project another name or namespace, or rename what they have in common. "
                 f"If these files replace the other ones, {CONFIRMATION}"
             )
@@ -89,6 +96,7 @@ class Ownership:
         if not is_in_a_set and entry and is_only_author(identity, stored, entry):
             # An apply without a set has written all of it, so releasing this manager's fields would empty it.
             return Membership({}, warning=EXISTED_BEFORE)
+        # The files configure an existing object. The warning is given only the first time.
         is_known = self._is_in_set(stored) and is_configured(identity, stored)
         return Membership(self.labels(identity, configured=True), warning="" if is_known else EXISTED_BEFORE)
 
@@ -97,8 +105,10 @@ class Ownership:
 
         Files that were never applied from this place delete all that they list, as with kubectl.
         """
+        if not self.is_recognized:
+            return {}
         foreign = {}
-        for identity, obj in self._stored.items() if self.is_recognized else ():
+        for identity, obj in self._stored.items():
             if self.membership(identity, obj, field_manager).warning == OF_OTHER_FILES:
                 foreign[identity] = "other files created it"
             elif PART_OF not in labels_of(obj) and all(entry["manager"] != field_manager for entry in applies_to(obj)):
@@ -128,6 +138,7 @@ class Ownership:
                 applications.setdefault(Application.of(obj).id, {})[identity] = obj
         selected = {name: objects for name, objects in applications.items() if self._matches_origin(objects)}
         if any(Application.of(obj).has_unrecorded for objects in selected.values() for obj in objects.values()):
+            # The application dates from 0.3.0, so the members without an application ID are included.
             selected[""] = applications.get("", {})
         return {identity for objects in selected.values() for identity in objects}
 
@@ -142,6 +153,7 @@ class Ownership:
         labels = labels_of(obj)
         project = self._origin.other_project(obj)
         if project:
+            # This set created the object, and a later apply by the other project removed the mark.
             is_ours_overwritten = self._is_in_set(obj) and MARK not in labels
             return "" if is_ours_overwritten else f'the project "{project}"'
         if self._is_elsewhere(obj):
@@ -167,6 +179,7 @@ class Ownership:
         recorded = Application.of(obj).id
         if recorded:
             return recorded == self._application.id
+        # 0.3.0 applied the object, and recorded no application.
         return self._application.has_unrecorded and not (self._origin.other_project(obj) and MARK in labels_of(obj))
 
     def labels(self, identity: Identity, *, configured: bool) -> dict[str, str]:

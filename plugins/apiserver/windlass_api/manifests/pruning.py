@@ -58,11 +58,15 @@ class Pruner:
         if self._ownership.is_recognized:
             return
         ours, others = await self._removed(self._search(self._ownership.wanted), self._ownership.wanted)
-        if not ours and (at_risk := self._at_risk(others)):
+        if ours:
+            return
+        at_risk = self._at_risk(others)
+        if at_risk:
             raise ConflictError(
-                "nothing was changed, because these files have too little in common with what was applied before from the "
-                f"same path or under the same name: {listed(at_risk)}. If that is another application, give this one its "
-                f"own name, with --applyset NAME or a Compose file's `name`. To delete those objects, {CONFIRMATION}"
+                "nothing was changed, because these files have too little in common with what was applied before "
+                f"from the same path or under the same name: {listed(at_risk)}. "
+                "If that is another application, give this one its own name, "
+                f"with --applyset NAME or a Compose file's `name`. To delete those objects, {CONFIRMATION}"
             )
 
     async def prune(self, applied: Sequence[Result], deadline: float) -> list[Result]:
@@ -77,7 +81,8 @@ class Pruner:
             results.append(self._failure(error))
         else:
             if others and (applied or results):
-                [*applied, *results][0].warnings.append(
+                first_result = applied[0] if applied else results[0]
+                first_result.warnings.append(
                     "other objects were not pruned, because they may be another application's: "
                     f"{listed(others)}; --take-over prunes them"
                 )
@@ -166,13 +171,15 @@ class Pruner:
         removed = {member.identity: member for member in found if member.identity not in wanted and _is_member(member)}
         objects = {identity: member.obj for identity, member in removed.items()}
         selected = self._ownership.select(objects, self._namespaces(wanted))
-        ours = [removed.pop(identity) for identity in objects if identity in selected]
-        return ours, list(removed.values())
+        ours = [member for identity, member in removed.items() if identity in selected]
+        others = [member for identity, member in removed.items() if identity not in selected]
+        return ours, others
 
     async def _why_shared(self, search: MemberSearch, namespace: str, others: Sequence[Member]) -> str:
+        """Return the hint for a Namespace that contains objects of other files, or ''."""
         of_other_sets = filter(_is_member, await search.find(f"{PART_OF},{PART_OF}!={self._set.id}"))
-        strangers = (member.identity for member in (*others, *of_other_sets))
-        inside = [found for found in strangers if found.namespace == namespace and found not in self._ownership.wanted]
+        unrelated = (member.identity for member in (*others, *of_other_sets))
+        inside = [found for found in unrelated if found.namespace == namespace and found not in self._ownership.wanted]
         return f"other files have objects in it: {listed(inside)}" if inside else ""
 
     async def _release(self, result: Result, member: Member) -> Result:
@@ -188,6 +195,7 @@ class Pruner:
         return result
 
     def _why_kept(self, member: Member, owners_of_data: Collection[str], wanted: Collection[Identity]) -> str:
+        """Return why a member must not be deleted, or '' if it may be."""
         identity = member.identity
         metadata = member.obj["metadata"]
         if MARK not in labels_of(member.obj):
@@ -195,7 +203,8 @@ class Pruner:
         owners = metadata.get("ownerReferences")
         if owners:
             return f"it belongs to {owners[0]['kind']} {owners[0]['name']}"
-        if wanted and _contains_any(member, [*wanted, Identity("", "ConfigMap", self._set.namespace, "")]):
+        parent = Identity("", "ConfigMap", self._set.namespace, "")
+        if wanted and _contains_any(member, [*wanted, parent]):
             return "these files have objects that would be deleted with it"
         if self._set.delete_data:
             return ""

@@ -32,6 +32,7 @@ async def release(subrequests: Subrequests, member: Member, params: Params, *, s
     entry = applier_of(obj)
     outcome = NOT_CREATED
     if entry is not None and not is_recreated(obj):
+        # An apply without fields removes those that only this field manager has set.
         metadata = {"name": identity.name, "uid": obj["metadata"]["uid"], "labels": records if stays_member else {}}
         body = orjson.dumps({"apiVersion": member.resource.api_version, "kind": identity.kind, "metadata": metadata})
         query = [*params, ("fieldManager", entry["manager"])]

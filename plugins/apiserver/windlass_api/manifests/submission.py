@@ -106,9 +106,10 @@ class Submission:
                         kept = ownership.foreign_objects(self._options.field_manager) | await pruner.shared_namespaces()
             except TimeoutError:
                 raise RequestTimeoutError("nothing was changed, because the request ran out of time") from None
-        results = await (
-            batch.delete(self._manifests, kept) if self._is_deletion else batch.apply(self._manifests, ownership)
-        )
+        if self._is_deletion:
+            results = await batch.delete(self._manifests, kept)
+        else:
+            results = await batch.apply(self._manifests, ownership)
         if apply_set and pruner and apply_set.prune and _succeeded(results):
             results += await pruner.prune(results, deadline)
         if pruner and self._is_deletion and _succeeded(results):

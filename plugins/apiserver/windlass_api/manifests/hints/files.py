@@ -19,17 +19,23 @@ _QUOTE_IT = "line {line}: put a value that starts with one of @ ` % * & ! | > in
 _ALIGN = "line {line}: indent this line exactly as far as the others of its block, which starts on line {start}"
 _SYNTAX = {
     # A part of libyaml's or our own message, and its hint. `start` is the line where the unfinished construct begins.
-    "mapping values are not allowed": "line {line}: indent this line less, or check that the line above has a colon and a space",
+    "mapping values are not allowed": (
+        "line {line}: indent this line less, or check that the line above has a colon and a space"
+    ),
     "did not find expected key": _ALIGN,
     "did not find expected '-' indicator": _ALIGN,
     "did not find expected <document start>": "line {line}: indent this line as far as the first line of its document",
-    "could not find expected ':'": "line {start}: write `key: value` with a space after the colon; if it is text, indent it further",
+    "could not find expected ':'": (
+        "line {start}: write `key: value` with a space after the colon; if it is text, indent it further"
+    ),
     "sequence entries are not allowed": "line {line}: start the list on a new line",
     "escape character": "line {line}: double each backslash, or use single quotes",
     "hexdecimal number": "line {line}: double each backslash, or use single quotes",
     "quoted scalar": "line {start}: close the quote",
     "found unexpected ':'": "line {line}: put text that ends with a colon in quotes",
-    "while parsing a flow": "line {start}: close the bracket, separate the items with commas, and quote text with [ ] {{ }} or :",
+    "while parsing a flow": (
+        "line {start}: close the bracket, separate the items with commas, and quote text with [ ] {{ }} or :"
+    ),
     "a key must be a scalar": "line {line}: render the template first, or put a value that starts with {{ in quotes",
     **dict.fromkeys(("cannot start any token", "alias", "an anchor", "tag", "block scalar"), _QUOTE_IT),
 }
@@ -40,13 +46,13 @@ MAX_KEYS = 1000
 
 
 def file_hint(name: str, data: bytes, message: str, others: Iterable[str]) -> str:
-    """Return the hint for a file that was rejected with a message, or ''. `others` are all file names of the request."""
+    """Return the hint for a file that was rejected with a message, or ''. `others` are the request's file names."""
     text = data[:MAX_SEARCHED].decode(errors="replace").replace("\r\n", "\n")
     message = message[:MAX_MESSAGE]
-    return _of_tool(name, text, others) or _of_syntax(text, message) or _of_header(text, message)
+    return _other_tool_hint(name, text, others) or _syntax_hint(text, message) or _header_hint(text, message)
 
 
-def _of_tool(name: str, text: str, others: Iterable[str]) -> str:
+def _other_tool_hint(name: str, text: str, others: Iterable[str]) -> str:
     file = PurePosixPath(name if name not in ("", "<stdin>") else "DIRECTORY/FILE")
     markers = [path for path in map(PurePosixPath, others) if file.is_relative_to(path.parent)]
     roots = {path.name.lower().partition(".")[0]: path.parent for path in markers}
@@ -54,7 +60,10 @@ def _of_tool(name: str, text: str, others: Iterable[str]) -> str:
         root = roots.get("chart") or (file.parent.parent if file.parent.name == "templates" else file.parent)
         return _converted("part of a Helm chart", f"helm template NAME {_argument(root)}")
     if _COMPOSE.search(text):
-        return "this is a Compose file, which needs the plugin windlass-compose; `windlass plugins list` shows why it is not loaded"
+        return (
+            "this is a Compose file, which needs the plugin windlass-compose; "
+            "`windlass plugins list` shows why it is not loaded"
+        )
     if "kustomization" in roots or _KUSTOMIZATION.search(text):
         root = roots.get("kustomization") or file.parent
         return _converted("input for Kustomize", f"kubectl kustomize {_argument(root)}")
@@ -69,7 +78,7 @@ def _argument(path: PurePosixPath) -> str:
     return shlex.quote(f"./{path}" if str(path).startswith("-") else str(path))
 
 
-def _of_syntax(text: str, message: str) -> str:
+def _syntax_hint(text: str, message: str) -> str:
     found = _PLACE.search(message)
     if not found:
         return ""
@@ -80,7 +89,8 @@ def _of_syntax(text: str, message: str) -> str:
     source = "".join(text.split("\n", line)[line - 1 : line])
     marker = re.search(r"^(<{7}|>{7}) ", text, re.MULTILINE)
     if marker:
-        return f"line {text.count(chr(10), 0, marker.start()) + 1}: resolve the merge conflict"
+        marker_line = text.count("\n", 0, marker.start()) + 1
+        return f"line {marker_line}: resolve the merge conflict"
     if re.match(r"[- ]*\t", source):
         return f"line {line}: replace the tab with spaces"
     pasted = paste_hint(text, line)
@@ -93,7 +103,7 @@ def _of_syntax(text: str, message: str) -> str:
     return next((hint.format(line=line, start=start) for part, hint in _SYNTAX.items() if part in problem), "")
 
 
-def _of_header(text: str, message: str) -> str:
+def _header_hint(text: str, message: str) -> str:
     version = _VERSION.search(message)
     if version:
         corrected = re.sub(r"[^a-z0-9./-]", "", version[1].lower()).strip("/")
@@ -102,8 +112,9 @@ def _of_header(text: str, message: str) -> str:
     if not missing:
         return ""
     for field in missing[1].split("."):
+        max_indent = 4 if field == "name" else 0  # the other fields are at the top level
         for indent, key in _KEY.findall(text)[:MAX_KEYS]:
-            if key != field and len(indent) <= 4 * (field == "name") and nearest(key, [field], cutoff=0.75):
+            if key != field and len(indent) <= max_indent and nearest(key, [field], cutoff=0.75):
                 return f"`{key}` is spelled `{field}`"
     if missing[1] == "metadata.name":
         return "write `name:` on its own line under `metadata:`, indented by two spaces"

@@ -61,6 +61,7 @@ def kind_hints(manifest: Manifest, served: Sequence[Served]) -> list[str]:
 
 
 def _meant(manifest: Manifest, served: Sequence[Served]) -> Served | None:
+    """Return the served kind that the author most likely meant, or None."""
     group = manifest.api_version.rpartition("/")[0]
     # Another project's group needs its CRD: Knative's Service is no misspelling of Kubernetes'.
     if "." in group:

@@ -41,7 +41,10 @@ class _Place(NamedTuple):
 
 
 def unknown_field_hint(key: str, value: Any, levels: Sequence[Level], *, must_exist: bool = False) -> str:
-    """Return the hint for a field of the last of `levels`. With `must_exist`, only a move within the manifest, or ''."""
+    """Return the hint for a field of the last of `levels`.
+
+    With `must_exist`, suggest a move only to a mapping that the manifest has, and return '' if there is none.
+    """
     _, mapping, schema = levels[-1]
     unused = [name for name in schema.fields if name not in (mapping or ())]
     same = nearest(key, unused, cutoff=1)
@@ -99,12 +102,18 @@ def _below(start: Level) -> Iterator[tuple[int, Level]]:
     while queue:
         depth, level = queue.popleft()
         yield depth, level
-        for name in level.schema.fields if depth < MAX_DEPTH else ():
-            if name != "status" and (inner := _enter(level, name)):
+        if depth >= MAX_DEPTH:
+            continue
+        for name in level.schema.fields:
+            if name == "status":
+                continue
+            inner = _enter(level, name)
+            if inner:
                 queue.append((depth + 1, inner))
 
 
 def _enter(level: Level, name: str) -> Level | None:
+    """Return the level inside a field, or None if the field is not a mapping with known keys or a list of such."""
     schema = level.schema.member(name)
     present = level.mapping or {}
     path: Path = (*level.path, name)

@@ -68,7 +68,8 @@ class Schema:
 
     def _resolved(self, body: Any) -> "Schema":
         body = body if isinstance(body, dict) else {}
-        name = (body.get("$ref") or (body.get("allOf") or [{}])[0].get("$ref") or "").rpartition("/")[2]
+        reference = body.get("$ref") or (body.get("allOf") or [{}])[0].get("$ref") or ""
+        name = reference.rpartition("/")[2]
         body = self.definitions.get(name, body)
         if body.get("type") == "object" and not body.keys() & {"properties", "additionalProperties"}:
             return Schema("", body, self.definitions)  # how any JSON value is published, such as a CRD's `default`

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from difflib import get_close_matches
 
 MAX_LENGTH = 80
-"""Of a name that is compared or repeated. The time of a comparison grows with the square of it."""
+"""The limit on a name that is compared or quoted. A comparison takes quadratic time."""
 
 
 def nearest(typed: str, names: Iterable[str], cutoff: float = 0.8) -> str:

@@ -19,8 +19,12 @@ _OTHER_UNITS = {
     **dict.fromkeys(("", "b", "byte", "bytes", "cpu", "cpus", "vcpu", "vcpus", "core", "cores"), ""),
     **dict.fromkeys(("m", "mcpu", "mcore", "mcores", "milli", "millicpu", "millicore", "millicores"), "m"),
 }
-_EXPECTED = {"integer": "a whole number", "number": "a number", "boolean": "true or false"}
-_EXPECTED["int-or-string"] = "a whole number or a string"
+_EXPECTED = {
+    "integer": "a whole number",
+    "number": "a number",
+    "boolean": "true or false",
+    "int-or-string": "a whole number or a string",
+}
 
 
 class Written(NamedTuple):
@@ -95,9 +99,8 @@ def _to_mapping(written: Written, schema: Schema) -> str:
     value = written.value
     if isinstance(value, list):
         has_dashes = value and isinstance(value[0], dict)
-        return (
-            f"{problem}, not a list; {'remove the dashes' if has_dashes else 'write `key: value` lines without dashes'}"
-        )
+        advice = "remove the dashes" if has_dashes else "write `key: value` lines without dashes"
+        return f"{problem}, not a list; {advice}"
     missing = re.fullmatch(r"([a-zA-Z][\w./-]*):(\S+)", written.text)
     if missing and schema.member(missing[1]):
         return f"put a space after the colon: `{missing[1]}: {missing[2]}`"
@@ -115,11 +118,9 @@ def _text(written: Written, schema: Schema) -> str:
         return f"remove the quotes: {written.instead(written.text)}"
     if allowed and value and value not in allowed:
         close = nearest(value, allowed)
-        return (
-            f"did you mean {written.instead(close)}?"
-            if close
-            else f"{written.subject} must be one of {', '.join(sorted(allowed))}"
-        )
+        if close:
+            return f"did you mean {written.instead(close)}?"
+        return f"{written.subject} must be one of {', '.join(sorted(allowed))}"
     if schema.body.get("format") == "byte":
         try:
             base64.b64decode("".join(value.split()), validate=True)
@@ -133,10 +134,12 @@ def _quantity(written: Written) -> str:
         parse_quantity(str(written.value).strip())
         return ""
     is_cpu = "cpu" in written.key
-    if written.text == written.value and (amount := _AMOUNT.fullmatch(written.text)):
+    amount = _AMOUNT.fullmatch(written.text)
+    if amount and written.text == written.value:
         number = amount[1].replace(",", ".")
         unit = amount[2].lower()
-        if not is_cpu and (found := _BYTE_UNIT.fullmatch(unit)):
+        found = _BYTE_UNIT.fullmatch(unit)
+        if found and not is_cpu:
             letter = (found[1] or found[4]).upper()
             units = [f"{letter}i"] if found[2] else [letter.replace("K", "k"), f"{letter}i"]
             return f"write {' or '.join(written.instead(number + unit) for unit in units)}"

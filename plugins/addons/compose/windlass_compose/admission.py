@@ -33,7 +33,10 @@ class ImageVolumeAdmission:
             image = ImageFacts.from_record(text)
             before = _mounts(request.old, service)
             after = _mounts(request.obj, service)
-            if image and before and after is not None and (lost := sorted((before - after) & {*image.volumes})):
+            if not image or not before or after is None:
+                continue
+            lost = sorted((before - after) & {*image.volumes})
+            if lost:
                 raise ForbiddenError(
                     f"service {service} would no longer mount its data at {', '.join(lost)}, a VOLUME of its image; "
                     "apply the file with a current `windlass` command, or list that path in the service's `volumes`"
@@ -55,9 +58,9 @@ class VolumeNameAdmission:
         """Check a write."""
         before = annotations_of(request.old or {}).get(VOLUME_NAME)
         after = annotations_of(request.obj or {}).get(VOLUME_NAME)
-        is_taken_over = labels_of(request.old or {}).get(PROJECT_LABEL) != labels_of(request.obj or {}).get(
-            PROJECT_LABEL
-        )
+        old_project = labels_of(request.old or {}).get(PROJECT_LABEL)
+        new_project = labels_of(request.obj or {}).get(PROJECT_LABEL)
+        is_taken_over = old_project != new_project
         if before and after and before != after and not is_taken_over:
             raise ForbiddenError(
                 f"claim {request.name} has the data of volume {before}, not of {after}; "
@@ -66,6 +69,7 @@ class VolumeNameAdmission:
 
 
 def _mounts(deployment: ObjView, name: str) -> set[str] | None:
+    """Return the mount paths of a container, or None if the Deployment has no such container."""
     for container in deployment["spec"]["template"]["spec"]["containers"]:
         if container["name"] == name:
             return {mount["mountPath"] for mount in container.get("volumeMounts") or ()}

@@ -59,15 +59,17 @@ async def build_images(  # noqa: PLR0913 - most by keyword
     services = model["services"]
     names = sorted(name for name, service in services.items() if service.get("build"))
     node = await docker_node(client) if client else ""
-    previewed = [image for name in names for image in built_names(model, name)] if node and not push else []
+    # A preview must not leave Docker's tags on its images, or the next `up` would run them.
+    previewed = []
+    if node and not push:
+        previewed = [image for name in names for image in built_names(model, name)]
     with Builder.opened(client, report) as builder, restoring_tags(previewed):
         builds = _Builds(project, builder, report, namespace if push else "", adopted, skipped or ())
         built = {name: await builds.image_of(name) for name in names if name not in (skipped or ())}
         # A repository for each service keeps its reference unchanged when a service with the same build is removed.
-        references = dict(skipped or {}) | {
-            name: str(PushedReference(namespace, image_name(name), digest=image.digest))
-            for name, image in built.items()
-        }
+        references = dict(skipped or {})
+        for name, image in built.items():
+            references[name] = str(PushedReference(namespace, image_name(name), digest=image.digest))
         if inspections is not None:
             inspections |= {references[name]: _inspect(image, references[name]) for name, image in built.items()}
         if push:
@@ -79,8 +81,9 @@ async def build_images(  # noqa: PLR0913 - most by keyword
                 if name in adopted:
                     await _record_names(client, stored, built_names(model, name)[:1], "", report)
                 else:
-                    lacking = "" if needs_docker(services[name]["build"]) else node
-                    await _record_names(client, stored, built_names(model, name), lacking, report)
+                    # Docker has already tagged an image that it built itself.
+                    node_to_tag = "" if needs_docker(services[name]["build"]) else node
+                    await _record_names(client, stored, built_names(model, name), node_to_tag, report)
     return {name: references[builder] for name, builder in builders(model).items()}
 
 
@@ -107,7 +110,7 @@ async def copy_image(
 
 
 def _inspect(image: Image, reference: str) -> Inspection:
-    """Return what a node would report. That saves every redeployment a pod."""
+    """Return what a node would report about a built image, so that no pod has to be started to inspect it."""
     config = json.loads(image.blobs[0].path.read_bytes()).get("config") or {}
     description = {"Config": {key: value for key, value in config.items() if value}, "RepoDigests": [reference]}
     return Inspection(id=image.blobs[0].digest, description=description)
@@ -179,12 +182,14 @@ class _Builds:
         return self._images[self._key(name)]
 
     def _key(self, name: str) -> str:
+        """Return a key that is equal for the services that can share one build."""
         if name in self.adopted or name in self.skipped:
             return name
         service = self.project.model["services"][name]
         return json.dumps([service.get("build"), service.get("platform")], sort_keys=True)
 
     def _prerequisites(self, name: str) -> Iterator[str]:
+        """Yield the services whose images must be built before this one's."""
         if name in self.adopted:
             return
         services = self.project.model["services"]
@@ -249,6 +254,7 @@ class _Builds:
         )
 
     def _name_options(self, name: str) -> Iterator[str]:
+        """Yield the options that tag a build for all services that share it, and that name its other contexts."""
         for other in self.project.model["services"]:
             if self._key(other) == self._key(name):
                 yield from (f"--tag={image}" for image in built_names(self.project.model, other))
@@ -315,9 +321,10 @@ def _platform_of(service: Table) -> str:
 
 def _options(build: Table) -> Iterator[str]:
     """Yield the options of `docker build` for the keys that need nothing else from the project."""
+    dockerfile = build.get("dockerfile", DOCKERFILE)
     if build.get("dockerfile_inline"):
         yield "--file=-"
-    elif (dockerfile := build.get("dockerfile", DOCKERFILE)) != DOCKERFILE:
+    elif dockerfile != DOCKERFILE:
         is_remote = REMOTE_CONTEXT.match(build["context"])
         yield f"--file={dockerfile if is_remote else Path(build['context'], dockerfile)}"
     yield from (f"{option}={build[key]}" for key, option in VALUE_OPTIONS.items() if build.get(key))

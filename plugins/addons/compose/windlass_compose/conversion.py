@@ -1,4 +1,9 @@
-"""Convert Compose files: load the project, build and inspect its images, and translate it."""
+"""Convert Compose files: load the project, build and inspect its images, and translate it.
+
+The translation is a pure function of the project and a `Survey`: the facts that were read from the cluster, from Docker
+and from the images. It runs up to three times: with placeholders for the images, to reject an invalid project early;
+with the built images, to learn what to pull; and finally with what the images declare.
+"""
 
 import json
 import re
@@ -44,7 +49,7 @@ NEEDS_IMAGES = "building needs the add-on windlass-images, which is not installe
 
 
 def files_in(directory: Path) -> list[Path]:
-    """Return the files that `docker compose` would use in a directory, relative to the working directory if possible."""
+    """Return the files that `docker compose` would use in a directory, as relative paths where possible."""
     source = local_source()
     paths = map(Path, find_files(str(directory), source))
     return [path.relative_to(source.directory) if path.is_relative_to(source.directory) else path for path in paths]
@@ -173,7 +178,8 @@ class Converter:
         translation = self._translate(survey, self._unbuilt)
         conversion = self._conversion(translation.manifests)
         await self._prepare_namespace(conversion)
-        return self._with_warnings(conversion, [one for one in translation.warnings if one.startswith("volumes.")])
+        volume_warnings = [warning for warning in translation.warnings if warning.startswith("volumes.")]
+        return self._with_warnings(conversion, volume_warnings)
 
     async def build(self) -> None:
         """Build the images, and push them to the cluster. Raises WindlassError."""

@@ -45,7 +45,7 @@ class ProjectLock:
 
     def __enter__(self) -> Self:
         # A command runs several event loops in turn, so no task could do this.
-        threading.Thread(target=self._keep, daemon=True).start()
+        threading.Thread(target=self._keep_renewing, daemon=True).start()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -74,7 +74,8 @@ class ProjectLock:
                 if await self._renew(client):
                     return result
                 self._uid = ""  # it has expired, as while a laptop was asleep
-            # The first conversion creates the namespace.
+            # The first conversion creates the namespace, so the lock can be taken only now. Convert again if another
+            # command has deployed the project in the meantime.
             elif not (await self.acquire(client) and await self._is_deployed(client)):
                 return result
 
@@ -126,7 +127,7 @@ class ProjectLock:
             self._report_denial(error)
         return True
 
-    def _keep(self) -> None:
+    def _keep_renewing(self) -> None:
         while not self._is_closed.wait(RENEW_SECONDS):
             if self._uid:
                 with suppress(WindlassError):  # the API server may be restarting

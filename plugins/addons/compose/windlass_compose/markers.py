@@ -132,8 +132,14 @@ HOLD_SECONDS = 60
 """The value of WAIT_SECONDS: for how long connections wait while a service that stops first is replaced."""
 
 
+def pairs_in(annotation: str) -> dict[str, str]:
+    """Parse an annotation's value of the form `NAME=VALUE NAME=VALUE`."""
+    entries = (entry.partition("=") for entry in annotation.split())
+    return {name: value for name, _, value in entries}
+
+
 def services_of(obj: ObjView) -> list[str]:
-    """Return the services that run in a workload or pod, its own first. These are also the names of their containers."""
+    """Return the services that run in a workload or pod, its own first. Their containers have the same names."""
     labels = labels_of(obj)
     guests = sorted(key.removeprefix(GUEST_PREFIX) for key in labels if key.startswith(GUEST_PREFIX))
     return [labels[SERVICE_LABEL], *guests] if SERVICE_LABEL in labels else []

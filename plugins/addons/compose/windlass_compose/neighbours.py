@@ -34,11 +34,11 @@ class NeighbourCheck:
         """Return the warnings, each of which starts with a key."""
         found = []
         for network, drafts in self._networks().items():
-            texts = (*self._missing(network), *self._cuts(network, drafts))
+            texts = (*self._missing(network), *self._lost_connections(network, drafts))
             found += [f"networks.{network.key}: {text}" for text in texts]
-        return found + [
-            f"services: {text}" for text in (*self._undeclared(), *self._taken_names(), *self._lost_names())
-        ]
+        for text in (*self._undeclared(), *self._taken_names(), *self._lost_names()):
+            found.append(f"services: {text}")
+        return found
 
     def connections(self) -> list[str]:
         """Return a line for each Docker network on which the project keeps its neighbours."""
@@ -69,14 +69,18 @@ class NeighbourCheck:
         return bool(container.project == self.model["name"])
 
     def _members(self, network: str) -> list[Neighbour]:
-        running = (one for one in self.around.containers if one.is_running and not self._is_own(one))
-        return [one for one in running if network in one.networks]
+        """Return the running containers on a Docker network, except those of this project."""
+        running = (
+            container for container in self.around.containers if container.is_running and not self._is_own(container)
+        )
+        return [container for container in running if network in container.networks]
 
     def _is_own_service(self, service: Obj) -> bool:
         owner = (service["metadata"]["namespace"], labels_of(service)[PROJECT_LABEL])
         return owner == (self.namespace, object_name(self.model["name"]))
 
     def _missing(self, network: Network) -> Iterator[str]:
+        """Yield a warning if a network could not be checked, or is external and was not found."""
         if network.is_named and self.around.node and self.around.doubt:
             yield f"the containers on the Docker network {network.name} were not checked: {self.around.doubt}"
         if not network.is_external or network.name in self.around.drivers:
@@ -87,8 +91,8 @@ class NeighbourCheck:
         others = (service for service in self.around.services if not self._is_own_service(service))
         if any(f"{network.label}=" in annotations_of(service).get(PEER_NAMES, "") for service in others):
             return
-        doubt = self.around.doubt
-        docker = f"Docker was not searched ({doubt})" if doubt else "Docker does not have it"
+        reason = self.around.doubt
+        docker = f"Docker was not searched ({reason})" if reason else "Docker does not have it"
         yield (
             f"the external network {network.name} was not found: no other project uses it, and {docker}; "
             "check its name, or start the project that has it"
@@ -105,7 +109,8 @@ class NeighbourCheck:
         driver = self.around.drivers.get(network.name, BRIDGE)
         return "" if driver == BRIDGE else f"it has the driver {driver}"
 
-    def _cuts(self, network: Network, drafts: Sequence[Draft]) -> Iterator[str]:
+    def _lost_connections(self, network: Network, drafts: Sequence[Draft]) -> Iterator[str]:
+        """Yield a warning for each way in which services would lose contact with the others on a Docker network."""
         members = self._members(network.name)
         obstacle = self._obstacle(network)
         where = f"{_names(members) or 'the other hosts'} on the Docker network {network.name}"
@@ -115,10 +120,10 @@ class NeighbourCheck:
         if obstacle:
             yield f"{_names(drafts)} will be cut off from {where}, because {obstacle}; {USE_PORTS}"
             return
-        roaming = [draft for draft in drafts if self.around.has_other_nodes and not self._is_pinned(draft)]
-        if roaming:
+        unpinned = [draft for draft in drafts if self.around.has_other_nodes and not self._is_pinned(draft)]
+        if unpinned:
             yield (
-                f"on any node but {self.around.node}, {_names(roaming)} will be cut off from {where}; "
+                f"on any node but {self.around.node}, {_names(unpinned)} will be cut off from {where}; "
                 f"add `node.hostname == {self.around.node}` to `deploy.placement.constraints`"
             )
         discovered = list(filter(_configures_proxy, drafts))
@@ -126,8 +131,9 @@ class NeighbourCheck:
             # A proxy may also read Docker through another container.
             proxies = [member for member in members if member.reads_docker] or members
             yield (
-                f"a proxy on the Docker network {network.name} ({_names(proxies)}) will not find {_names(discovered)} by "
-                "labels or VIRTUAL_HOST; first add a route to the service's name in the proxy's own configuration"
+                f"a proxy on the Docker network {network.name} ({_names(proxies)}) "
+                f"will not find {_names(discovered)} by labels or VIRTUAL_HOST; "
+                "first add a route to the service's name in the proxy's own configuration"
             )
 
     def _is_pinned(self, draft: Draft) -> bool:
@@ -145,18 +151,27 @@ class NeighbourCheck:
         for container in filter(self._is_own, self.around.containers):
             for network in sorted(filter(self._members, set(container.networks) - declared)):
                 yield (
-                    f"{container.name} is on the Docker network {network}, which the file does not list, so its service "
-                    f"will be cut off from {_names(self._members(network))}; add it to `networks` as an external one"
+                    f"{container.name} is on the Docker network {network}, which the file does not list, "
+                    f"so its service will be cut off from {_names(self._members(network))}; "
+                    "add it to `networks` as an external one"
                 )
 
     def _holders(self) -> list[Neighbour]:
+        """Return the Docker containers that have a name which one of the services wants."""
         wanted = {name for draft in self._drafts if docker_name(draft) for name in draft.container_names}
-        return [one for one in self.around.containers if one.name in wanted and self.around.runtime == "docker"]
+        return [
+            container
+            for container in self.around.containers
+            if container.name in wanted and self.around.runtime == "docker"
+        ]
 
     def _taken_names(self) -> Iterator[str]:
         for holder in self._holders():
             if not self._is_own(holder):
-                yield f"in Docker, the name {holder.name} belongs to another container; rename it, or set another `container_name`"
+                yield (
+                    f"in Docker, the name {holder.name} belongs to another container; "
+                    "rename it, or set another `container_name`"
+                )
         own = list(filter(self._is_own, self._holders()))
         if own:
             yield (
@@ -178,7 +193,7 @@ class NeighbourCheck:
 
 
 def _names(named: Iterable[Draft | Neighbour]) -> str:
-    return ", ".join(one.name for one in named)
+    return ", ".join(item.name for item in named)
 
 
 def _configures_proxy(draft: Draft) -> bool:

@@ -40,9 +40,8 @@ def origin_of(project: Project, request: FormatRequest, manifests: Sequence[Obj]
 def _has_chosen_name(project: Project, request: FormatRequest) -> bool:
     """Return whether the user has named a project, which otherwise has the name of its directory."""
     is_given = "project-name" in request.options or any(map(_NAME_KEY.search, request.files.values()))
-    name, directory = (
-        re.sub("[^a-z0-9]", "", text.lower()) for text in (project.model["name"], Path(project.directory).name)
-    )
+    name = re.sub("[^a-z0-9]", "", project.model["name"].lower())
+    directory = re.sub("[^a-z0-9]", "", Path(project.directory).name.lower())
     return is_given or name != directory
 
 

@@ -1,4 +1,4 @@
-"""The built-in plugin `windlass-compose`: Compose files as a manifest format, and the controllers for their services."""
+"""The built-in plugin `windlass-compose`: Compose files as a manifest format, and controllers for their services."""
 
 import re
 from collections.abc import Mapping, Sequence

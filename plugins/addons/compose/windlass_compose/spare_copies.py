@@ -1,4 +1,7 @@
-"""Fills the Secrets of a project's spare copies, and reports which of its files must stay where they are."""
+"""Fills the Secrets of a project's spare copies, and reports which of its files must stay where they are.
+
+A spare copy is an archive of a read-only bind mount. The node mounts it while the original path is missing.
+"""
 
 import base64
 from pathlib import PurePosixPath
@@ -37,7 +40,7 @@ async def fill_spares(client: Client, translation: Translation, survey: Survey, 
 
 def describe_dependence(translation: Translation, spared: set[str], directory: str) -> str:
     """Return a note on the paths in a project's directory that its services mount, or '' if there are none."""
-    workloads = (one for one in translation.manifests if "template" in one.get("spec", ()))
+    workloads = (manifest for manifest in translation.manifests if "template" in manifest.get("spec", ()))
     paths = {volume["hostPath"]["path"] for _, volume in mounts_of(workloads) if "hostPath" in volume}
     own = {path for path in paths if PurePosixPath(path).is_relative_to(directory)}
     needed = own - spared

@@ -15,6 +15,7 @@ from windlass_compose.markers import (
     PROJECT_LABEL,
     RESTART_LIMITS,
     UNHEALTHY_AFTER,
+    pairs_in,
     services_of,
 )
 from windlass_compose.rollouts.pods import has_condition, is_finished, is_observed, number_of, state_of, statuses_of
@@ -26,6 +27,7 @@ WORKLOADS = {"Deployment": DEPLOYMENTS, "Job": JOBS, "DaemonSet": DAEMONSETS}
 RESOURCES = (*WORKLOADS.values(), PODS, SERVICES, INGRESSES)
 EVERY_ADDRESS = "0.0.0.0"  # noqa: S104 - shown, not bound
 MAX_SEPARATORS = 6
+"""`written_name` tries three characters in place of each separator, so its time is exponential in their number."""
 KILLED = 137
 """The exit code of a container that was lost."""
 
@@ -96,8 +98,8 @@ class Service:
         """Whether its present version has run and ended, without being stopped by a user."""
         if self.workload["kind"] == "Job" and (self.is_finished or has_condition(self.workload, "Failed")):
             return True
-        current = [one for one in self.containers if one.is_current]
-        return bool(current) and not self.is_stopped and all(one.state == "exited" for one in current)
+        current = [container for container in self.containers if container.is_current]
+        return bool(current) and not self.is_stopped and all(container.state == "exited" for container in current)
 
     @property
     def why_blocked(self) -> str:
@@ -108,13 +110,17 @@ class Service:
     @property
     def unhealthy_after_seconds(self) -> float:
         """After how long a container that has never passed its health check is unhealthy."""
-        entries = annotations_of(self.workload).get(UNHEALTHY_AFTER, "").split()
-        return float(number_of(dict(entry.partition("=")[::2] for entry in entries).get(self.key, "")) or "inf")
+        by_service = pairs_in(annotations_of(self.workload).get(UNHEALTHY_AFTER, ""))
+        seconds = number_of(by_service.get(self.key, ""))
+        return float(seconds or "inf")
 
     @property
     def is_healthy(self) -> bool:
         """Whether all its containers have passed their health check or have exited with 0."""
-        return all(one.health == "healthy" or (one.state, one.exit_code) == ("exited", 0) for one in self.containers)
+        return all(
+            container.health == "healthy" or (container.state, container.exit_code) == ("exited", 0)
+            for container in self.containers
+        )
 
     @property
     def state(self) -> str:
@@ -128,17 +134,25 @@ def describe(objects: Iterable[Obj]) -> list[Service]:
     objects = sorted(objects, key=lambda obj: (obj["metadata"]["creationTimestamp"], obj["metadata"]["name"]))
     objects = [obj for obj in objects if not is_being_deleted(obj)]
     workloads = [obj for obj in objects if obj["kind"] in WORKLOADS]
-    # A service that has joined another one's pod may still have its earlier workload.
-    newest = {key: obj for start in (0, 1) for obj in workloads for key in services_of(obj)[start:]}
+    newest = {key: workload for workload in workloads for key in services_of(workload)}
+    # A service that has joined another one's pod may still have its earlier workload, so the shared pod wins.
+    for workload in workloads:
+        for guest in services_of(workload)[1:]:
+            newest[guest] = workload
     services = (_service(key, newest[key], [obj for obj in objects if key in services_of(obj)]) for key in newest)
     return sorted(services, key=lambda service: service.name)
 
 
 def written_name(key: str) -> str:
-    """Return the name in the file for the value of a label, which lacks `_` and `.`. If it cannot be found, return the value."""
+    """Return the name in the Compose file for a label's value, or the value itself if the name cannot be found.
+
+    `object_name` turns `_` and `.` into `-` and appends a hash. This tries the separators until that hash matches.
+    """
     first, *words = key.rpartition("--")[0].split("-")
-    for separators in product("_-.", repeat=len(words)) if len(words) <= MAX_SEPARATORS else ():
-        name = first + "".join(map(str.__add__, separators, words))
+    if len(words) > MAX_SEPARATORS:
+        return key
+    for separators in product("_-.", repeat=len(words)):
+        name = first + "".join(separator + word for separator, word in zip(separators, words, strict=True))
         if name and object_name(name) == key:
             return name
     return key
@@ -163,8 +177,9 @@ def _service(key: str, workload: Obj, objects: Sequence[Obj]) -> Service:
     pods = active + finished[: max(wanted_replicas(workload) - len(active), 0)]
     pods.sort(key=lambda pod: not _is_current(pod, workload))
     containers = [_container(f"{project}-{name}-{number}", key, pod, workload) for number, pod in enumerate(pods, 1)]
-    if any(one.is_current for one in containers):  # a failed attempt stays until a later one has been ready
-        containers = [one for one in containers if one.is_current or one.state != "exited"]
+    # A failed attempt's pod stays until a later one has been ready, and is not shown.
+    if any(container.is_current for container in containers):
+        containers = [container for container in containers if container.is_current or container.state != "exited"]
     if is_created(workload) or not containers:
         containers = [
             Container(f"{project}-{name}-{number}", key, spec["image"], {}, state, exit_code=code)
@@ -224,14 +239,22 @@ def _container(name: str, key: str, pod: Obj, workload: Obj) -> Container:
         state = "running"
         ended = {}
         if "readinessProbe" in spec:
-            health = "healthy" if status.get("ready") else "unhealthy" if status.get("started") else "starting"
+            health = _health_of(status)
     elif is_finished(pod) or has_failed_for_good(pod, status) or _has_succeeded(pod, status):
         state = "exited"
     elif ended:
         state = "restarting"
     container_id = status.get("containerID", "").rpartition("/")[2]
-    exit_code = ended.get("exitCode", int(pod.get("status", {}).get("phase") == "Failed"))
+    default_code = 1 if pod.get("status", {}).get("phase") == "Failed" else 0
+    exit_code = ended.get("exitCode", default_code)
     return Container(name, key, spec["image"], pod, state, container_id, health, exit_code, _is_current(pod, workload))
+
+
+def _health_of(status: Obj) -> str:
+    """Return the health of a running container. The check is also its startup probe, so `started` means it passed."""
+    if status.get("ready"):
+        return "healthy"
+    return "unhealthy" if status.get("started") else "starting"
 
 
 def _has_succeeded(pod: Obj, status: Obj) -> bool:

@@ -123,6 +123,7 @@ def waiting_only_for(workload: Obj, is_kept: Callable[[Obj], bool]) -> dict[str,
 
 
 def _switch(workload: Obj, replicas: int) -> Obj:
+    """Return the part of a spec that turns a workload on, or off if `replicas` is 0."""
     if workload["kind"] == "DaemonSet":
         return {"template": {"spec": {"nodeSelector": {STOPPED: None if replicas else "true"}}}}
     return {"suspend": not replicas} if workload["kind"] == "Job" else {"replicas": replicas}

@@ -24,6 +24,6 @@ async def upload(client: Client, translation: Translation, namespace: str, apply
 
 
 def _is_passive(manifest: Obj) -> bool:
-    """Return whether an object can be applied early. The API server recognizes a project by those that it has already."""
+    """Return whether an object can be applied early. The API server recognizes a project by its existing objects."""
     is_headless = manifest.get("spec", {}).get("clusterIP") == "None"
     return is_headless or manifest["kind"] in ("Namespace", "ConfigMap", "Secret")

@@ -88,7 +88,9 @@ FIXES = {
     "MissingSecret": "For an `external` secret or config, create that Secret. Otherwise apply the project again.",
     "MissingSecretKey": "Add that key to the Secret. It has the name of the `external` secret or config.",
     "MissingClaim": "For an `external` volume, create that claim. Otherwise apply the project again.",
-    "MissingStorageClass": "Create that storage class, or give the cluster a default one. Then apply the project again.",
+    "MissingStorageClass": (
+        "Create that storage class, or give the cluster a default one. Then apply the project again."
+    ),
     "MountFailed": "Correct the entry in `volumes`, or make its source available on that node.",
     "HostPortConflict": "Publish another port in `ports`, or remove `mode: host` there.",
     "NoExternalAddress": "Free the published port on the node, or publish another one in `ports`.",
@@ -159,7 +161,9 @@ def _plain_secrets(spec: Obj, keys: list[str]) -> Iterator[str]:
     for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
         references = [entry.get("secretRef") for entry in container.get("envFrom") or ()]
         references += [entry.get("valueFrom", {}).get("secretKeyRef") for entry in container.get("env") or ()]
-        yield from (one["name"] for one in references if one and one["name"].startswith(generated))
+        yield from (
+            reference["name"] for reference in references if reference and reference["name"].startswith(generated)
+        )
     of_secrets = {mount["name"] for mount in _mounts(spec) if mount["mountPath"].startswith(SECRETS_DIRECTORY)}
     for volume in spec.get("volumes") or ():
         name = volume.get("secret", {}).get("secretName", "")

@@ -36,24 +36,24 @@ RESOLVE = 'readlink -f "$0" || echo "$0"'
 @click.pass_obj
 def cp_command(target: Target, source: str, destination: str, index: int, *, archive: bool, follow_link: bool) -> None:
     """Copy files between SERVICE:PATH and a local path, or - for a tar archive. The container needs `tar`."""
-    (origin, read) = _split(source)
-    (service, written) = _split(destination)
-    if bool(origin) == bool(service):
+    source_service, source_path = _split(source)
+    destination_service, destination_path = _split(destination)
+    if bool(source_service) == bool(destination_service):
         raise click.UsageError("exactly one of the paths must be SERVICE:PATH")
-    found, containers = _choose(target, origin or service, index)
+    service, containers = _choose(target, source_service or destination_service, index)
     running = [container for container in containers if container.state == "running"]
     try:
-        if origin and running:
-            _download(target, running[0], read, written, follows=follow_link)
-        elif origin:
-            _download_stopped(target, found, containers[0], read, written, follows=follow_link)
+        if source_service and running:
+            _download(target, running[0], source_path, destination_path, follows=follow_link)
+        elif source_service:
+            _download_stopped(target, service, containers[0], source_path, destination_path, follows=follow_link)
         elif running:
             for container in running:
-                _upload(target, container, read, written, keeps_owners=archive, follows=follow_link)
+                _upload(target, container, source_path, destination_path, keeps_owners=archive, follows=follow_link)
         else:
-            with idle_copy(target, found, containers[0]) as idle:
-                _check_kept(target, found, idle, read, written)
-                _upload(target, idle, read, written, keeps_owners=archive, follows=follow_link)
+            with idle_copy(target, service, containers[0]) as idle:
+                _check_kept(target, service, idle, source_path, destination_path)
+                _upload(target, idle, source_path, destination_path, keeps_owners=archive, follows=follow_link)
     except (OSError, tarfile.TarError) as error:
         raise WindlassError(f"cannot copy {source} to {destination}: {error}") from None
 
@@ -88,7 +88,7 @@ def _resolved(target: Target, container: Container, path: str) -> str:
 def _download_stopped(
     target: Target, service: Service, container: Container, path: str, destination: str, *, follows: bool
 ) -> None:
-    """Copy from a volume or from an exited container. The image's version of a file stands in only if none has run."""
+    """Copy from a volume or an exited container. The image's file is used only if no container has run yet."""
     if container.pod and container.id and not is_in_volume(service, posixpath.normpath(path)):
         _download_exited(target, container, path, destination, follows=follows)
         return
@@ -121,7 +121,9 @@ def _download_exited(target: Target, container: Container, path: str, destinatio
 def _split(argument: str) -> tuple[str, str]:
     """Return the service, or '' for a local path, and the path. In a container, paths start at the root."""
     service, has_colon, path = argument.partition(":")
-    return (service, posixpath.join("/", path)) if has_colon and not argument.startswith((".", "/")) else ("", argument)
+    if has_colon and not argument.startswith((".", "/")):
+        return service, posixpath.join("/", path)
+    return "", argument
 
 
 def _run(
@@ -138,23 +140,30 @@ def _upload(target: Target, container: Container, source: str, path: str, *, kee
         return
 
     def owned(member: tarfile.TarInfo) -> tarfile.TarInfo:
-        member.uname = member.gname = ""
-        member.uid, member.gid = (member.uid, member.gid) if keeps_owners else (0, 0)
+        member.uname = ""
+        member.gname = ""
+        if not keeps_owners:
+            member.uid = 0
+            member.gid = 0
         return member
 
     local = Path(source).resolve() if follows or source.endswith(("/", "/.")) else Path(source)
     directory = path
     name = posixpath.basename(source.rstrip("/"))
     name = "." if name in ("", "..") else name
-    if run_in_container(target.scope, container.pod, container.key, ["test", "-d", path]):
+    is_directory = run_in_container(target.scope, container.pod, container.key, ["test", "-d", path]) == 0
+    if not is_directory:
         if path.endswith("/") and not local.is_dir():
             raise OSError(f"the container has no directory {path}")
         directory, name = posixpath.split(path.rstrip("/"))
     with TemporaryFile(dir=staging_directory()) as file:
         with tarfile.open(fileobj=file, mode="w", format=tarfile.GNU_FORMAT) as archive:
-            # An entry for the directory itself would change the owner and the mode of the destination.
-            for found, stored in ((child, child.name) for child in local.iterdir()) if name == "." else [(local, name)]:
-                archive.add(found, stored, filter=owned)
+            if name == ".":
+                # An entry for the directory itself would change the owner and the mode of the destination.
+                for child in local.iterdir():
+                    archive.add(child, child.name, filter=owned)
+            else:
+                archive.add(local, name, filter=owned)
         file.seek(0)
         _run(target, container, "tar", "-xpf", "-", "-C", directory, stdin=file.fileno())
 
@@ -163,7 +172,8 @@ def _download(target: Target, container: Container, path: str, destination: str,
     directory, name = posixpath.split(path.rstrip("/") or "/.")
     # With /. at its end, tar follows a link to a directory. -h would also follow the links inside.
     is_directory = follows and not run_in_container(target.scope, container.pod, container.key, ["test", "-d", path])
-    options, member = ("-cf", f"./{name}/.") if is_directory else ("-chf" if follows else "-cf", f"./{name}")
+    options = "-chf" if follows and not is_directory else "-cf"
+    member = f"./{name}/." if is_directory else f"./{name}"
     command = ("tar", options, "-", "-C", directory, member)
     if destination == "-":
         _run(target, container, *command, stdout=sys.stdout.buffer)
@@ -177,7 +187,8 @@ def _download(target: Target, container: Container, path: str, destination: str,
 def _save(file: IO[bytes], name: str, destination: str) -> None:
     with tarfile.open(fileobj=file, mode="r:") as archive:
         local = Path(destination)
-        is_directory = all(one.isdir() for one in archive.getmembers()[:1])
+        members = archive.getmembers()
+        is_directory = not members or members[0].isdir()
         if destination.endswith("/") and not local.is_dir() and not is_directory:
             raise OSError(f"there is no directory {destination}")
         extract(archive, name, local.resolve() / name if local.is_dir() else local.resolve())
@@ -199,12 +210,14 @@ def extract(archive: tarfile.TarFile, name: str, root: Path) -> None:
         if path.is_symlink() or (path.is_file() and not member.isdir()):
             path.unlink()
         if member.isdir():
-            directories += [] if path.is_dir() else [(path, member.mode)]
+            if not path.is_dir():
+                directories.append((path, member.mode))
             path.mkdir(exist_ok=True)
         elif member.issym():
             path.symlink_to(member.linkname)
         else:
             _write(archive, member, path)
+    # The modes are set last, because a read-only directory could not be filled.
     for path, mode in reversed(directories):
         path.chmod(mode & PERMISSIONS)
 

@@ -21,7 +21,9 @@ def check_unsaved(target: Target, services: Sequence[Service]) -> None:
     0.3.0 gave no claim to an image's VOLUME.
     """
     running = (service for service in services if service.state == "running")
-    unknown = [one.name for one in running if IMAGE_PREFIX + one.key not in annotations_of(one.workload)]
+    unknown = [
+        service.name for service in running if IMAGE_PREFIX + service.key not in annotations_of(service.workload)
+    ]
 
     async def check(client: Client) -> None:
         deployed = await read_deployed(client, target.scope.namespace, target.name)
@@ -32,8 +34,9 @@ def check_unsaved(target: Target, services: Sequence[Service]) -> None:
         for name, image in resolve_images(found, ())[0].items():
             if image.unsaved:
                 raise WindlassError(
-                    f"only the container of service {name} has the data in {', '.join(image.unsaved)}, which this would "
-                    f"lose; copy out what you need with `windlass compose cp`, and run `windlass compose up -d -V {name}`"
+                    f"only the container of service {name} has the data in {', '.join(image.unsaved)}, "
+                    "which this would lose; copy out what you need with `windlass compose cp`, "
+                    f"and run `windlass compose up -d -V {name}`"
                 )
 
     if unknown:
@@ -41,9 +44,9 @@ def check_unsaved(target: Target, services: Sequence[Service]) -> None:
 
 
 def check_not_moved(target: Target, services: Sequence[Service]) -> None:
-    """Raise WindlassError if a service would start on an empty directory, because the project has left its place."""
-    missing = {one.source for service in services for one in service.volumes if one.source.startswith("/")}
-    missing = {path for path in missing if not os.path.lexists(path)}
+    """Raise WindlassError if a service would start on an empty directory, because the project's directory has moved."""
+    sources = {volume.source for service in services for volume in service.volumes}
+    missing = {source for source in sources if source.startswith("/") and not os.path.lexists(source)}
     if not (missing and target.has_files):
         return
     nodes = [node["metadata"]["name"] for node in target.scope.run(local_nodes)]

@@ -26,7 +26,7 @@ from windlass_compose.translation.names import object_name
 def with_dependencies(model: Obj, names: Iterable[str]) -> list[str]:
     """Return the services and all that they depend on."""
     found = list(dict.fromkeys(names))
-    for name in found:
+    for name in found:  # the list grows, so indirect dependencies are visited too
         needed = model["services"][name].get("depends_on") or ()
         found += [other for other in needed if other in model["services"] and other not in found]
     return found
@@ -34,17 +34,17 @@ def with_dependencies(model: Obj, names: Iterable[str]) -> list[str]:
 
 def changed(project: Project, services: Obj) -> Project:
     """Return a project in which some keys of some services are replaced. None removes a key."""
-    merged = {
-        name: {key: value for key, value in (service | services.get(name, {})).items() if value is not None}
-        for name, service in project.model["services"].items()
-    }
+    merged = {}
+    for name, service in project.model["services"].items():
+        updated = service | services.get(name, {})
+        merged[name] = {key: value for key, value in updated.items() if value is not None}
     return replace(project, model=project.model | {"services": merged})
 
 
 async def convert(
     client: Client, target: Target, project: Project, names: Collection[str], *, build: bool | None
 ) -> Conversion:
-    """Convert a project in order to apply some services. With `build=None`, only a service without an image is built."""
+    """Convert a project in order to apply some services. `build=None` builds only the images that are missing."""
     converter, reused = await _choose_images(client, target, project, names, build=build)
     return await converter.convert(reused)
 
@@ -127,7 +127,8 @@ async def apply(
     with redirect_stdout(sys.stderr):
         show_results([result for result in results if result.error or result.warnings])
     created = {result.name for result in results if result.kind == "PersistentVolume" and result.action == "created"}
-    for volume in (obj for obj in objects if obj["kind"] == "PersistentVolume" and obj["metadata"]["name"] in created):
-        if DOCKER_VOLUME in annotations_of(volume):
-            report(f"Docker volume {annotations_of(volume)[DOCKER_VOLUME]} taken over")
+    for obj in objects:
+        is_new_volume = obj["kind"] == "PersistentVolume" and obj["metadata"]["name"] in created
+        if is_new_volume and DOCKER_VOLUME in annotations_of(obj):
+            report(f"Docker volume {annotations_of(obj)[DOCKER_VOLUME]} taken over")
     return results

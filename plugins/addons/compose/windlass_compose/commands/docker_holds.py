@@ -1,4 +1,7 @@
-"""Waits until the nodes have created or removed holds, so that a script can go on with `docker volume prune` or `rm`."""
+"""Waits until the nodes have created or removed holds, so that a script can then run `docker volume prune` or `rm`.
+
+A hold is a Docker container that is never started, and keeps a service's volumes and image in use. See `guard`.
+"""
 
 import time
 from collections.abc import Callable
@@ -20,7 +23,7 @@ WAIT_SECONDS = 20.0
 def until_held(target: Target) -> None:
     """Return when Docker holds the volumes of the project's services."""
     namespace = target.scope.namespace
-    with suppress(ForbiddenError):  # the node does it all the same
+    with suppress(ForbiddenError):  # the node creates the holds even if the user may not observe that
         claims = target.scope.items(PERSISTENTVOLUMECLAIMS)
         if not claims:
             return
@@ -51,6 +54,7 @@ def until_released(target: Target, is_removed: Callable[[str], bool]) -> None:
 
 
 def _wait(target: Target, is_done: Callable[[Obj], bool], problem: str) -> None:
+    """Poll until all ready nodes are done or the time is up, then warn about each node that is not done."""
     deadline = time.monotonic() + WAIT_SECONDS
     while True:
         nodes = target.scope.within("").items(NODES)

@@ -17,7 +17,8 @@ def until_names_are_free(target: Target, keys: Collection[str]) -> None:
     """Wait until these services have no pod on a Docker node. After a timeout, only warn."""
     deadline = time.monotonic() + REMOVAL_SECONDS
     while True:
-        left = {key for pod in filter(_is_in_docker, target.objects([PODS])) for key in services_of(pod) if key in keys}
+        pods = filter(_is_in_docker, target.objects([PODS]))
+        left = {key for pod in pods for key in services_of(pod) if key in keys}
         if not left:
             return
         if time.monotonic() > deadline:

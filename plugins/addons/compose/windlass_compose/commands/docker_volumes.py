@@ -16,7 +16,7 @@ from windlass_kinds.objects.volumes import fits_node
 
 
 def check_start(target: Target, services: Sequence[Service]) -> None:
-    """Raise WindlassError if Docker Compose has taken the data or the ports of stopped services, or their data is gone."""
+    """Raise WindlassError if Docker Compose uses the data or ports of stopped services, or their data was deleted."""
     nodes = target.scope.run(local_nodes) if services else []
     if not nodes:
         return

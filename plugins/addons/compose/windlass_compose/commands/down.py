@@ -48,13 +48,13 @@ def down_command(
     services = enabled(target, names)
     if remove_orphans and target.has_files:
         services += [service for service in target.services() if target.is_orphan(service)]
-    claims = _remove(target, services, timeout, is_whole=not names)
+    claims = _remove(target, services, timeout, is_entire_project=not names)
     if rmi and target.has_files:
         _delete_builds(target, names, has_named=rmi == "all")
     mounted = {claim for service in services for claim in claims_of(service.workload["spec"]["template"])}
     claims = [claim for claim in claims if not names or claim.name in mounted]
     if volumes:
-        delete_volumes(target, claims, is_whole=not names)
+        delete_volumes(target, claims, is_entire_project=not names)
     else:
         warn_of_invisible(target, claims)
     retire_anonymous(target, services)
@@ -69,11 +69,11 @@ def down_command(
 def rm_command(target: Target, names: Sequence[str], *, stops: bool, volumes: bool) -> None:
     """Remove stopped services. Their named volumes are kept."""
     click.get_current_context().with_resource(target.locked(names))
-    services = [one for one in enabled(target, names) if stops or _is_idle(one)]
-    claims = _remove(target, services, None, is_whole=False)
+    services = [service for service in enabled(target, names) if stops or _is_idle(service)]
+    claims = _remove(target, services, None, is_entire_project=False)
     if volumes:
         anonymous = anonymous_claims(services)
-        delete_volumes(target, [claim for claim in claims if claim.name in anonymous], is_whole=False)
+        delete_volumes(target, [claim for claim in claims if claim.name in anonymous], is_entire_project=False)
     retire_anonymous(target, services)
 
 
@@ -82,10 +82,12 @@ def _is_idle(service: Service) -> bool:
     return service.is_stopped or service.state == "exited" or has_failed_dependency
 
 
-def _remove(target: Target, services: Sequence[Service], timeout: int | None, *, is_whole: bool) -> list[ObjectResult]:
+def _remove(
+    target: Target, services: Sequence[Service], timeout: int | None, *, is_entire_project: bool
+) -> list[ObjectResult]:
     """Remove services, and return the project's claims, which are kept."""
     keys = {key for service in services for key in services_of(service.workload)}
-    if not (is_whole or keys):
+    if not (is_entire_project or keys):
         return []
     others = ",".join(service.key for service in target.services() if service.key not in keys)
     selector = target.selector + (f",{SERVICE_LABEL} notin ({others})" if others else "")
@@ -108,13 +110,13 @@ def _remove(target: Target, services: Sequence[Service], timeout: int | None, *,
                 "remove it with `windlass delete`, or first run `windlass compose up -d --take-over`"
             )
     stop(target, services, timeout)
-    if is_whole:
+    if is_entire_project:
         delete_pods(target, target.scope.items(PODS, f"{target.selector},{RUN_LABEL}"), timeout)
     # What the services share is removed with the last of them.
     removed = replace(members, selector=f"{selector},{SERVICE_LABEL}") if others else members
     target.scope.run(lambda client: delete(client, removed))
     record_mounts(target, services)
-    until_released(target, lambda held: held in keys or (is_whole and held not in others.split(",")))
+    until_released(target, lambda held: held in keys or (is_entire_project and held not in others.split(",")))
     until_names_are_free(target, keys)
     for service in services:
         report(f"Service {service.name} removed")
@@ -122,7 +124,7 @@ def _remove(target: Target, services: Sequence[Service], timeout: int | None, *,
 
 
 def _delete_builds(target: Target, names: Sequence[str], *, has_named: bool) -> None:
-    """Delete built images, so that the next `up` builds again. The nodes remove pulled ones when they need the space."""
+    """Delete built images, so that the next `up` builds again. The nodes remove pulled ones when they need space."""
     services = {name: target.project.model["services"][name] for name in names or target.project.model["services"]}
     built = [name for name, service in services.items() if "build" in service and (has_named or "image" not in service)]
     if built and find_spec("windlass_images"):

@@ -1,4 +1,4 @@
-"""`compose exec`. A shell in the container obeys the options that the API lacks."""
+"""`compose exec`. Options that the exec API lacks are implemented by a shell in the container."""
 
 import io
 import os
@@ -45,8 +45,14 @@ directory_option = value("-w --workdir", "DIR", "Run in this directory.")
 
 def variables_of(assignments: Sequence[str]) -> dict[str, str]:
     """Return the variables of `-e`. One without a value has that of this process, if any."""
-    pairs = (assignment.partition("=") for assignment in assignments)
-    return {name: text if equals else os.environ[name] for name, equals, text in pairs if equals or name in os.environ}
+    variables = {}
+    for assignment in assignments:
+        name, has_value, text = assignment.partition("=")
+        if has_value:
+            variables[name] = text
+        elif name in os.environ:
+            variables[name] = os.environ[name]
+    return variables
 
 
 def has_terminal(given: dict[str, Any]) -> bool:
@@ -93,7 +99,7 @@ def exec_command(target: Target, /, service: str, command: Sequence[str], index:
 
 
 def _has_users(target: Target, container: Container) -> bool:
-    """Return whether the API server knows the command for another user, in which case it rejects one without a user."""
+    """Return whether the API server supports `AS_USER_COMMAND`. If so, it rejects a call without a user with 400."""
     try:
         run_in_container(target.scope, container.pod, container.key, [AS_USER_COMMAND], stdout=io.BytesIO())
     except WindlassError as error:

@@ -56,7 +56,7 @@ async def _states(client: Client, target: Target, listed: Obj | None) -> AsyncGe
                 async for event in events:
                     uid = event.object["metadata"]["uid"]
                     pods[uid] = event.object
-                    yield pods
+                    yield pods  # also for a deleted pod, whose last status has the exit code
                     if event.type == "DELETED":
                         del pods[uid]
                         yield pods

@@ -64,12 +64,12 @@ class ComposeGroup(click.Group):
         return resolve_name(f"{__package__}.{module}:{cmd_name}_command") if module else None
 
     def invoke(self, ctx: click.Context) -> Any:
-        """Run a command. It can clean up after both signals, even in a background job, which inherits ignoring SIGINT."""
-        ctx.call_on_close(
-            partial(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
-        )
-        terminated = signal.signal(signal.SIGTERM, _interrupt_once)
-        ctx.call_on_close(partial(signal.signal, signal.SIGTERM, terminated))
+        """Run a command so that it can clean up after SIGINT and SIGTERM."""
+        # A background job inherits that SIGINT is ignored.
+        previous_sigint = signal.signal(signal.SIGINT, signal.default_int_handler)
+        ctx.call_on_close(partial(signal.signal, signal.SIGINT, previous_sigint))
+        previous_sigterm = signal.signal(signal.SIGTERM, _interrupt_once)
+        ctx.call_on_close(partial(signal.signal, signal.SIGTERM, previous_sigterm))
         try:
             return super().invoke(ctx)
         except click.UsageError as error:

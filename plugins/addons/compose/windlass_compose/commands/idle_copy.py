@@ -17,7 +17,7 @@ from windlass_compose.status import Container, Service
 from windlass_compose.switches import STOPPED
 
 IDLE = "trap exit TERM; sleep 86400 & wait"
-"""It exits by itself if the command was killed."""
+"""The container's script. It exits after a day, in case `compose cp` was killed before it deleted the pod."""
 POD_FIELDS = ("volumes", "securityContext", "imagePullSecrets", "runtimeClassName", "automountServiceAccountToken")
 CONTAINER_FIELDS = ("name", "image", "imagePullPolicy")
 ANNOTATIONS = (
@@ -29,7 +29,7 @@ ANNOTATIONS = (
     markers.UNPACK_VOLUMES,
     markers.USERS,
 )
-LASTING = frozenset({"persistentVolumeClaim", "hostPath", "nfs"})
+PERSISTENT_SOURCES = frozenset({"persistentVolumeClaim", "hostPath", "nfs"})
 
 
 @contextmanager
@@ -45,16 +45,16 @@ def idle_copy(target: Target, service: Service, container: Container) -> Iterato
 
 
 def idle_pod(service: Service, name: str) -> Obj:
-    """Return its pod. Only the volumes that outlive it are writable, so that a write which would be lost fails. Pure."""
+    """Return the temporary pod. Only persistent volumes are writable, so a write that would be lost fails. Pure."""
     template = service.workload["spec"]["template"]
     original = template["spec"]
     own = _container_of(service)
-    lasting = {volume["name"] for volume in original.get("volumes", ()) if LASTING.intersection(volume)}
+    persistent = {volume["name"] for volume in original.get("volumes", ()) if PERSISTENT_SOURCES.intersection(volume)}
     container = {field: own[field] for field in CONTAINER_FIELDS}
     container["command"] = ["sh", "-c", IDLE]
     container["securityContext"] = own.get("securityContext", {}) | {"readOnlyRootFilesystem": True}
     container["volumeMounts"] = [
-        mount if mount["name"] in lasting else mount | {"readOnly": True} for mount in own.get("volumeMounts", ())
+        mount if mount["name"] in persistent else mount | {"readOnly": True} for mount in own.get("volumeMounts", ())
     ]
     container["resources"] = own.get("resources", {})
     spec = {field: original[field] for field in POD_FIELDS if field in original}
@@ -79,7 +79,7 @@ def is_in_volume(service: Service, path: str) -> bool:
         return False
     innermost = max(containing, key=lambda mount: len(mount["mountPath"]))
     volumes = {volume["name"]: volume for volume in service.workload["spec"]["template"]["spec"]["volumes"]}
-    return bool(innermost.get("readOnly") or LASTING.intersection(volumes[innermost["name"]]))
+    return bool(innermost.get("readOnly") or PERSISTENT_SOURCES.intersection(volumes[innermost["name"]]))
 
 
 def _container_of(service: Service) -> Obj:

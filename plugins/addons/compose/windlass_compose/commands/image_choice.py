@@ -1,4 +1,4 @@
-"""Chooses the image of each service with `build`, as Compose does: the one of its name, a pulled one, or a new build."""
+"""Chooses the image of each service with `build`, as Compose does: an existing one, a pulled one, or a new build."""
 
 from collections.abc import Collection
 from contextlib import suppress
@@ -40,9 +40,10 @@ async def choose_images(
     assert client is not None
     workloads = (await read_deployed(client, namespace, project.model["name"])).workloads
     by_age = sorted(workloads, key=lambda workload: workload["metadata"]["creationTimestamp"])
-    deployed = {
-        one["name"]: one["image"] for found in by_age for one in found["spec"]["template"]["spec"]["containers"]
-    }
+    deployed = {}
+    for workload in by_age:  # the newest workload of a service wins
+        for container in workload["spec"]["template"]["spec"]["containers"]:
+            deployed[container["name"]] = container["image"]
     chooser = _Chooser(project, request, await Catalog.read(client, namespace), await docker_node(client), deployed)
     building = builders(project.model)
     needed = {building[name] for name in names if name in building}
@@ -134,20 +135,20 @@ class _Chooser:
         own = Stored(self.catalog.namespace, repository_of(name), found.digest)
         if found.namespace != own.namespace:
             await copy_image(self.catalog, image, found, own.repository, self.request.report)
-        elif own.reference not in [one.reference for one in self.catalog.named(image)]:
+        elif own.reference not in [stored.reference for stored in self.catalog.named(image)]:
             await self.catalog.assign(image, found, own.repository)
         self.choice.reused[name] = own.reference
         return True
 
     def _same_as_dockers(self, name: str, image: str) -> Stored | None:
-        """Return the cluster's copy of Docker's image. Among several, the deployed one replaces no container."""
+        """Return the cluster's copy of Docker's image. The deployed copy is preferred, so no container is replaced."""
         local = find_image(image)
         copies = [stored for stored in self.catalog.images if local and local.is_same_as(stored)]
         deployed = self.deployed.get(object_name(name))
         return max(copies, key=lambda stored: (stored.reference == deployed, stored.tag == LATEST), default=None)
 
     def _take_from_docker(self, name: str, image: str) -> bool:
-        """Take Docker's image. Where Docker is not the runtime, that serves only to take over what Compose has built."""
+        """Use Docker's image. Where Docker is not the runtime, do so only to take over what Compose has built."""
         if not self.node and object_name(name) in self.deployed:
             return False
         local = find_image(image)

@@ -40,7 +40,9 @@ def pull_command(
     required = [name for name in names if name not in building]
     if not required:
         return
-    for chosen in [[name] for name in required] if ignore_pull_failures else [required]:
+    # A failure ends its batch, so each service needs its own batch if failures are ignored.
+    batches = [[name] for name in required] if ignore_pull_failures else [required]
+    for chosen in batches:
         try:
             _pull(target, chosen)
         except ComposeError as error:

@@ -109,7 +109,8 @@ def start_command(target: Target, names: Sequence[str], *, wait: bool, wait_time
         check_not_moved(target, idle)
         check_start(target, idle)
         start(target, services, [service for service in idle if service.has_exited])
-    awaited = [one for one in services if one in idle or needed_by(one) & {other.key for other in idle}]
+    idle_keys = {service.key for service in idle}
+    awaited = [service for service in services if service in idle or needed_by(service) & idle_keys]
     _until_back(target, awaited, [service for service in idle if _falls_back(target, service)])
     if problems:
         raise WindlassError(f"{problems[0]}; run `windlass compose up -d`")
@@ -128,14 +129,7 @@ def restart_command(target: Target, names: Sequence[str], timeout: int | None, *
     with target.locked(names):
         services = enabled(target, names)
         if names and target.has_files and not no_deps:
-            chosen = list(names)
-            for name in chosen:
-                uses = {
-                    other: one.get("depends_on", {}).get(name, {})
-                    for other, one in target.project.model["services"].items()
-                }
-                chosen += [other for other, use in uses.items() if use.get("restart") and other not in chosen]
-            services = target.services(chosen)
+            services = target.services(_with_restarting_dependents(target.project.model, names))
         check_unsaved(target, services)
         check_not_moved(target, services)
         if timeout is not None and services:  # a rollout would give the old containers their usual time
@@ -145,18 +139,33 @@ def restart_command(target: Target, names: Sequence[str], timeout: int | None, *
     _until_back(target, services, blocked)
 
 
+def _with_restarting_dependents(model: Obj, names: Sequence[str]) -> list[str]:
+    """Return the services and all that depend on them with `restart: true`, directly or not."""
+    chosen = list(names)
+    for name in chosen:
+        for other, service in model["services"].items():
+            dependency = service.get("depends_on", {}).get(name, {})
+            if dependency.get("restart") and other not in chosen:
+                chosen.append(other)
+    return chosen
+
+
 def enabled(target: Target, names: Sequence[str]) -> list[Service]:
     """Return the named services, or else those of the files whose profiles are enabled."""
     services = target.select(names)
     if not services:
         report(f'warning: project "{target.name}" has no deployed service{" of that name" if names else "s"}')
-    keys = set(map(object_name, target.project.model["services"])) if target.has_files else None
-    return [service for service in services if keys is None or service.key in keys]
+    if not target.has_files:
+        return services
+    keys = set(map(object_name, target.project.model["services"]))
+    return [service for service in services if service.key in keys]
 
 
 def _restart(target: Target, services: Sequence[Service]) -> list[Service]:
     """Give services new containers, and return those that get them without waiting for their failed dependencies."""
-    idle = [one for one in services if one.is_stopped or one.has_exited or one.workload["kind"] == "Job"]
+    idle = [
+        service for service in services if service.is_stopped or service.has_exited or service.workload["kind"] == "Job"
+    ]
     running = by_workload(service for service in services if service not in idle)
     for service in running:
         if service.why_blocked and RUNS_ONCE in annotations_of(service.workload):
@@ -168,17 +177,21 @@ def _restart(target: Target, services: Sequence[Service]) -> list[Service]:
     start(target, idle, [service for service in idle if service.has_exited or not service.is_stopped])
     for service in running:
         if service.why_blocked:  # a new template would wait behind the gate too
-            delete_pods(target, [one.pod for one in service.containers if one.pod], None)
+            delete_pods(target, [container.pod for container in service.containers if container.pod], None)
         else:
             patch(target, service.workload, restarting(datetime.now(UTC)))
-    return [one for one in services if _falls_back(target, one) or (one.why_blocked and one not in idle)]
+    return [
+        service for service in services if _falls_back(target, service) or (service.why_blocked and service not in idle)
+    ]
 
 
 def _falls_back(target: Target, service: Service) -> bool:
+    """Return whether a stopped service starts with its previous version, because a dependency blocks the new one."""
     return service.is_stopped and bool(service.why_blocked) and has_previous_version(target, service)
 
 
 def _until_back(target: Target, services: Sequence[Service], blocked: Sequence[Service]) -> None:
+    """Wait until the services have started. For the `blocked` ones, containers of an earlier version count."""
     names = [service.name for service in services if service not in blocked]
     if names:
         target.scope.run(lambda client: waiting.until_started(client, target, names))
@@ -200,7 +213,7 @@ def stop(target: Target, services: Iterable[Service], timeout_seconds: int | Non
 
 def _record_exit_codes(target: Target, services: Sequence[Service], listed: Obj) -> None:
     """Keep the codes on the workloads, because the pods are deleted."""
-    started = [one for service in services for one in service.containers if one.id]
+    started = [container for service in services for container in service.containers if container.id]
     entries = defaultdict(list)
 
     async def read(client: Client) -> None:
@@ -226,12 +239,14 @@ def stop_in_order(target: Target, services: Sequence[Service], timeout_seconds: 
     deadlines: dict[str, float] = {}
     while order.is_active():
         for key in order.get_ready():
+            service = active[key]
             if timeout_seconds is not None:
-                delete_pods(target, [one.pod for one in active[key].containers if one.pod], timeout_seconds)
-            if not active[key].is_stopped:  # a second time would record 0 as its number of replicas
-                patch(target, active[key].workload, stopping(active[key].workload))
-            usual = active[key].workload["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]
-            deadlines[key] = time.monotonic() + max(usual, timeout_seconds or 0) + NODE_SECONDS
+                pods = [container.pod for container in service.containers if container.pod]
+                delete_pods(target, pods, timeout_seconds)
+            if not service.is_stopped:  # a second time would record 0 as its number of replicas
+                patch(target, service.workload, stopping(service.workload))
+            grace_seconds = service.workload["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]
+            deadlines[key] = time.monotonic() + max(grace_seconds, timeout_seconds or 0) + NODE_SECONDS
         time.sleep(waiting.POLL_SECONDS)
         running = {key for pod in target.objects([PODS]) if not is_finished(pod) for key in services_of(pod)}
         for key in deadlines.keys() - running:
@@ -248,11 +263,18 @@ def delete_pods(target: Target, pods: Sequence[Obj], timeout_seconds: int | None
 
     async def delete(client: Client) -> None:
         for pod in pods:
-            hook = pod["spec"]["containers"][0].get("lifecycle", {}).get("preStop", {})
-            draining = hook.get("sleep", {}).get("seconds", 0) if (timeout_seconds or 0) > MIN_GRACE_SECONDS else 0
-            grace = None if timeout_seconds is None else max(timeout_seconds + draining, MIN_GRACE_SECONDS)
+            grace = None if timeout_seconds is None else _grace_seconds(pod, timeout_seconds)
             with suppress(NotFoundError):
                 await client.delete(PODS, pod["metadata"]["name"], target.scope.namespace, grace_period_seconds=grace)
 
     if pods:
         target.scope.run(delete)
+
+
+def _grace_seconds(pod: Obj, timeout_seconds: int) -> int:
+    if timeout_seconds <= MIN_GRACE_SECONDS:
+        return MIN_GRACE_SECONDS
+    # The preStop sleep counts towards the grace period, and would shorten the container's time to exit.
+    hook = pod["spec"]["containers"][0].get("lifecycle", {}).get("preStop", {})
+    sleep_seconds: int = hook.get("sleep", {}).get("seconds", 0)
+    return timeout_seconds + sleep_seconds

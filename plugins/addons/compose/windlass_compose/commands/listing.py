@@ -38,14 +38,14 @@ format_option = value("--format form", "FORMAT", "table, json, or a template suc
 @click.pass_obj
 def ps_command(target: Target, /, names: Sequence[str], states: Sequence[str], form: str, **given: Any) -> None:
     """List containers."""
-    states = [*states, *_filtered(given["filters"], "status")] or (
-        () if given["everything"] else ("running", "restarting")
-    )
+    states = [*states, *_filtered(given["filters"], "status")]
+    if not states and not given["everything"]:
+        states = ["running", "restarting"]
     services = target.select(names)
     for service in services:
-        for warning in sorted({warning_of(one.pod) for one in service.containers} - {""}):
+        for warning in sorted({warning_of(container.pod) for container in service.containers} - {""}):
             report(f"warning: service {service.name} {warning}")
-    rows = [_row(service, one) for service in services for one in service.containers]
+    rows = [_row(service, container) for service in services for container in service.containers]
     rows = [row for row in rows if not states or row["State"] in states]
     if given["quiet"]:
         _print_lines(row["ID"] for row in rows if row["ID"])
@@ -97,10 +97,9 @@ def ls_command(target: Target, filters: Sequence[str], form: str, *, everything:
     rows = []
     for (_, namespace), objects in sorted(projects.items()):
         services = describe(objects)
-        states = Counter(one.state for service in services for one in service.containers)
-        status = ", ".join(
-            f"{state}({states[state]})" for state in sorted(states) if everything or state.startswith("r")
-        )
+        states = Counter(container.state for service in services for container in service.containers)
+        shown = [state for state in sorted(states) if everything or state in ("running", "restarting")]
+        status = ", ".join(f"{state}({states[state]})" for state in shown)
         if status and all(text in services[0].project for text in _filtered(filters, "name")):
             rows.append({"Name": services[0].project, "Status": status, "Namespace": namespace})
     if quiet:
@@ -134,15 +133,20 @@ def _print_lines(lines: Iterable[str]) -> None:
 def _print_rows(rows: Sequence[Obj], form: str, columns: Sequence[str]) -> None:
     """Print a table, or a Go template that has only fields."""
     is_table = form.startswith(("table", "pretty"))
-    template = re.sub(r"^(table|pretty) *", "", form).replace(r"\t", "\t") or "\t".join(
-        f"{{{{.{name}}}}}" for name in columns
-    )
+    template = re.sub(r"^(table|pretty) *", "", form).replace(r"\t", "\t")
+    if not template:
+        template = "\t".join("{{." + name + "}}" for name in columns)
     fields = [name for _, name in _FIELD.findall(template) if name]
     if "{{" in _FIELD.sub("", template) or any(name not in row for row in rows for name in fields):
         raise click.UsageError("a template can have only the fields that `--format json` prints, as in {{.Name}}")
 
     def filled(row: Obj) -> str:
-        return _FIELD.sub(lambda found: (json.dumps if found[1] else str)(row.get(found[2], row)), template)
+        def substitute(match: re.Match[str]) -> str:
+            as_json, name = match.groups()
+            content = row.get(name, row)  # {{.}} stands for the entire row
+            return json.dumps(content) if as_json else str(content)
+
+        return _FIELD.sub(substitute, template)
 
     if not is_table:
         _print_lines(map(filled, rows))
@@ -211,7 +215,9 @@ def config_command(target: Target, /, names: Sequence[str], form: str, **given: 
 @click.option("-f", "--format", "form", type=click.Choice(["pretty", "json"]), default="pretty", help="The format.")
 def version_command(form: str, *, short: bool) -> None:
     """Print the version of Docker Compose that Windlass follows."""
-    pretty = f"Windlass {__version__}, compatible with Docker Compose version v{COMPOSE_VERSION}"
-    click.echo(
-        COMPOSE_VERSION if short else pretty if form == "pretty" else json.dumps({"version": f"v{COMPOSE_VERSION}"})
-    )
+    if short:
+        click.echo(COMPOSE_VERSION)
+    elif form == "pretty":
+        click.echo(f"Windlass {__version__}, compatible with Docker Compose version v{COMPOSE_VERSION}")
+    else:
+        click.echo(json.dumps({"version": f"v{COMPOSE_VERSION}"}))

@@ -35,7 +35,7 @@ class Logs:
         self._pods: dict[str, list[str]] = defaultdict(list)
         self._names = {service.key: service.name for service in services}
         self._has_prefix = not given["no_log_prefix"]
-        self.pods = [one.pod for service in services for one in service.containers if one.pod]
+        self.pods = [container.pod for service in services for container in service.containers if container.pod]
         for pod in self.pods:
             self._prefixes(pod)
         self.reader = LogReader(
@@ -45,12 +45,17 @@ class Logs:
     def add_recorded(self, key: str, pods: Sequence[Obj]) -> None:
         """Add a service's pods from the history, given newest first."""
         newest = pods[0]["record"]
-        twins = [pod["record"] for pod in pods if pod["record"]["owners"] == newest["owners"]]
-        replicas = sum(not twin["finished"] or twin["finished"] > newest["created"] for twin in twins)
-        self._replicas[key] = self._replicas.get(key) or replicas
+        siblings = [pod["record"] for pod in pods if pod["record"]["owners"] == newest["owners"]]
+        # A stopped or removed service has no replica count, so count the pods that ran together with the newest.
+        concurrent = [record for record in siblings if not record["finished"] or record["finished"] > newest["created"]]
+        self._replicas[key] = self._replicas.get(key) or len(concurrent)
         self._names[key] = written_name(key)
         live = {pod["metadata"]["uid"]: pod for pod in self.pods}
-        self.pods = [*(pod | live.pop(pod["metadata"]["uid"], {}) for pod in reversed(pods)), *live.values()]
+        self.pods = []
+        for pod in reversed(pods):
+            live_pod = live.pop(pod["metadata"]["uid"], {})
+            self.pods.append(pod | live_pod)
+        self.pods.extend(live.values())
 
     def _prefixes(self, pod: Obj) -> dict[str, str]:
         """Return the prefix for each container to read. A replacement takes the number of an earlier replica."""
@@ -63,7 +68,8 @@ class Logs:
                 seen.append(uid)
             number = seen.index(uid) % max(self._replicas[key], 1) + 1
             if self._index in (None, 0, number):
-                prefixes[key] = f"{f'{self._names[key]}-{number}':{width}}  | " if self._has_prefix else ""
+                label = f"{self._names[key]}-{number}"
+                prefixes[key] = f"{label:{width}}  | " if self._has_prefix else ""
         return prefixes
 
     async def follow(self, client: Client, earlier: Sequence[Obj], finished: Callable[[], Awaitable[object]]) -> None:
@@ -72,19 +78,34 @@ class Logs:
 
 
 def _recorded(logs: Logs, services: Sequence[Service], keys: set[str], *, wants_all: bool) -> dict[str, list[Obj]]:
-    """Return each service's pods in the history. By default, these are the last workload's, and only if it has no others."""
-    workloads = {one.key: one.workload["metadata"]["uid"] for one in services}
-    absent = (keys or workloads.keys()) - {one.key for one in services if any(each.pod for each in one.containers)}
+    """Return the pods in the history by service. `keys` are the requested services, or empty for all.
+
+    Without `wants_all`, only services without a live pod are included, with the pods of their last workload.
+    """
+    workloads = {service.key: service.workload["metadata"]["uid"] for service in services}
+    with_pods = {service.key for service in services if any(container.pod for container in service.containers)}
+    absent = (keys or workloads.keys()) - with_pods
+    if services and not absent and not wants_all:
+        return {}
     found = defaultdict(list)
-    for pod in logs.reader.recorded() if wants_all or absent or not services else ():
-        for key in services_of(pod) if (owners := pod["record"]["owners"]) else ():
-            is_last = workloads.setdefault(key, owners[-1]["uid"]) == owners[-1]["uid"]
-            if (not keys or key in keys) and (wants_all or (is_last and (key in absent or not services))):
+    for pod in logs.reader.recorded():
+        owners = pod["record"]["owners"]
+        if not owners:
+            continue
+        workload_uid = owners[-1]["uid"]
+        for key in services_of(pod):
+            if keys and key not in keys:
+                continue
+            # The newest pod comes first, and so determines the last workload of a removed service.
+            last_uid = workloads.setdefault(key, workload_uid)
+            has_no_live_pod = key in absent or not services
+            if wants_all or (workload_uid == last_uid and has_no_live_pod):
                 found[key].append(pod)
     return found
 
 
 def _time(_context: click.Context, _option: click.Parameter, text: str | None) -> dict[str, str]:
+    """Convert `--since` into the log API's parameter. It takes a Unix time, a duration or an ISO 8601 time."""
     if not text:
         return {}
     with suppress(ValueError, OverflowError, OSError):
@@ -136,7 +157,9 @@ def logs_command(target: Target, /, names: Sequence[str], tail: str, since: dict
             target, names, lambda services: all(service.state == "exited" for service in services), slowly=True
         )
 
-    is_complete = logs.reader.print(logs.pods) if recorded or not given["follow"] else True
+    is_complete = True
+    if recorded or not given["follow"]:
+        is_complete = logs.reader.print(logs.pods)
     if given["follow"]:
         target.scope.run(lambda client: logs.follow(client, logs.pods, finished))
     if not is_complete:

@@ -25,12 +25,12 @@ def ignored(names: str, *, has_value: bool = False) -> Callable[[F], F]:
     return click.option(*names.split(), is_flag=not has_value, hidden=True, expose_value=False)
 
 
-def rejected(names: str, way_out: str) -> Callable[[F], F]:
+def rejected(names: str, advice: str) -> Callable[[F], F]:
     """Reject options that cannot be obeyed."""
 
     def reject(_context: click.Context, _option: click.Parameter, is_given: bool) -> None:  # noqa: FBT001
         if is_given:
-            raise click.UsageError(f"{' or '.join(names.split())} is not supported; {way_out}")
+            raise click.UsageError(f"{' or '.join(names.split())} is not supported; {advice}")
 
     return click.option(*names.split(), is_flag=True, hidden=True, expose_value=False, callback=reject)
 

@@ -44,9 +44,9 @@ async def rehearse(
     )
     with redirect_stdout(sys.stderr):
         show_results([result for result in results if result.error or result.warnings], dry_run=True)
-    rivals = list(second_writers(objects, rehearsal.survey))
-    if rivals:
-        raise ComposeError("\n".join(rivals))
+    conflicts = list(second_writers(objects, rehearsal.survey))
+    if conflicts:
+        raise ComposeError("\n".join(conflicts))
     commands = _commands(rehearsal)
     if commands:
         report("To take it over, run these commands, and then `up -d` without --prepare:")
@@ -55,6 +55,7 @@ async def rehearse(
 
 
 def _commands(rehearsal: Rehearsal) -> list[str]:
+    """Return the Docker commands that the user must run before `up` can take the project over."""
     docker = rehearsal.survey.docker
     containers = docker.containers if docker else ()
     running = [found for found in containers if found.is_running]

@@ -85,7 +85,7 @@ def run_command(target: Target, /, service: str, command: Sequence[str], **given
         return
     is_removed = True  # also after an error or Ctrl-C, which must stop the container
     try:
-        code = _attend(target, pod, terminal=has_terminal(given))
+        code = _attach_until_exit(target, pod, terminal=has_terminal(given))
         is_removed = given["rm"]
     finally:
         delete_pods(target, [pod] if is_removed else [], None)
@@ -100,7 +100,7 @@ def _overridden(target: Target, service: str, command: Sequence[str], given: dic
     keys = {
         "environment": variables_of(given["env"]),
         "env_file": list(map(os.path.abspath, given["env_from_file"])),
-        "volumes": [os.path.join(os.getcwd(), use) if use.startswith(".") else use for use in given["volume"]],  # noqa: PTH109, PTH118
+        "volumes": list(map(_from_working_directory, given["volume"])),
         "working_dir": given["workdir"],
         **{key: given[key] for key in ("user", "cap_add", "cap_drop")},
     }
@@ -109,10 +109,10 @@ def _overridden(target: Target, service: str, command: Sequence[str], given: dic
         keys |= {"entrypoint": given["entrypoint"], "command": []}
     if command:
         keys["command"] = command
-    text = json.dumps({"services": {service: keys | {"ports": given["publish"]}}}, ensure_ascii=False).replace(
-        "$", "$$"
-    )
-    text = text.replace('"ports": ["', '"ports": !override ["')
+    override = {"services": {service: keys | {"ports": given["publish"]}}}
+    text = json.dumps(override, ensure_ascii=False)
+    text = text.replace("$", "$$")  # the command line is not interpolated
+    text = text.replace('"ports": ["', '"ports": !override ["')  # -p replaces the service's ports
     request = replace(target.request, files={**target.request.files, "<options>": os.fsencode(text)})
     task = {
         "deploy": deploy | {"mode": "replicated-job", "replicas": 1},
@@ -124,6 +124,13 @@ def _overridden(target: Target, service: str, command: Sequence[str], given: dic
     return deployment.changed(conversion.load(request, [service]), {service: task})
 
 
+def _from_working_directory(mount: str) -> str:
+    """Resolve a relative `-v`, which would otherwise start at the project's directory."""
+    if mount.startswith("."):
+        return os.path.join(os.getcwd(), mount)  # noqa: PTH109, PTH118 - pathlib would also normalize the target
+    return mount
+
+
 def _start_dependencies(target: Target, service: str, *, build: bool | None) -> None:
     model = target.project.model
     names = deployment.with_dependencies(model, [service])[1:]
@@ -132,7 +139,7 @@ def _start_dependencies(target: Target, service: str, *, build: bool | None) -> 
         started = target.scope.run(lambda client: waiting.until_started(client, target, names))
         uses = model["services"][service]["depends_on"]
         awaited = {object_name(name) for name, use in uses.items() if use["condition"] != "service_started"}
-        pending = [one.name for one in started if one.key in awaited and not one.is_healthy]
+        pending = [dependency.name for dependency in started if dependency.key in awaited and not dependency.is_healthy]
         if pending:
             target.scope.run(lambda client: waiting.until_healthy(client, target, pending, 0))
 
@@ -159,23 +166,23 @@ async def _create(client: Client, target: Target, project: Project, service: str
     return pod
 
 
-def _attend(target: Target, pod: Obj, *, terminal: bool) -> int:
+def _attach_until_exit(target: Target, pod: Obj, *, terminal: bool) -> int:
     """Connect to the container from its start, and return its exit code."""
     name = pod["metadata"]["name"]
     container = pod["spec"]["containers"][0]["name"]
     attach = partial(run_in_container, target.scope, pod, container, (), stdin=0, terminal=terminal)
-    guard = _in_background(partial(target.scope.run, lambda client: waiting.until_running(client, pod)))
+    startup = _in_background(partial(target.scope.run, lambda client: waiting.until_running(client, pod)))
     is_attached = False
     # The node holds the container until this succeeds. ConflictError means that its runtime can attach only later.
     with suppress(ConflictError):
-        while not (is_attached or guard.done()):
+        while not (is_attached or startup.done()):
             try:
                 attach()
                 is_attached = True
             except (BadRequestError, NotFoundError):
                 time.sleep(waiting.POLL_SECONDS)
     if not is_attached:
-        guard.result()
+        startup.result()
         reader = LogReader(target.scope, f"{RUN_LABEL}={name}", lambda _: {container: ""}, {})
         if terminal:
             reader.print([target.scope.get(PODS, name)])

@@ -15,7 +15,7 @@ from windlass_compose.translation.inputs import ImageFacts, Survey
 
 
 def second_writers(objects: Sequence[Obj], survey: Survey) -> Iterator[str]:
-    """Yield an error for each rival that remains once Compose has stopped the project. Raises ComposeError."""
+    """Yield an error for each container outside the project that writes a service's data. Raises ComposeError."""
     if survey.docker is None or not survey.docker.has_responded:
         return
     stopping = {container.name for container in survey.docker.containers}
@@ -24,20 +24,21 @@ def second_writers(objects: Sequence[Obj], survey: Survey) -> Iterator[str]:
     claims = {spec["claimRef"]["name"]: spec["local"]["path"] for spec in volumes}
     for workload in (obj for obj in objects if obj["kind"] in WORKLOADS):
         pod = workload["spec"]["template"]
-        unexpected = [one for one in others if not any(fnmatchcase(one.name, name) for name in allowed_names(pod))]
+        allowed = allowed_names(pod)
+        unexpected = [writer for writer in others if not any(fnmatchcase(writer.name, name) for name in allowed)]
         for container in pod["spec"]["containers"]:
             name = container["name"]
             image = ImageFacts.from_record(annotations_of(workload).get(IMAGE_PREFIX + name, ""))
             own = Writer(
                 name, name, container["image"], image.id if image else "", list(_mounts(pod, container, claims))
             )
-            for sharing in filter(None, (sharing_of(own, other, only_rivals=True) for other in unexpected)):
+            for sharing in filter(None, (sharing_of(own, other, only_second_writers=True) for other in unexpected)):
                 advice = f"stop it, or name it in the service's annotation {SHARES_DATA_WITH}"
                 yield f"service {name} would not start: {sharing}; {advice}"
 
 
 def _running() -> Iterator[Writer]:
-    # The node's own are left out.
+    """Yield Docker's running containers, except the node's own and those that are labelled as sharing data."""
     ids = run_docker("ps", '--format={{if not (.Label "' + NODE_LABEL + '")}}{{.ID}}{{end}}').split()
     for found in inspect_existing("container", ids):
         labels = found["Config"].get("Labels") or {}

@@ -108,12 +108,14 @@ async def _recreate_job(client: Client, job: Obj, gate: Obj) -> None:
 def has_previous_version(target: Target, service: Service) -> bool:
     """Return whether an earlier version of a stopped service starts if its dependencies fail."""
     uid = service.workload["metadata"]["uid"]
-    own = [one for one in target.objects([REPLICASETS]) if (get_controller_of(one) or {}).get("uid") == uid]
-    if not own:
+    replica_sets = target.objects([REPLICASETS])
+    owned = [replica_set for replica_set in replica_sets if (get_controller_of(replica_set) or {}).get("uid") == uid]
+    if not owned:
         return False
-    last = max(own, key=lambda one: number_of(annotations_of(one).get("deployment.kubernetes.io/revision", "")))
-    revisions = {annotations_of(one["spec"]["template"]).get(REVISION) for one in (last, service.workload)}
-    return len(revisions) > 1 and RUNS_ONCE not in annotations_of(last)
+    last = max(owned, key=lambda obj: number_of(annotations_of(obj).get("deployment.kubernetes.io/revision", "")))
+    last_revision = annotations_of(last["spec"]["template"]).get(REVISION)
+    wanted_revision = annotations_of(service.workload["spec"]["template"]).get(REVISION)
+    return last_revision != wanted_revision and RUNS_ONCE not in annotations_of(last)
 
 
 def patch(target: Target, workload: Obj, change: Obj) -> None:
@@ -126,7 +128,8 @@ def by_workload(services: Iterable[Service]) -> list[Service]:
     """Return one service for each workload, and report those that are affected because they share its pod."""
     services = list(services)
     chosen = {service.workload["metadata"]["uid"]: service for service in services}
+    requested = {service.key for service in services}
     for service in chosen.values():
-        for other in set(services_of(service.workload)) - {one.key for one in services}:
+        for other in set(services_of(service.workload)) - requested:
             report(f"note: this includes service {written_name(other)}, which shares a pod with {service.name}")
     return list(chosen.values())

@@ -37,7 +37,8 @@ class Target:
     def __init__(self, context: click.Context, paths: Sequence[str], namespace: str) -> None:
         self.options: dict[str, list[str]] = {}
         self.named: Sequence[str] = ()
-        self.takes_over = self.removes_orphans = False
+        self.takes_over = False
+        self.removes_orphans = False
         self._context = context
         self._paths = paths
         self._namespace = namespace
@@ -132,7 +133,9 @@ class Target:
         """Return the deployed services that a command line names, or all. Raises ComposeError for an unknown one."""
         self.named = names
         services = self.services(names)
-        for name in () if self.has_files else names:
+        if self.has_files:
+            return services  # loading the project has checked the names
+        for name in names:
             if all(service.key != object_name(name) for service in services):
                 raise ComposeError(f"no such service: {name}")
         return services
@@ -142,7 +145,7 @@ class Target:
         return service.key not in map(object_name, (*self.project.model["services"], *self.project.disabled_services))
 
     def running(self, name: str, index: int) -> list[Container]:
-        """Return a service's running containers, or only the one with an `index` above 0. Raises WindlassError if none."""
+        """Return a service's running containers, or only number `index` if that is not 0. Raises WindlassError."""
         containers = [container for service in self.select([name]) for container in service.containers]
         chosen = containers[index - 1 : index] if index else containers
         running = [container for container in chosen if container.state == "running"]

@@ -102,7 +102,7 @@ class Up:
                 patch(self.target, workload, {"metadata": {"annotations": {STOPPED: None, EXIT_CODES: None}}})
             if is_unchanged and service.key in recreated and workload["kind"] != "Job" and not service.is_stopped:
                 patch(self.target, workload, restarting(datetime.now(UTC)))
-            elif is_unchanged and {"exited", "running"} <= {one.state for one in service.containers}:
+            elif is_unchanged and {"exited", "running"} <= {container.state for container in service.containers}:
                 report(f"warning: service {service.name}: finished replicas run again only when all have exited")
 
     def _is_kept(self, service: Service) -> bool:
@@ -115,7 +115,7 @@ class Up:
         """Compose recreates a service whose volume has a new key, even if that selects the same data."""
         recorded = annotations_of(service.workload).get(VOLUME_KEYS)
         members = services_of(service.workload)
-        sources = (one for name, one in self.project.model["services"].items() if object_name(name) in members)
+        sources = (source for name, source in self.project.model["services"].items() if object_name(name) in members)
         return recorded is not None and set(recorded.split()) != volume_keys(sources)
 
     async def _convert(self, client: Client, names: Sequence[str]) -> tuple[list[Service], Conversion]:
@@ -151,7 +151,7 @@ class Up:
         """Return the services as they were before."""
         before, conversion = await lock.convert(client, lambda: self._convert(client, names))
         objects = deployment.select_objects(
-            conversion.objects, names, [one.workload for one in before if self._is_kept(one)]
+            conversion.objects, names, [service.workload for service in before if self._is_kept(service)]
         )
         orphans = {service.key: service.name for service in before if self.target.is_orphan(service)}
         pruned = {*map(object_name, names), *(key for obj in objects for key in services_of(obj))}
@@ -218,12 +218,7 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
     _check(given)
     target.named = names
     project = _scaled(target.project, given["scale"])
-    named = list(names or project.model["services"])
-    if not named:
-        raise ComposeError("no service selected")
-    chosen = named if given["no_deps"] else deployment.with_dependencies(project.model, named)
-    if given["exit_code_from"] not in (None, *chosen):
-        raise ComposeError(f"--exit-code-from: no such service: {given['exit_code_from']}")
+    named, chosen = _select(project, names, given)
     if given["pull"] != "policy":
         target.options["pull"] = [given["pull"]]
     if given["traefik"] is not None:
@@ -236,7 +231,11 @@ def up_command(target: Target, /, names: Sequence[str], **given: Any) -> None:
         target.scope.run(lambda client: rehearse(client, target, project, chosen, build=given["build"]))
         report(f"Project {target.name} is prepared; no service was changed")
         return
-    recreated = [name for name in chosen if given["force_recreate" if name in named else "always_recreate_deps"]]
+    recreated = []
+    for name in chosen:
+        option = "force_recreate" if name in named else "always_recreate_deps"
+        if given[option]:
+            recreated.append(name)
     target.options.setdefault("retranslate", []).extend(recreated)
     up = Up(target, project, chosen, given["build"], recreated, given["no_recreate"], not given["no_start"])
     kept = {service.key for service in target.services(chosen)} if given["no_recreate"] else set()
@@ -280,7 +279,19 @@ def create_command(context: click.Context, /, **given: Any) -> None:
     context.invoke(up_command, no_start=True, **given)
 
 
+def _select(project: Project, names: Sequence[str], given: dict[str, Any]) -> tuple[list[str], list[str]]:
+    """Return the named services, or else all, and the services to start, which may include their dependencies."""
+    named = list(names or project.model["services"])
+    if not named:
+        raise ComposeError("no service selected")
+    chosen = named if given["no_deps"] else deployment.with_dependencies(project.model, named)
+    if given["exit_code_from"] not in (None, *chosen):
+        raise ComposeError(f"--exit-code-from: no such service: {given['exit_code_from']}")
+    return named, chosen
+
+
 def _check(given: dict[str, Any]) -> None:
+    """Raise UsageError for options that exclude each other."""
     attached = ("abort_on_container_exit", "abort_on_container_failure", "exit_code_from", "attach")
     conflicts = [(detached, other) for detached in ("detach", "wait") for other in attached]
     conflicts += [("no_recreate", other) for other in ("force_recreate", "always_recreate_deps", "renew_anon_volumes")]
@@ -311,12 +322,13 @@ def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
     exited: dict[str, Container] = {}
 
     def is_over(services: Sequence[Service]) -> bool:
-        containers = [one for service in services for one in service.containers if one.is_current]
-        for one in containers:
-            if one.state in ("exited", "restarting") and exited.setdefault(one.name, one) is one:
-                report(f"{one.name} exited with code {one.exit_code}")
-        has_failed = given["abort_on_container_failure"] and any(one.exit_code for one in exited.values())
-        return bool(has_failed or (aborts and exited) or all(one.state == "exited" for one in containers))
+        containers = [container for service in services for container in service.containers if container.is_current]
+        for container in containers:
+            if container.state in ("exited", "restarting") and container.name not in exited:
+                exited[container.name] = container
+                report(f"{container.name} exited with code {container.exit_code}")
+        has_failed = given["abort_on_container_failure"] and any(container.exit_code for container in exited.values())
+        return bool(has_failed or (aborts and exited) or all(container.state == "exited" for container in containers))
 
     async def watch(client: Client) -> None:
         await waiting.until_started(client, target, up.names)
@@ -332,12 +344,18 @@ def _attached(up: Up, shown: Sequence[str], given: dict[str, Any]) -> int:
         raise
     if not (aborts or given["abort_on_container_failure"]):
         return 0
-    codes = [one.exit_code for one in exited.values() if not source or one.key == object_name(source)]
+    return _exit_code(target, list(exited.values()), source)
+
+
+def _exit_code(target: Target, exited: Sequence[Container], source: str | None) -> int:
+    """Return the first exit code other than 0, if any. `source` is the service of `--exit-code-from`."""
+    codes = [container.exit_code for container in exited if not source or container.key == object_name(source)]
     if source and not codes:  # another container's exit has stopped it
         for service in target.services([source]):
-            codes = (
-                recorded_exit_codes(service.key, service.workload)
-                if service.is_stopped
-                else [one.exit_code for one in service.containers]
-            )
-    return next(filter(None, codes), 0) if codes or not source else 128 + signal.SIGTERM
+            if service.is_stopped:
+                codes = recorded_exit_codes(service.key, service.workload)
+            else:
+                codes = [container.exit_code for container in service.containers]
+        if not codes:
+            return 128 + signal.SIGTERM
+    return next((code for code in codes if code), 0)

@@ -90,6 +90,7 @@ def _missing_in_docker(target: Target, keys: Collection[str]) -> set[str]:
 
 
 def _mount_once(target: Target, claims: Sequence[str]) -> None:
+    """Start a pod that mounts the claims, which makes the node create their volumes, and delete it again."""
     if not claims:
         return
     pod = target.scope.run(lambda client: client.create(PODS, _holder(target, claims)))
@@ -113,7 +114,9 @@ def _holder(target: Target, claims: Sequence[str]) -> Obj:
         {"name": f"held-{number}", "persistentVolumeClaim": {"claimName": claim}} for number, claim in enumerate(claims)
     ]
     (container,) = spec["containers"]
-    container["volumeMounts"] = [{"name": one["name"], "mountPath": f"/{one['name']}"} for one in spec["volumes"]]
+    container["volumeMounts"] = [
+        {"name": volume["name"], "mountPath": f"/{volume['name']}"} for volume in spec["volumes"]
+    ]
     container["resources"] = {"requests": NOTHING, "limits": NOTHING}
     name = HOLDER_PREFIX + secrets.token_hex(4)
     metadata = {

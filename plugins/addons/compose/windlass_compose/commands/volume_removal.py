@@ -1,4 +1,4 @@
-"""What `down` and `rm` do with volumes. A volume that `-v` cannot reset is an error, since the next `up` would use it."""
+"""What `down` and `rm` do with volumes. A volume that `-v` cannot reset is an error: the next `up` would use it."""
 
 import asyncio
 import re
@@ -76,7 +76,10 @@ def retire_anonymous(target: Target, services: Sequence[Service]) -> None:
 def record_mounts(target: Target, services: Sequence[Service]) -> None:
     """Record where removed services had their named volumes, so that `up` can warn if they get other ones."""
     keys = {service.key for service in services}
-    mounted = {f"{one.key}:{use.target}": use.source.partition("/")[0] for one in services for use in one.volumes}
+    mounted = {}
+    for service in services:
+        for volume in service.volumes:
+            mounted[f"{service.key}:{volume.target}"] = volume.source.partition("/")[0]
     claims = target.objects([PERSISTENTVOLUMECLAIMS])
 
     async def record(client: Client) -> None:
@@ -114,7 +117,7 @@ def warn_of_invisible(target: Target, claims: Sequence[ObjectResult]) -> None:
             target.scope.run(warn)
 
 
-def delete_volumes(target: Target, claims: Sequence[ObjectResult], *, is_whole: bool) -> None:
+def delete_volumes(target: Target, claims: Sequence[ObjectResult], *, is_entire_project: bool) -> None:
     """Delete those of a project's claims that are its own volumes. Raises WindlassError if the data of one stays."""
     stored = {claim["metadata"]["name"]: claim for claim in target.scope.items(PERSISTENTVOLUMECLAIMS)}
     declared = _declared(target, stored)
@@ -129,7 +132,11 @@ def delete_volumes(target: Target, claims: Sequence[ObjectResult], *, is_whole: 
     volumes = target.scope.run(persistent_volumes)
     target.scope.run(lambda client: _delete(client, claims, deleted, volumes))
 
-    definitions = {one["name"]: one for claim, one in declared.items() if is_whole and claim not in used}
+    definitions = {
+        definition["name"]: definition
+        for claim, definition in declared.items()
+        if is_entire_project and claim not in used
+    }
     leftovers = _Leftovers(target, volumes, {*definitions, *(docker_name(claim, volumes) for claim in deleted)})
     for claim in deleted:
         report(leftovers.settle(claim))
@@ -137,8 +144,10 @@ def delete_volumes(target: Target, claims: Sequence[ObjectResult], *, is_whole: 
     if target.scope.namespace == namespace_of({"name": target.name}):
         for name, definition in definitions.items():
             leftovers.settle_unclaimed(name, definition)
-    foreign = (declared.keys() & stored.keys()) - used - {claim.name for claim in claims} if is_whole else set()
-    _raise_unless_reset(target, leftovers.kept, foreign)
+    not_owned: set[str] = set()
+    if is_entire_project:
+        not_owned = (declared.keys() & stored.keys()) - used - {claim.name for claim in claims}
+    _raise_unless_reset(target, leftovers.kept, not_owned)
 
 
 def _raise_unless_reset(target: Target, docker_volumes: Collection[str], claims: Collection[str]) -> None:
@@ -147,7 +156,8 @@ def _raise_unless_reset(target: Target, docker_volumes: Collection[str], claims:
         names = " ".join(sorted(docker_volumes))
         problems.append(
             f"the next `up` would find the data in {names} again, because Windlass deletes only the Docker volumes "
-            f"that it created for the project; on their node, run `docker compose down -v` or `docker volume rm {names}`"
+            "that it created for the project; "
+            f"on their node, run `docker compose down -v` or `docker volume rm {names}`"
         )
     if claims:
         names = " ".join(sorted(claims))
@@ -188,10 +198,10 @@ class _Leftovers:
     def settle_unclaimed(self, name: str, definition: Obj) -> None:
         """Handle a declared volume that Docker has although no claim stood for it."""
         found = self._docker.volumes.get(name)
+        if found is None:
+            return
         claimed = (volume for volume in self._volumes.values() if volume["status"].get("phase") == "Bound")
-        if found is None or any(
-            annotations_of(one).get(DOCKER_VOLUME) == name and self._is_here(one) for one in claimed
-        ):
+        if any(annotations_of(volume).get(DOCKER_VOLUME) == name and self._is_here(volume) for volume in claimed):
             return
         if is_option_volume(found, self._namespace):
             report(_remove(name) or f"Volume {name} removed")
@@ -199,6 +209,7 @@ class _Leftovers:
             self.kept.add(name)
 
     def _settle_here(self, claim: Obj, volume: Obj, name: str) -> str:
+        """Remove a volume from this machine's Docker if Windlass created it. Return why it is kept, or ''."""
         found = self._docker.volumes.get(name)
         if found is None:
             return ""
@@ -208,12 +219,14 @@ class _Leftovers:
         return retention_note(name) if is_retained else _remove(name)
 
     def _keep(self, claim: Obj, name: str) -> str:
+        """Return the note for a kept Docker volume, and add it to `kept` if the next `up` would wrongly reuse it."""
         is_inherited = any(name in container.volumes.values() for container in self._docker.containers)
         if not _is_external(claim) and (is_inherited or not is_anonymous_claim(claim["metadata"]["name"])):
             self.kept.add(name)
         return retention_note(name)
 
     def _sharer_of(self, volume: Obj) -> str:
+        """Return the namespace of another claim that is bound to the same directory on the same node, or ''."""
         for other in self._volumes.values():
             is_same = "local" in volume["spec"] and all(
                 other["spec"].get(key) == volume["spec"].get(key) for key in ("local", "nodeAffinity")
@@ -248,6 +261,7 @@ def _declared(target: Target, claims: Mapping[str, Obj]) -> dict[str, Obj]:
 
 
 def _is_volume(target: Target, claim: Obj, declared: Collection[str]) -> bool:
+    """Return whether `-v` applies to a claim. Those of bind mounts and external volumes must be kept."""
     name = claim["metadata"]["name"]
     if not target.has_files:
         return not _OF_BIND_MOUNTS.fullmatch(name) and not (_is_external(claim) and not docker_volume_of(claim))
@@ -260,10 +274,10 @@ def _is_external(claim: Obj) -> bool:
 
 
 def _claims_in_use(target: Target) -> set[str]:
-    """Return the claims of the namespace's workloads and pods. Those of the project's own pods are leaving with them."""
+    """Return the claims of the namespace's workloads and pods, ignoring the project's own pods, which may linger."""
     workloads = [obj for resource in WORKLOADS.values() for obj in target.scope.items(resource)]
-    strangers = target.scope.items(PODS, target.selector.replace("=", "!="))
-    users = (*(workload["spec"]["template"] for workload in workloads), *strangers)
+    other_pods = target.scope.items(PODS, target.selector.replace("=", "!="))
+    users = (*(workload["spec"]["template"] for workload in workloads), *other_pods)
     return {claim for user in users for claim in claims_of(user)}
 
 
@@ -295,5 +309,6 @@ async def _wait_for_node(client: Client, volume: Obj) -> None:
             return
         await asyncio.sleep(POLL_SECONDS)
     raise WindlassError(
-        f"its node has not deleted the Docker volume {annotations_of(volume)[DOCKER_VOLUME]} yet; see `windlass describe pv {name}`"
+        f"its node has not deleted the Docker volume {annotations_of(volume)[DOCKER_VOLUME]} yet; "
+        f"see `windlass describe pv {name}`"
     )

@@ -39,14 +39,14 @@ def wait_command(context: click.Context, names: Sequence[str], *, down_project: 
 async def _wait(client: Client, target: Target, services: Sequence[Service]) -> int:
     # After `windlass apply`, a service may still be waiting for its dependencies.
     services = await waiting.until_started(client, target, [service.name for service in services])
-    containers = [one for service in services for one in service.containers if one.is_current]
+    containers = [container for service in services for container in service.containers if container.is_current]
     code = 0
     # Of those that exited before this command, a failure counts as the last.
-    for container in sorted(containers, key=lambda one: one.exit_code):
+    for container in sorted(containers, key=lambda container: container.exit_code):
         if container.state == "exited":
             code = container.exit_code
             _show(container, code)
-    running = [one for one in containers if one.state != "exited"]
+    running = [container for container in containers if container.state != "exited"]
     async for container, code in exits_of(client, target, running, await list_pods(client, target)):
         _show(container, code)
     return code

@@ -38,9 +38,12 @@ class HealthWatch:
         """Raise WindlassError if a container has not passed its check in the time that Docker gives it."""
         now = time.monotonic()
         for service in services:
-            for one in (one for one in service.containers if one.is_current and one.health == "starting"):
-                if now - self._seen.setdefault(one.id, now) > service.unhealthy_after_seconds + REPORT_SECONDS:
-                    where = "{name} -n {namespace}".format_map(one.pod["metadata"])
+            for container in service.containers:
+                if not container.is_current or container.health != "starting":
+                    continue
+                first_seen = self._seen.setdefault(container.id, now)
+                if now - first_seen > service.unhealthy_after_seconds + REPORT_SECONDS:
+                    where = "{name} -n {namespace}".format_map(container.pod["metadata"])
                     raise WindlassError(
                         f"service {service.name} is unhealthy; `windlass describe pod {where}` shows why"
                     )
@@ -51,10 +54,12 @@ async def poll(
 ) -> list[Service]:
     """Return the services once they meet a condition. The longer that takes, the less often it lists them."""
     pause = SLOW_POLL_SECONDS if slowly else POLL_SECONDS
-    while not is_done(services := await asyncio.to_thread(target.services, names, (*WORKLOADS.values(), PODS))):
+    while True:
+        services = await asyncio.to_thread(target.services, names, (*WORKLOADS.values(), PODS))
+        if is_done(services):
+            return services
         await asyncio.sleep(pause)
         pause = min(pause * 1.25, SLOW_POLL_SECONDS)
-    return services
 
 
 async def until_started(client: Client, target: Target, names: Collection[str]) -> list[Service]:
@@ -81,7 +86,7 @@ async def until_started(client: Client, target: Target, names: Collection[str]) 
                     guard.cancel()
                     report(f"Service {service.name} started")
             # Within a pod, the node waits for a dependency's health, and sets no limit.
-            health.check(one for one in services if guards.keys() & set(services_of(one.workload)))
+            health.check(service for service in services if guards.keys() & set(services_of(service.workload)))
             return not guards
 
         _warn_if_overtaken(services, await poll(target, names, have_started))
@@ -111,7 +116,7 @@ async def _guard(client: Client, target: Target, service: Service) -> None:
 def _report_blocked(services: Sequence[Service], reported: set[str]) -> None:
     """Report once why a node does not start a service. The user can end that while the command waits."""
     for service in services:
-        for reason in filter(None, (why_blocked(one.pod) for one in service.containers)):
+        for reason in filter(None, (why_blocked(container.pod) for container in service.containers)):
             line = f"Service {service.name} waits, because {reason}"
             if line not in reported:
                 reported.add(line)
@@ -141,7 +146,7 @@ def _raise_if_withdrawn(awaited: Sequence[Service], services: Sequence[Service])
 async def until_healthy(client: Client, target: Target, names: Collection[str], timeout_seconds: float) -> None:
     """Return when the services are healthy or have finished. The timeout 0 is no limit. Raises WindlassError."""
     awaited = await poll(target, names, lambda _: True)
-    workloads = {one.workload["metadata"]["uid"]: one.workload for one in awaited}.values()
+    workloads = {service.workload["metadata"]["uid"]: service.workload for service in awaited}.values()
     results = list(map(_result_of, workloads))
     health = HealthWatch()
 
@@ -161,10 +166,10 @@ async def until_healthy(client: Client, target: Target, names: Collection[str], 
 
 async def until_replaced(target: Target, blocked: Sequence[Service]) -> None:
     """Return when services whose new version is blocked have new containers of an earlier one. Raises WindlassError."""
-    old = {one.id for service in blocked for one in service.containers} | {""}
+    old = {container.id for service in blocked for container in service.containers} | {""}
 
     def are_back(services: Sequence[Service]) -> bool:
-        return all(any(one.id not in old for one in service.containers) for service in services)
+        return all(any(container.id not in old for container in service.containers) for service in services)
 
     try:
         async with asyncio.timeout(REPLACEMENT_SECONDS):
@@ -172,7 +177,7 @@ async def until_replaced(target: Target, blocked: Sequence[Service]) -> None:
     except TimeoutError:
         raise WindlassError(f"no container has started; see `windlass why -n {target.scope.namespace}`") from None
     for service in services:
-        note = service.why_blocked and f" with its previous version, since {service.why_blocked}"
+        note = f" with its previous version, since {service.why_blocked}" if service.why_blocked else ""
         report(f"Service {service.name} started{note}")
 
 
@@ -192,7 +197,10 @@ async def until_running(client: Client, pod: Obj) -> None:
 
 async def until_exited(client: Client, pod: Obj) -> int:
     """Return the exit code of a pod's container. Raises WindlassError if it could not start, or was evicted."""
-    while not is_finished(pod := await _reread(client, pod)):
+    while True:
+        pod = await _reread(client, pod)
+        if is_finished(pod):
+            break
         for waits in (state_of(status, "waiting") for status in statuses_of(pod)):
             if waits.get("reason") == "RunContainerError":
                 raise WindlassError(waits["message"])
@@ -213,13 +221,15 @@ async def _rollout(client: Client, objects: Sequence[Obj]) -> None:
 
 def _result_of(workload: Obj) -> ObjectResult:
     kind = workload["kind"]
-    (namespace, name, uid) = (workload["metadata"][key] for key in ("namespace", "name", "uid"))
+    namespace = workload["metadata"]["namespace"]
+    name = workload["metadata"]["name"]
+    uid = workload["metadata"]["uid"]
     return ObjectResult(WORKLOADS.get(kind, PODS), kind, namespace, name, uid, "configured", "", (), None)
 
 
 def _has_started(service: Service) -> bool:
-    started = [one for one in service.containers if one.is_current and one.state != "created"]
-    started = [one for one in started if not why_blocked(one.pod)]
+    current = [container for container in service.containers if container.is_current]
+    started = [container for container in current if container.state != "created" and not why_blocked(container.pod)]
     is_rolling = started and _has_old_container(service)  # the other replicas follow when these are ready
     workload = service.workload
     if not is_observed(workload) or is_gated(workload):
@@ -230,9 +240,11 @@ def _has_started(service: Service) -> bool:
 
 
 def _raise_for_start_error(service: Service) -> None:
-    """Raise WindlassError if the runtime could not run a container's command. A pod's status reports that as an exit."""
-    for one in (one for one in service.containers if one.is_current and one.state != "running"):
-        status = next((status for status in statuses_of(one.pod) if status["name"] == one.key), {})
+    """Raise WindlassError if the runtime could not run a container's command, which a pod reports as an exit."""
+    for container in service.containers:
+        if not container.is_current or container.state == "running":
+            continue
+        status = next((status for status in statuses_of(container.pod) if status["name"] == container.key), {})
         ended = state_of(status, "terminated") or (status.get("lastState") or {}).get("terminated") or {}
         if ended.get("reason") == "StartError":
             raise WindlassError(f"service {service.name} cannot start: {ended.get('message') or 'StartError'}")

@@ -20,32 +20,31 @@ async def read_projects(client: Client, namespace: str, now: datetime) -> list[O
         for obj in listed["items"]:
             key = labels_of(obj)[PROJECT_LABEL], obj["metadata"]["namespace"]
             objects[key].append({"kind": listed["kind"].removesuffix("List"), **obj})
-    return [
-        {
+    projects = []
+    for project_key, project_namespace in sorted(objects):
+        services = describe(objects[project_key, project_namespace])
+        if not services:
+            continue
+        project = {
             "name": services[0].project,
-            "key": key,
-            "namespace": where,
+            "key": project_key,
+            "namespace": project_namespace,
             "actions": _actions(services, services, now),
-            "services": [_service(one) | {"actions": _actions([one], services, now)} for one in services],
+            "services": [_service(service) | {"actions": _actions([service], services, now)} for service in services],
         }
-        for key, where in sorted(objects)
-        if (services := describe(objects[key, where]))
-    ]
+        projects.append(project)
+    return projects
 
 
 def _service(service: Service) -> Obj:
     resource = WORKLOADS[service.workload["kind"]]
     containers = service.containers
     running = [container for container in containers if container.state == "running"]
-    node = running[0].pod["status"].get("hostIP", "") if running else ""
-    ports = [
-        {
-            "text": str(port),
-            "host": node and (node if port.address == EVERY_ADDRESS else port.address),
-            **port._asdict(),
-        }
-        for port in service.ports
-    ]
+    node_address = running[0].pod["status"].get("hostIP", "") if running else ""
+    ports = []
+    for port in service.ports:
+        host = node_address if port.address == EVERY_ADDRESS else port.address
+        ports.append({"text": str(port), "host": host if node_address else "", **port._asdict()})
     return {
         "name": service.name,
         "key": service.key,
@@ -66,7 +65,8 @@ def _actions(chosen: Sequence[Service], services: Sequence[Service], now: dateti
     """Return the patches of each button. A service that has exited is not stopped, so that it does not run again."""
     running = [service.workload for service in services if service in chosen or not service.is_stopped]
     actions = defaultdict(list)
-    for service in {one.workload["metadata"]["uid"]: one for one in chosen}.values():
+    by_workload = {service.workload["metadata"]["uid"]: service for service in chosen}
+    for service in by_workload.values():
         workload = service.workload
         if service.is_stopped:
             actions["Start"].append(_request(workload, starting(workload, running)))

@@ -1,4 +1,4 @@
-"""Requests of each node the holds that its services need."""
+"""Requests of each node the holds that its services need: containers that keep Docker from pruning their data."""
 
 from contextlib import suppress
 
@@ -25,7 +25,7 @@ RERUN_SECONDS = 2.0
 
 
 class DockerHoldController:
-    """A key is a namespace."""
+    """Writes each namespace's wanted holds into an annotation of every Node. The keys of its queue are namespaces."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client = context.client
@@ -38,7 +38,7 @@ class DockerHoldController:
         self._volumes = context.informers.informer(PERSISTENTVOLUMES)
         self._nodes = context.informers.informer(NODES)
         self._namespaces: set[str] = set()
-        """Those with a project."""
+        """The namespaces that have a project."""
         self._loop = KeyedLoop("windlass-compose-docker-holds", context.clock)
         for informer in (*self._workloads, self._pods):
             self._loop.feed(informer, _namespace_if_ours, optional=True)
@@ -80,7 +80,7 @@ class DockerHoldController:
     async def reconcile(self, namespace: str) -> float | None:
         """Update a namespace's request on every node."""
         if any(informer.lacks_objects for informer in (*self._workloads, self._pods, self._claims, self._volumes)):
-            return None
+            return None  # an incomplete cache would release holds that are still needed
         workloads = [workload for informer in self._workloads for workload in _ours(informer, namespace)]
         deleted = self._just_deleted(namespace)
         workloads += [job for _, job in deleted]

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from windlass import Obj
 from windlass.apis.resources import PODS
-from windlass_compose.guard.reports import NEIGHBOUR, RIVAL, consent, is_running, other_writer
+from windlass_compose.guard.reports import SECOND_WRITER, SHARED_DATA, consent, is_running, other_writer
 from windlass_diagnosis import Check, Problem
 
 
@@ -15,11 +15,11 @@ def examine(pod: Obj, _cluster: object) -> Iterator[Problem]:
         return
     cause = f"While it runs, {condition.get('message')}."
     if_intended = f"If that is intended, add {consent('NAME')} to the service."
-    if condition.get("reason") == RIVAL:
+    if condition.get("reason") == SECOND_WRITER:
         fix = f"Two writers can corrupt the data, so stop one now, as with `docker stop NAME`. {if_intended}"
-        yield Problem(RIVAL, cause, fix)
+        yield Problem(SECOND_WRITER, cause, fix)
     else:
-        yield Problem(NEIGHBOUR, cause, f"{if_intended} For a reader, add `:ro` to its mount.", severity="note")
+        yield Problem(SHARED_DATA, cause, f"{if_intended} For a reader, add `:ro` to its mount.", severity="note")
 
 
 CHECK = Check("compose-other-writers", PODS, examine)

@@ -1,4 +1,8 @@
-"""Creates and removes one node's holds in Docker."""
+"""Creates and removes one node's holds in Docker.
+
+A hold is a container that is never started. It refers to a service's image and volumes, so that Docker's prune commands
+keep them while the service has no container of its own.
+"""
 
 import asyncio
 import hashlib
@@ -39,7 +43,7 @@ class Holds:
         self.owner = recorded.get("owner") or _digest(str(state_dir))
 
     async def reconcile(self, wanted: Mapping[str, Hold]) -> dict[str, str]:
-        """Make Docker have these holds only, and return the errors of single ones. Raises RuntimeDriverError, OSError."""
+        """Make these the node's only holds, and return the errors by hold. Raises RuntimeDriverError and OSError."""
         if not (wanted or self.may_exist):
             return {}
         params = {"all": "1", "filters": json.dumps({"label": [f"{OWNER_LABEL}={self.owner}"]})}
@@ -49,7 +53,8 @@ class Holds:
             text = json.dumps({"owner": self.owner, "endpoint": self._engine.endpoint})
             await asyncio.to_thread(write_atomically, self._record, text, sync=True)
             self.may_exist = True
-        volumes = {one["Name"] for one in (await self._engine.request("GET", "/volumes"))["Volumes"] or ()}
+        listing = await self._engine.request("GET", "/volumes")
+        volumes = {volume["Name"] for volume in listing["Volumes"] or ()}
         kept = set()
         errors = {}
         for key, hold in wanted.items():
@@ -84,6 +89,7 @@ class Holds:
         return name
 
     async def _empty_image(self) -> Obj:
+        """Return an image without files, for a hold that has only volumes. Import it on first use."""
         if not await find_image(self._engine, EMPTY_IMAGE):
             archive = io.BytesIO(bytes(tarfile.RECORDSIZE))
             params = {"fromSrc": "-", "repo": EMPTY_IMAGE}

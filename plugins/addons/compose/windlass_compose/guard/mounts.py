@@ -15,7 +15,9 @@ def data_mounts(pod: ObjView, container: ObjView) -> list[Obj]:
 
 def writes_data(pod: ObjView) -> bool:
     """Return whether a pod belongs to a project, and has such a mount."""
-    return PROJECT_LABEL in labels_of(pod) and any(data_mounts(pod, one) for one in pod["spec"]["containers"])
+    return PROJECT_LABEL in labels_of(pod) and any(
+        data_mounts(pod, container) for container in pod["spec"]["containers"]
+    )
 
 
 def _has_data(volume: Obj) -> bool:

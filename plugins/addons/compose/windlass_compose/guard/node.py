@@ -1,4 +1,8 @@
-"""Keeps a node's holds and reports other writers. It follows Docker's events, so an idle node makes no calls."""
+"""Keeps a node's holds and reports other writers. It follows Docker's events, so an idle node makes no calls.
+
+A hold is an unstarted container that keeps Docker from pruning a service's data (`holds`). Another writer is a Docker
+container that mounts the same data writable (`writers`).
+"""
 
 import asyncio
 import json
@@ -48,15 +52,17 @@ class NodeGuard:
         if not data_mounts(pod, container) or "*" in allowed_names(pod):
             return ""
         try:
-            rivals = await self._writers.sharing(pod, container, await self._writers.running(), only_rivals=True)
+            second_writers = await self._writers.sharing(
+                pod, container, await self._writers.running(), only_second_writers=True
+            )
         except RuntimeDriverError as error:
             anyone = reports.consent('"*"')
             return f"the check for a second writer failed: {error}; fix Docker, or add {anyone} to the service"
-        if not rivals:
+        if not second_writers:
             return ""
-        names = " ".join(rival.name for rival in rivals)
+        names = " ".join(writer.name for writer in second_writers)
         return (
-            f"{_describe(rivals)}, and two writers can corrupt it; run `docker stop {names}`, "
+            f"{_describe(second_writers)}, and two writers can corrupt it; run `docker stop {names}`, "
             f"or if they share it on purpose, add {reports.consent(names)} to the service"
         )
 
@@ -79,6 +85,7 @@ class NodeGuard:
             await self._engine.close()
 
     async def _repeat(self, due: asyncio.Event, sync: Callable[[], Awaitable[None]]) -> None:
+        """Sync whenever `due` is set, and retry after a failure. A repeated error is logged once."""
         last_error = ""
         while True:
             due.clear()
@@ -156,12 +163,17 @@ class NodeGuard:
             self._idle.set()
 
     async def _confirm(self, node: Obj, namespaces: set[str]) -> None:
+        """Record on the Node that the holds of these namespaces are as requested."""
         changed = {namespace for namespace in namespaces if not requests.is_confirmed(node, namespace)}
         self._awaits_removal = bool(changed)
         if changed:
+            # A command that waits for this may be followed by `docker volume rm`, which a leftover container would
+            # block.
             changed -= await self._namespaces_with_leftovers()
         if changed:
-            annotations = {requests.CONFIRMED_PREFIX + one: requests.confirmation(node, one) for one in changed}
+            annotations = {
+                requests.CONFIRMED_PREFIX + namespace: requests.confirmation(node, namespace) for namespace in changed
+            }
             await self._node.client.patch(NODES, self._node.name, {"metadata": {"annotations": annotations}})
 
     async def _namespaces_with_leftovers(self) -> set[str]:
@@ -182,17 +194,19 @@ class NodeGuard:
             if others and not all(self._node.volume_path(pod, mount["name"]) for mount in mounts):
                 unmounted.append(pod["metadata"]["name"])  # a new agent publishes them again
                 continue
-            found = [one for container in containers for one in await self._writers.sharing(pod, container, others)]
+            found = []
+            for container in containers:
+                found += await self._writers.sharing(pod, container, others)
             await self._report(pod, found)
         if unmounted:
             raise WindlassError(f"the volumes of {', '.join(unmounted)} are not known yet")
 
     async def _report(self, pod: Obj, found: Sequence[Sharing]) -> None:
-        rivals = [sharing for sharing in found if sharing.is_rival]
-        message = _describe(rivals or found)
-        reason = reports.RIVAL if rivals else reports.NEIGHBOUR
+        second_writers = [sharing for sharing in found if sharing.is_second_writer]
+        message = _describe(second_writers or found)
+        reason = reports.SECOND_WRITER if second_writers else reports.SHARED_DATA
         before = reports.other_writer(pod)
-        if (before.get("reason", reports.NEIGHBOUR), before.get("message", "")) == (reason, message):
+        if (before.get("reason", reports.SHARED_DATA), before.get("message", "")) == (reason, message):
             return
         condition = {
             "type": reports.CONDITION,

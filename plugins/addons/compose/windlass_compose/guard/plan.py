@@ -1,4 +1,4 @@
-"""Decides which holds a namespace needs on a node. Pure."""
+"""Decides which holds a namespace needs on a node: the images and volumes that Docker must not prune. Pure."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
@@ -7,7 +7,7 @@ from contextlib import suppress
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass_compose.guard.requests import Hold, wanted_holds
-from windlass_compose.markers import DOCKER_VOLUME, IMAGE_IDS, PROJECT_LABEL, services_of
+from windlass_compose.markers import DOCKER_VOLUME, IMAGE_IDS, PROJECT_LABEL, pairs_in, services_of
 from windlass_compose.rollouts.pods import is_finished
 from windlass_compose.switches import is_stopped
 from windlass_kinds.objects.docker_volumes import DockerVolumeRequest
@@ -74,7 +74,9 @@ class HoldPlan:
         runtime = node.get("status", {}).get("nodeInfo", {}).get("containerRuntimeVersion", "")
         if runtime.startswith("hollow:"):
             return {}
-        here = {claim: docker_name(one) for claim, one in self._volumes_by_claim.items() if fits_node(one, node)}
+        here = {
+            claim: docker_name(volume) for claim, volume in self._volumes_by_claim.items() if fits_node(volume, node)
+        }
         earlier: Mapping[str, Hold] = {}
         with suppress(ValueError):  # the new request replaces a damaged one
             earlier = wanted_holds(node, self._namespace)
@@ -104,7 +106,8 @@ def _containers(obj: Obj, pod: Obj) -> Iterator[tuple[str, Obj]]:
 
 
 def _image(pod: Obj, container: Obj) -> str:
-    pins = dict(entry.partition("=")[::2] for entry in annotations_of(pod).get(IMAGE_IDS, "").split())
+    """Return the image ID to which a container is pinned, or else the name of its image."""
+    pins = pairs_in(annotations_of(pod).get(IMAGE_IDS, ""))
     return str(pins.get(container["image"]) or container["image"])
 
 

@@ -6,8 +6,8 @@ from windlass_compose.markers import SHARES_DATA_WITH
 from windlass_compose.rollouts.pods import state_of, statuses_of
 
 CONDITION = "compose.windlass.dev/other-writer"
-RIVAL = "SecondWriter"
-NEIGHBOUR = "SharedData"
+SECOND_WRITER = "SecondWriter"
+SHARED_DATA = "SharedData"
 START_BLOCKED = "StartBlocked"
 
 
@@ -42,6 +42,6 @@ def warning_of(pod: Obj) -> str:
     if blocked:
         return f"waits, because {blocked}"
     condition = other_writer(pod)
-    if condition.get("reason") == RIVAL and is_running(pod):
+    if condition.get("reason") == SECOND_WRITER and is_running(pod):
         return f"has a second writer: {condition.get('message')}"
     return ""

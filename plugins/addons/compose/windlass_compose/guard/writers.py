@@ -46,17 +46,17 @@ class Writer:
 
 @dataclass(frozen=True, slots=True)
 class Sharing:
-    """Another container on the data at `target`. It `is_rival` if it may be a second copy of the service."""
+    """Another container that can write to the data at `target`. A second writer may be a copy of the service."""
 
     name: str
     target: str
-    is_rival: bool
+    is_second_writer: bool
 
     def __str__(self) -> str:
         return f"the Docker container {self.name} can write to the data in {self.target}"
 
 
-def sharing_of(own: Writer, other: Writer, *, only_rivals: bool = False) -> Sharing | None:
+def sharing_of(own: Writer, other: Writer, *, only_second_writers: bool = False) -> Sharing | None:
     """Return how another container shares a service's data, or None. Blocks."""
     is_same_program = (
         own.image_id == other.image_id
@@ -67,13 +67,13 @@ def sharing_of(own: Writer, other: Writer, *, only_rivals: bool = False) -> Shar
     for ours in own.mounts:
         for theirs in other.mounts:
             # Different Compose services often share a directory at the same path, such as /downloads.
-            is_rival = is_same_program or (not other.service and ours.target == theirs.target)
-            if only_rivals and not is_rival:
+            is_second_writer = is_same_program or (not other.service and ours.target == theirs.target)
+            if only_second_writers and not is_second_writer:
                 continue  # an unrelated container's file server may be down
             is_nested = is_same_program and (_contains(ours, theirs) or _contains(theirs, ours))
             if is_nested or _is_same(ours.source, theirs.source):
-                found = Sharing(other.name, str(ours.target), is_rival)
-                if is_rival:
+                found = Sharing(other.name, str(ours.target), is_second_writer)
+                if is_second_writer:
                     return found
     return found
 
@@ -110,7 +110,7 @@ class OtherWriters:
         self._node = node
 
     async def running(self) -> list[Writer]:
-        """Return those that run, are paused or are restarting. Without a daemon that the agent may use, there are none."""
+        """Return the running, paused and restarting writers. There are none if the agent cannot reach a daemon."""
         try:
             rows = await self._engine.request("GET", "/containers/json")
         except RuntimeDriverError as error:
@@ -127,7 +127,7 @@ class OtherWriters:
         return sorted(found, key=lambda writer: writer.name)
 
     async def sharing(
-        self, pod: Obj, container: Obj, others: Sequence[Writer], *, only_rivals: bool = False
+        self, pod: Obj, container: Obj, others: Sequence[Writer], *, only_second_writers: bool = False
     ) -> list[Sharing]:
         """Return which of the others share a container's data without the service's consent."""
         allowed = allowed_names(pod)
@@ -141,7 +141,9 @@ class OtherWriters:
             return []
         image = await find_image(self._engine, container["image"])
         own = Writer(pod["metadata"]["name"], container["name"], container["image"], image.get("Id", ""), mounts)
-        found = await in_own_thread(lambda: [sharing_of(own, other, only_rivals=only_rivals) for other in others])
+        found = await in_own_thread(
+            lambda: [sharing_of(own, other, only_second_writers=only_second_writers) for other in others]
+        )
         return [sharing for sharing in found if sharing]
 
 
@@ -159,7 +161,10 @@ def is_absent(error: RuntimeDriverError) -> bool:
 def writer_of(found: Obj) -> Writer:
     """Read the result of inspecting a container."""
     requested = found["HostConfig"].get("Mounts") or ()
-    subpaths = {PurePosixPath(one["Target"]): (one.get("VolumeOptions") or {}).get("Subpath", "") for one in requested}
+    subpaths = {
+        PurePosixPath(request["Target"]): (request.get("VolumeOptions") or {}).get("Subpath", "")
+        for request in requested
+    }
     mounts = []
     for mount in found["Mounts"]:
         target = PurePosixPath(mount["Destination"])

@@ -17,7 +17,7 @@ from windlass_compose.loading.specification import PROJECT, RESOURCE_KINDS, SERV
 
 Model = dict[str, Any]
 _MAX_CHAIN = 32
-"""Of files that include each other, and of services that extend each other."""
+"""The longest chain of files that include each other, or of services that extend each other."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,8 +20,8 @@ def check_declarations(model: Model) -> None:
     """Check a model before it is rendered, while an empty value still differs from a missing one."""
     for kind, content_keys in _CONTENT_KEYS.items():
         for name, resource in model.get(kind, {}).items():
-            count = sum(key in resource for key in content_keys)
-            if count > 1 or (count == 0 and not resource.get("external")):
+            given = [key for key in content_keys if key in resource]
+            if len(given) > 1 or (not given and not resource.get("external")):
                 raise InvalidKeyError((kind, name), f"set exactly one of {', '.join(content_keys)}")
     for name, volume in model.get("volumes", {}).items():
         for key in ("driver", "driver_opts", "labels"):

@@ -30,7 +30,9 @@ def find_files(directory: str, source: Source) -> list[str]:
         separator = variables.get("COMPOSE_PATH_SEPARATOR") or ":"
         return [clean_path(posixpath.join(directory, path)) for path in listed.split(separator)]
     main = _first_existing(directory, _NAMES, session)
-    return main and main + _first_existing(directory, _OVERRIDES, session)
+    if not main:
+        return []
+    return main + _first_existing(directory, _OVERRIDES, session)
 
 
 def _first_existing(directory: str, names: Sequence[str], session: Session) -> list[str]:

@@ -14,7 +14,7 @@ from windlass_compose.loading.source import ComposeError
 _RESET = "!reset"
 _OVERRIDE = "!override"
 Resets = dict[str | int, "Resets | None"]
-"""A tree of keys. None marks one with `!reset` or `!override`, which discards the value of an earlier file or service."""
+"""A tree of keys. None marks one with `!reset` or `!override`, which discards the earlier value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,11 +76,13 @@ class Evaluation:
         return result
 
     def _note_reset(self, keys: Keys) -> None:
-        parent: Resets | None = self.resets
+        parent = self.resets
         for key in keys[:-1]:
-            parent = None if parent is None else parent.setdefault(key, {})
-        if parent is not None:
-            parent[keys[-1]] = None
+            child = parent.setdefault(key, {})
+            if child is None:
+                return  # an enclosing key is reset already
+            parent = child
+        parent[keys[-1]] = None
 
 
 def _check_key(key: str, member: Position, keys: Keys) -> None:

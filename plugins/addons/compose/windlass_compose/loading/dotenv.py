@@ -34,13 +34,14 @@ def read_variables(
     if raw:
         _read_raw(name, text, into, outer)
         return
-    offset = 0
-    while (offset := _end_of(_BLANKS_AND_COMMENTS, text, offset)) < len(text):
+    offset = _end_of(_BLANKS_AND_COMMENTS, text, 0)
+    while offset < len(text):
         try:
             offset = _read_assignment(text, offset, into, outer, session)
         except ValueError as error:
             line = text.count("\n", 0, offset) + 1
             raise ComposeError(f"{name}: line {line}: {error}") from None
+        offset = _end_of(_BLANKS_AND_COMMENTS, text, offset)
 
 
 def _end_of(pattern: re.Pattern[str], text: str, offset: int) -> int:
@@ -55,7 +56,7 @@ def _read_assignment(text: str, offset: int, into: dict[str, str], outer: Mappin
         raise ValueError("expected NAME=value, with only letters, digits and _.-[] in the name")
     name = found[1].strip()
     start = found.end()
-    if found[2] in ("\n", ""):
+    if found[2] in ("\n", ""):  # a name without a value inherits it
         if name in outer:
             into[name] = outer[name]
         return start

@@ -49,7 +49,9 @@ def _operate(found: re.Match[str], operand: str, variables: Mapping[str, str], s
     operator = found["operator"]
     value = variables.get(name, "")
     is_present = bool(value) if operator.startswith(":") else name in variables
-    if is_present != operator.endswith("+"):
+    # `+` uses its operand if the variable is present, and `-` and `?` if it is not.
+    uses_operand = is_present if operator.endswith("+") else not is_present
+    if not uses_operand:
         return value
     replacement = interpolate(operand, variables, session, depth + 1)
     if operator.endswith("?"):

@@ -26,7 +26,9 @@ def add_implied_keys(model: Model, variables: dict[str, str]) -> None:
         if "scale" in service and "deploy" in service:
             service["deploy"].setdefault("replicas", service["scale"])
         for name, restart in _implied_dependencies(service):
-            dependency = {"condition": "service_started", "required": True} | ({"restart": True} if restart else {})
+            dependency = {"condition": "service_started", "required": True}
+            if restart:
+                dependency["restart"] = True
             service.setdefault("depends_on", {}).setdefault(name, dependency)
         if service.get("pull_policy") == "if_not_present":
             service["pull_policy"] = "missing"
@@ -51,7 +53,8 @@ def name_resources(model: Model) -> None:
 def _implied_dependencies(service: Model) -> Iterator[tuple[str, bool]]:
     """Yield the services that a service refers to, and whether it restarts with them."""
     for link in service.get("links", ()):
-        yield link.partition(":")[0] if link.count(":") == 1 else link, True
+        linked_service = link.partition(":")[0] if link.count(":") == 1 else link
+        yield linked_service, True
     for key in ("network_mode", "ipc", "pid", "uts"):
         if service.get(key, "").startswith("service:"):
             yield service[key].removeprefix("service:"), True

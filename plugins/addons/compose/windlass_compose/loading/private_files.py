@@ -71,7 +71,8 @@ class _Search:
         for include in _listed(document.get("include")):
             paths = self._paths(_field(include, "path") or include)
             if paths:
-                (directory, *_) = self._paths(_field(include, "project_directory")) or [posixpath.dirname(paths[0])]
+                directories = self._paths(_field(include, "project_directory"))
+                directory = directories[0] if directories else posixpath.dirname(paths[0])
                 variables = self._variables_of(self._paths(_field(include, "env_file")) or [f"{directory}/.env"])
                 yield from (Reading(path, directory, variables) for path in paths)
 
@@ -87,8 +88,11 @@ class _Search:
         context = Context(self.session, self._reading.directory)
         paths = []
         for text in _listed(written):
+            if not isinstance(text, str):
+                continue
             with suppress(ValueError):
-                if isinstance(text, str) and (path := interpolate(text, self._reading.variables, self.session)):
+                path = interpolate(text, self._reading.variables, self.session)
+                if path:
                     paths.append(context.absolute(path))
         return paths
 

@@ -46,7 +46,7 @@ class Project:
         return self._session.unset_by_service
 
     def private_paths(self, other_files: Iterable[str] = ()) -> set[str]:
-        """Return `paths`, and every secret and variable file that the project or other Compose files name, used or not."""
+        """Return `paths`, and all secret and variable files that the project or `other_files` name, even if unused."""
         readings = [Reading(path, self.directory, self.variables) for path in self._files]
         readings += [Reading(path, posixpath.dirname(path), self.variables) for path in other_files]
         return {*self.paths, *find_private_files(readings, self._session.source)}
@@ -93,7 +93,9 @@ def load_project(  # noqa: PLR0913 - Compose's options, each by keyword
     variables[_NAME_VARIABLE] = name
     merged = Assembler(session, directory, variables).assemble(parsed)
     profiles = profiles or [profile.strip() for profile in variables.get("COMPOSE_PROFILES", "").split(",")]
-    named = [profile for one in services for profile in merged.get("services", {}).get(one, {}).get("profiles", ())]
+    named: list[str] = []
+    for service_name in services:
+        named += merged.get("services", {}).get(service_name, {}).get("profiles", ())
     with session.locating():
         model = _completed(merged | {"name": name}, variables, [*profiles, *named], session)
     disabled = [service for service in merged["services"] if service not in model["services"]]
@@ -139,6 +141,7 @@ def _normalized(name: str) -> str:
 def _checked_name(name: str) -> str:
     if name != _normalized(name):
         raise ComposeError(
-            f"invalid project name {shown(name)}: use lowercase letters, digits, `-` and `_`, and start with a letter or digit"
+            f"invalid project name {shown(name)}: "
+            "use lowercase letters, digits, `-` and `_`, and start with a letter or digit"
         )
     return name

@@ -10,8 +10,9 @@ from windlass.documents import Budget, EncodingError, Position, decode_text
 from windlass_compose.loading.source import ComposeError, Source
 
 Keys = tuple[str | int, ...]
-"""The way to a value, such as `("services", "web", "ports", 0)`."""
+"""The path to a value, such as `("services", "web", "ports", 0)`."""
 NEEDS_LOCAL_FILES = "needs files of your machine, which the server cannot read; use `windlass apply -f FILE`"
+# These limits bound the time and memory of a load, because the API server loads files from its users.
 MAX_BYTES = Budget().characters
 _MAX_READS = 2000
 _MAX_DOCUMENTS = 2000
@@ -85,7 +86,7 @@ class Session:
             raise ValueError("the project is too large with its overrides and `extends` expanded; split it")
 
     def charge_documents(self, name: str, count: int) -> None:
-        """Count a file's documents, each of which is searched for every message. Raises ComposeError above the limit."""
+        """Count a file's documents, since each is searched for every message. Raises ComposeError above the limit."""
         self.parsed_documents += count
         if self.parsed_documents > _MAX_DOCUMENTS:
             raise ComposeError(f"{name}: the project has more than {_MAX_DOCUMENTS} YAML documents; join them")
@@ -125,8 +126,11 @@ class Session:
         for name, root in [document] if document else self.documents:
             position = root
             depth = 0
-            while depth < len(keys) and keys[depth] in (members := position.members or {}):
-                position = members[keys[depth]]
+            for key in keys:
+                members = position.members or {}
+                if key not in members:
+                    break
+                position = members[key]
                 depth += 1
             if depth >= best_depth:
                 best_depth = depth

@@ -33,7 +33,8 @@ class Context:
         source = self.session.source
         if source.files is None or path.startswith("/"):
             return path
-        if path.startswith("~") and (home := source.variables.get("HOME")):
+        home = source.variables.get("HOME")
+        if home and path.startswith("~"):
             return clean_path(f"{home}/{path[1:]}")
         return clean_path(f"{self.directory}/{path}")
 
@@ -103,7 +104,8 @@ class Shape:
         if value is None and not self.nullable:
             raise InvalidKeyError(keys, "has no value; give it one or remove it")
         if isinstance(value, dict | list) and self is not ANYTHING:
-            for key, member in value.items() if isinstance(value, dict) else enumerate(value):
+            members = value.items() if isinstance(value, dict) else enumerate(value)
+            for key, member in members:
                 self.member(key).check(member, (*keys, key))
 
     def render(self, value: Any) -> Any:
@@ -119,6 +121,7 @@ ANYTHING = Shape(nullable=True, keeps_zero=True)
 
 
 def _content(value: Any) -> Hashable:
+    """Return a key for comparing list items. The tuple keeps the number 1 apart from the string "1"."""
     return value if isinstance(value, str) else (json.dumps(value, sort_keys=True),)
 
 

@@ -61,7 +61,9 @@ def assignments(value: Any, keys: Keys, _context: Context) -> Any:
 def variables(value: Any, keys: Keys, context: Context) -> Any:
     """Expand a list of variables."""
     expanded = assignments(value, keys, context)
-    for name in expanded if isinstance(expanded, Listed) else ():
+    if not isinstance(expanded, Listed):
+        return expanded
+    for name in expanded:
         if name[-1:].isspace():
             raise ValueError(f"the name '{shown(name)}' ends with a space; remove it")
     return expanded
@@ -157,10 +159,11 @@ def port(value: Any, _keys: Keys, context: Context) -> Any:
     if isinstance(value, dict):
         return value
     written = values.text_or_integer(value)
-    *address, published, target = ["", *written.split(":")]
+    host_part, _, target = written.rpartition(":")
+    address, _, published = host_part.rpartition(":")
     target, _, protocol = target.partition("/")
     common = {"mode": "ingress", "protocol": protocol.lower() or "tcp"}
-    host_ip = _without_brackets(":".join(address[1:]))
+    host_ip = _without_brackets(address)
     if host_ip:
         common["host_ip"] = values.ip_address(host_ip)
     targets = _port_range(target)
@@ -209,7 +212,9 @@ def _short_mount(written: str) -> dict[str, Any]:
     parts = _MOUNT_PART.findall(f"{written}:")
     if "" in parts or len(parts) > 3:
         raise values.expected("[SOURCE:]TARGET[:OPTIONS]", written)
-    source, target, *rest = parts if parts[1:] else ["", *parts]
+    if len(parts) == 1:  # an anonymous volume has no source
+        parts.insert(0, "")
+    source, target, *rest = parts
     options = rest[0].split(",") if rest else []
     expanded: dict[str, Any] = {"type": "volume", "source": source, "target": target}
     for option in options:

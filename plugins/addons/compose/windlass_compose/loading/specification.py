@@ -13,6 +13,7 @@ from windlass_compose.loading.shapes import Assignments, Context, ListOf, MapOf,
 
 
 def _all(shape: Shape, keys: str) -> dict[str, Shape]:
+    """Give the same shape to several keys, which are separated by spaces."""
     return dict.fromkeys(keys.split(), shape)
 
 
@@ -25,7 +26,8 @@ def _name_part(entry: str) -> str:
 
 
 def _port_identity(port: dict[str, Any]) -> Hashable:
-    return (port.get("host_ip", "0.0.0.0"), port.get("published"), port.get("target"), port.get("protocol", "tcp"))  # noqa: S104
+    host_ip = port.get("host_ip", "0.0.0.0")  # noqa: S104
+    return (host_ip, port.get("published"), port.get("target"), port.get("protocol", "tcp"))
 
 
 def _with_count(request: dict[str, Any]) -> dict[str, Any]:

@@ -49,7 +49,8 @@ def expected(what: str, value: Any) -> ValueError:
 def text(value: Any) -> str:
     """Accept only a string."""
     if isinstance(value, dict):
-        raise ValueError("expected a string, but found a mapping; put quotes around text that contains `: `")  # noqa: TRY004
+        message = "expected a string, but found a mapping; put quotes around text that contains `: `"
+        raise ValueError(message)  # noqa: TRY004
     if not isinstance(value, str):
         raise expected("a string" if isinstance(value, list) else "a string in quotes", value)
     return value
@@ -112,10 +113,11 @@ def between(lowest: int, highest: int = _MAX_INTEGER) -> Callable[[Any], int]:
     """Return a converter for the whole numbers of a range."""
 
     def convert(value: Any) -> int:
-        if not lowest <= (whole := integer(value)) <= highest:
+        converted = integer(value)
+        if not lowest <= converted <= highest:
             limit = f"at least {lowest}" if highest == _MAX_INTEGER else f"{lowest} to {highest}"
             raise expected(limit, value)
-        return whole
+        return converted
 
     return convert
 
@@ -128,6 +130,7 @@ def number(value: Any) -> float:
         raise expected("a number", value)
     if abs(value) > _MAX_INTEGER:
         raise expected("a smaller number", value)
+    # Like Go, use the fewest digits that give the same single-precision number. Nine are always enough.
     candidates = (float(f"{_single_precision(value):.{digits}g}") for digits in range(1, 10))
     rounded = next(short for short in candidates if _single_precision(short) == _single_precision(value))
     return int(rounded) if rounded.is_integer() else rounded
@@ -156,6 +159,7 @@ def choice(*words: str) -> Callable[[Any], str]:
 def ip_address(value: Any) -> str:
     """Accept an IPv4 or IPv6 address."""
     try:
+        # Python accepts an IPv6 zone such as `%eth0`. With a space in its place, the address is rejected.
         ipaddress.ip_address(text(value).replace("%", " "))
     except ValueError:
         raise expected("an IP address", value) from None

@@ -76,9 +76,14 @@ class Catalog:
             specs = []
         images = [
             Stored(
-                namespace, one["repository"], one["digest"], one.get("tag", ""), one["blobs"], one.get("pushedAt", "")
+                namespace,
+                spec["repository"],
+                spec["digest"],
+                spec.get("tag", ""),
+                spec["blobs"],
+                spec.get("pushedAt", ""),
             )
-            for one in specs
+            for spec in specs
         ]
         return cls(client, namespace, images)
 
@@ -89,7 +94,7 @@ class Catalog:
 
     def has_name(self, image: Stored) -> bool:
         """Return whether an image has any name. A build of 0.4.0 or earlier has none."""
-        return any(one.reference == image.reference and one.tag.startswith(NAME_PREFIX) for one in self.images)
+        return any(other.reference == image.reference and other.tag.startswith(NAME_PREFIX) for other in self.images)
 
     async def find(self, name: str, *, is_local: bool = True) -> Stored | None:
         """Return the newest image of a name: this namespace's, or with `is_local` the user's build in another."""
@@ -113,14 +118,14 @@ class Catalog:
         return None
 
     async def _owner_of(self, image: Stored) -> str:
-        """Return the UID of an image's namespace. In another cluster, that namespace may be a stranger's."""
+        """Return the UID of an image's namespace. In another cluster, that name may belong to another tenant."""
         return (await self.client.raw("HEAD", image.path(image.digest))).headers[NAMESPACE_UID]
 
     async def assign(self, name: str, image: Stored, repository: str) -> Stored:
         """Give a name to an image of this namespace, and return that image in a repository."""
         manifest = await self.client.raw("GET", image.path(image.digest))
         headers = {"Content-Type": manifest.headers["content-type"]}
-        outdated = {one.repository for one in self.named(name) if one.digest != image.digest}
+        outdated = {other.repository for other in self.named(name) if other.digest != image.digest}
         for other in sorted({repository, *outdated}):
             for tag in (tag_for(name), LATEST):
                 path = Stored(self.namespace, other, image.digest).path(tag)
@@ -146,4 +151,5 @@ def _origin_file(name: str) -> Path:
     """Return a file beside the cache of builds, which is root's under sudo."""
     is_sudo = os.geteuid() == 0 and "SUDO_UID" in os.environ
     cache = "~root/.cache" if is_sudo else os.environ.get("XDG_CACHE_HOME") or "~/.cache"
-    return Path(os.path.expanduser(cache), "windlass", "compose-images", tag_for(name))  # noqa: PTH111 - without a home, Path's raises
+    expanded = os.path.expanduser(cache)  # noqa: PTH111 - Path.expanduser raises if there is no home
+    return Path(expanded, "windlass", "compose-images", tag_for(name))

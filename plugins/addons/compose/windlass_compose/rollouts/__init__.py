@@ -7,9 +7,8 @@
    only restarted or replaced does not wait again.
 3. `readiness` makes a new pod without a health check ready when it listens on the ports of its predecessor.
 4. `holds` makes new connections wait while a service that stops first has no pod that listens.
-5. `replacements` finds the workloads and pods that a new version must not run beside, and `restarts` tells a server
-that
-   crashes from a task that fails. `gates` carries out both.
+5. `replacements` finds the workloads and pods that a new version must not run beside, and `restarts` distinguishes a
+   server that crashes from a task that fails. `gates` carries out both.
 6. `undo` prepares a workload that was rolled back for the next apply.
 
 They use the manager's shared informers, and act only on objects with Compose's labels.

@@ -122,6 +122,7 @@ def _later_attempt(dependency: Dependency, observed: Observed) -> Obj | None:
 
 
 def _is_earlier_run(dependency: Dependency, target: Obj) -> bool:
+    """Return whether a dependency's workload is still the run before the awaited one."""
     if dependency.previous:
         return bool(target["metadata"]["uid"] == dependency.previous)
     attempt = number_of(annotations_of(target["spec"]["template"]).get(ATTEMPT, ""))
@@ -178,20 +179,23 @@ def _has_completed(dependency: Dependency, target: Obj) -> bool:
 def _is_met(dependency: Dependency, target: Obj, observed: Observed) -> bool:
     if is_gated(target):
         return False
-    if has_condition(target, "Complete") or (
-        dependency.goal != "become healthy" and _has_completed(dependency, target)
-    ):
+    if has_condition(target, "Complete"):
+        return True
+    if dependency.goal != "become healthy" and _has_completed(dependency, target):
         return True
     if dependency.goal == "complete":
+        # A pod that is shared with other services never completes, so check the service's own container.
         pods = _current_pods(dependency, target, observed) if dependency.container else []
         exits = [state_of(status, "terminated").get("exitCode") for pod in pods for status in statuses_of(pod)]
         return exits.count(0) >= max(_wanted_pods(target), 1)
     if dependency.goal == "start" and (target.get("status") or {}).get("failed"):
-        return True
+        return True  # a Job that has failed has also started
     pods = _current_pods(dependency, target, observed)
     if dependency.goal == "start":
-        return sum(map(_has_started, pods)) >= _wanted_pods(target)
-    return sum(has_condition(pod, "Ready") for pod in pods) >= _wanted_pods(target)
+        satisfying = [pod for pod in pods if _has_started(pod)]
+    else:
+        satisfying = [pod for pod in pods if has_condition(pod, "Ready")]
+    return len(satisfying) >= _wanted_pods(target)
 
 
 def _wanted_pods(target: Obj) -> int:

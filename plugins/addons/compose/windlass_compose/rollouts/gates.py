@@ -26,7 +26,7 @@ def namespace_if_ours(obj: Obj) -> list[str]:
 
 
 class GateController:
-    """A key is a namespace."""
+    """Carries out the plans of `plan_gates`. The keys of its queue are namespaces."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._context = context
@@ -47,7 +47,11 @@ class GateController:
         """Take one step for all of a namespace's workloads."""
         observed, pulling = self._observe(namespace)
         plan = plan_gates(observed, pulling)
-        rejected = [pod["metadata"]["name"] for pod in plan.create if not await self._create(pod)]
+        rejected = []
+        for pulling_pod in plan.create:
+            is_created = await self._create(pulling_pod)
+            if not is_created:
+                rejected.append(pulling_pod["metadata"]["name"])
         if rejected:
             plan = plan_gates(observed, pulling, rejected)
         for workload, annotations in plan.annotate:
@@ -75,7 +79,7 @@ class GateController:
         return Observed(workloads, pods, self._ages.of(namespace)), pulling
 
     async def _create(self, pod: Obj) -> bool:
-        """Create a pod that pulls images. Return False if a quota or policy rejects it, which must not stop a rollout."""
+        """Create a pod that pulls images. Return False if a quota or policy rejects it; the rollout then goes on."""
         try:
             with suppress(AlreadyExistsError):
                 await self._context.client.create(PODS, pod)
@@ -98,7 +102,9 @@ class GateController:
             )
 
     async def _delete(self, obj: Obj) -> None:
-        name, namespace, uid = (obj["metadata"][key] for key in ("name", "namespace", "uid"))
+        name = obj["metadata"]["name"]
+        namespace = obj["metadata"]["namespace"]
+        uid = obj["metadata"]["uid"]
         # An apply may just have made the workload the current one again.
         version = "" if obj["kind"] == "Pod" else obj["metadata"]["resourceVersion"]
         with suppress(NotFoundError, ConflictError):

@@ -56,7 +56,8 @@ def is_served(service: Obj, pod: Obj, own: set[int], previous: set[int] | None, 
     if any(port < FIRST_RANDOM_PORT for port in own - expected):  # the new version has other ports
         return True
     if ALL_PORTS not in annotations_of(service):
-        expected = expected & {port["targetPort"] for port in service["spec"]["ports"]} or expected
+        targeted = expected & {port["targetPort"] for port in service["spec"]["ports"]}
+        expected = targeted or expected
     return not awaited_ports(own, expected, seconds, must_listen=previous is None)
 
 
@@ -87,16 +88,17 @@ def _key_if_ours(obj: Obj) -> list[str]:
 
 
 class HoldController:
-    """A key is a namespace, a project and a service."""
+    """Labels the Services whose connections must wait. The keys of its queue are `NAMESPACE/PROJECT/SERVICE`."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client = context.client
         self._clock = context.clock
-        informers = [context.informers.informer(resource) for resource in (SERVICES, PODS, DEPLOYMENTS, DAEMONSETS)]
-        self._services, self._pods, *self._workloads = informers
+        self._services = context.informers.informer(SERVICES)
+        self._pods = context.informers.informer(PODS)
+        self._workloads = [context.informers.informer(resource) for resource in (DEPLOYMENTS, DAEMONSETS)]
         self._holds: dict[str, Hold] = {}
         self._loop = KeyedLoop("windlass-compose-holds", context.clock)
-        for informer in informers:
+        for informer in (self._services, self._pods, *self._workloads):
             self._loop.feed(informer, _key_if_ours, optional=True)
 
     async def run(self) -> None:
@@ -115,7 +117,8 @@ class HoldController:
         services = _members(self._services, key)
         held = [service for service in services if WAIT_SECONDS in annotations_of(service)]
         if held and self._should_run(key):
-            await self._begin_if_due(key, held, [one for one in self._workloads_of(key) if not is_gated(one)])
+            rolling = [workload for workload in self._workloads_of(key) if not is_gated(workload)]
+            await self._begin_if_due(key, held, rolling)
             held = await self._still_held(key, held)
         else:
             self._holds.pop(key, None)
@@ -138,9 +141,12 @@ class HoldController:
         running = list(filter(_is_running, _members(self._pods, key)))
         uids = {pod["metadata"]["uid"] for pod in running}
         last = self._holds.get(key)
-        are_leaving = all(is_being_deleted(pod) or any(_replaces(one, pod) for one in rolling) for pod in running)
+        are_leaving = all(
+            is_being_deleted(pod) or any(_replaces(workload, pod) for workload in rolling) for pod in running
+        )
         if running and are_leaving and not (last and uids <= last.old_pods):
-            hold = self._holds[key] = Hold(self._clock.monotonic(), uids)
+            hold = Hold(self._clock.monotonic(), uids)
+            self._holds[key] = hold
             if last and not last.is_over:  # these pods may never have listened
                 hold.ports = last.ports
                 return
@@ -152,6 +158,7 @@ class HoldController:
             self._holds[key] = Hold(self._clock.monotonic(), set())
 
     async def _still_held(self, key: str, services: Sequence[Obj]) -> list[Obj]:
+        """Return the Services whose connections must still wait, and end the hold if there are none."""
         hold = self._holds.get(key)
         if hold is None or hold.is_over:
             return []
@@ -161,7 +168,7 @@ class HoldController:
         new = [pod for pod in pods if pod["metadata"]["uid"] not in hold.old_pods and is_live(pod)]
         limit = STALL_SECONDS if any(map(is_live, old)) else HOLD_SECONDS
         if seconds >= limit or hold.ports == set() or (new and all(map(_has_stopped, new))):
-            held = []
+            held = []  # the time is up, the old pods had no ports, or the new ones have failed
         elif old or not new or not all(map(_is_running, new)):
             held = list(services)
         else:
@@ -174,7 +181,7 @@ class HoldController:
     ) -> list[Obj]:
         try:
             listening = [(pod, await open_ports(self._client, pod)) for pod in pods]
-        except (ApiError, TimeoutError):  # as with the host's network; readiness has to do
+        except (ApiError, TimeoutError):  # as with the host's network; fall back to readiness
             return [] if all(has_condition(pod, "Ready") for pod in pods) else list(services)
         return [
             service

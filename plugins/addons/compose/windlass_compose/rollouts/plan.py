@@ -30,7 +30,10 @@ class Plan:
 
 
 def plan_gates(observed: Observed, pulling: Mapping[str, Obj], rejected: Collection[str] = ()) -> Plan:
-    """Return the next step. `pulling` has the pods that pull images by name, and `rejected` those that cannot be created."""
+    """Return the next step.
+
+    `pulling` has the existing pods that pull images, by name. `rejected` names those that could not be created.
+    """
     plan = Plan()
     needed: set[str] = set()
     for workload in observed.workloads.values():
@@ -65,6 +68,7 @@ def _name(obj: Obj) -> str:
 
 
 def _record(plan: Plan, workload: Obj, obstacles: list[Obstacle]) -> None:
+    """Open a workload's gate, or annotate why it stays closed. A failure is reported in preference to a wait."""
     annotations = annotations_of(workload)
     wanted: dict[str, str | None] = {GATE_WAITING: None, GATE_FAILED: None}
     if obstacles:

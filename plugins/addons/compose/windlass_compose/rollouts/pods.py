@@ -41,9 +41,8 @@ def is_current(pod: ObjView, workload: ObjView) -> bool:
     """Return whether a pod is of a workload's present revision and attempt."""
     own = annotations_of(pod)
     wanted = annotations_of(workload["spec"]["template"])
-    return service_of(pod) == service_of(workload) and all(
-        own.get(key) == wanted.get(key) for key in (REVISION, ATTEMPT)
-    )
+    is_same_version = all(own.get(key) == wanted.get(key) for key in (REVISION, ATTEMPT))
+    return service_of(pod) == service_of(workload) and is_same_version
 
 
 def has_failed(pod: ObjView) -> bool:

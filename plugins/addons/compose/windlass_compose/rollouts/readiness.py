@@ -22,6 +22,7 @@ from windlass_compose.markers import LISTENING, MUST_LISTEN, READINESS_GATE
 from windlass_compose.rollouts.pods import has_condition, is_live, running_seconds, service_of, statuses_of
 
 FIRST_RANDOM_PORT = 32768
+"""The start of Linux's default ephemeral range. A port from there on may differ between two runs of a program."""
 SETTLE_SECONDS = 30.0
 """After this long, other ports than the expected ones are taken to be intended."""
 SILENT_SECONDS = 300.0
@@ -40,7 +41,8 @@ def awaited_ports(own: AbstractSet[int], previous: AbstractSet[int], seconds: fl
     missing = sorted(port for port in previous - own if port < FIRST_RANDOM_PORT)
     if missing and not (own and is_settled):
         return f"port {', '.join(map(str, missing))}"
-    return "any port" if not own and (previous or (must_listen and not is_settled)) else ""
+    expects_a_port = previous or (must_listen and not is_settled)
+    return "any port" if expects_a_port and not own else ""
 
 
 async def open_ports(client: Client, pod: Obj) -> set[int]:
@@ -60,7 +62,7 @@ def key_if_undecided(pod: Obj) -> list[str]:
 
 
 class ReadinessController:
-    """A key is a pod."""
+    """Sets the condition `LISTENING` of new pods. The keys of its queue are pods."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client = context.client
@@ -104,7 +106,7 @@ class ReadinessController:
         except BadRequestError:  # it uses the host's network
             return ""
         except (ApiError, TimeoutError):
-            # A node that cannot be queried must not stop rollouts, so time has to do.
+            # A node that cannot be queried must not stop rollouts, so fall back to a fixed delay.
             return "" if seconds >= SETTLE_SECONDS else "a known port"
         return awaited_ports(own, previous, seconds, must_listen=must_listen)
 

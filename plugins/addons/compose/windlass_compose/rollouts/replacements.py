@@ -15,17 +15,20 @@ def is_superseded(workload: Obj, observed: Observed) -> bool:
 
 
 def _supersedes(new: Obj, old: Obj) -> bool:
-    if service_of(old)[1] not in services_of(new):
+    _, old_service = service_of(old)
+    if old_service not in services_of(new):
         return False
-    claims = (_claim(new, old), _claim(old, new))
-    if claims != (0, 0):
-        return claims[0] > claims[1]
-    # The API server converts without a survey. An earlier release left other kinds behind, and any of them may be in use.
+    new_sequence = _replacement_sequence(new, old)
+    old_sequence = _replacement_sequence(old, new)
+    if new_sequence or old_sequence:
+        return new_sequence > old_sequence
+    # A conversion in the API server cannot read the cluster, and so records no `REPLACES`. Age decides then, except
+    # between the different kinds that an earlier release left behind, any of which may be in use.
     is_comparable = REVISION in annotations_of(new) or (new["kind"] == old["kind"] and GATE in annotations_of(new))
     return is_comparable and service_of(new) == service_of(old) and _rank(new) > _rank(old)
 
 
-def _claim(new: Obj, old: Obj) -> int:
+def _replacement_sequence(new: Obj, old: Obj) -> int:
     """Return the sequence number with which one workload replaces another, or 0."""
     sequence, *uids = annotations_of(new).get(REPLACES, "").split(" ")
     return number_of(sequence) if old["metadata"]["uid"] in uids else 0
@@ -42,12 +45,14 @@ def earlier_runs(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
             yield Obstacle(f"waiting for {other['kind']} {other['metadata']['name']} to be deleted")
     project = service_of(workload)[0]
     services = {*services_of(workload), *annotations_of(workload).get(FOLLOWS, "").split()}
-    for pod in (pod for (owner, _), pods in observed.pods.items() if owner == project for pod in pods):
+    project_pods = (pod for (owner, _), pods in observed.pods.items() if owner == project for pod in pods)
+    for pod in project_pods:
         if services.intersection(services_of(pod)) and _is_of_another(pod, workload) and not is_finished(pod):
             yield Obstacle(f"waiting for pod {pod['metadata']['name']} of the previous run to stop")
 
 
 def _is_of_another(pod: Obj, workload: Obj) -> bool:
+    """Return whether another workload controls a pod. A ReplicaSet's pod is matched to a Deployment by labels."""
     owner = get_controller_of(pod)
     if owner is not None and (owner["kind"], workload["kind"]) == ("ReplicaSet", "Deployment"):
         return service_of(pod) != service_of(workload)
@@ -61,11 +66,16 @@ def pods_in_the_way(workload: Obj, observed: Observed) -> list[Obj]:
     """
     pods = [pod for pod in observed.pods_of(workload) if is_live(pod) and not _is_of_another(pod, workload)]
     new = next((pod for pod in pods if is_current(pod, workload) and _why_unschedulable(pod)), None)
-    return [pod for pod in pods if new and _template_hash(pod) != _template_hash(new) and _blocks(pod, new)]
+    if new is None:
+        return []
+    return [pod for pod in pods if _template_hash(pod) != _template_hash(new) and _blocks(pod, new)]
 
 
 def misplaced_pods(workload: Obj, observed: Observed) -> list[Obj]:
-    """Return the old pods that draw a service's new group to a node without its claims. They may wait for that group."""
+    """Return the old pods whose presence draws a service's new affinity group to a node without its claims.
+
+    They must stop first, since their own replacement may be waiting for that group.
+    """
     terms = _affinity_of(workload["spec"]["template"])
     if not terms:
         return []
@@ -95,7 +105,7 @@ def _blocks(old: Obj, new: Obj) -> bool:
     containers = old["spec"]["containers"]
     has_port = any(port.get("hostPort") for container in containers for port in container.get("ports") or ())
     requests = (name for container in containers for name in (container.get("resources") or {}).get("requests") or ())
-    has_capacity = any(f"Insufficient {name}" in reason for name in requests)
+    uses_needed_capacity = any(f"Insufficient {name}" in reason for name in requests)
     return bool(old["spec"].get("nodeName")) and (
-        "anti-affinity" in reason or (has_port and "free ports" in reason) or has_capacity
+        "anti-affinity" in reason or (has_port and "free ports" in reason) or uses_needed_capacity
     )

@@ -2,8 +2,8 @@
 
 A service that declares `restart: "no"` never is. One that `compose up` has started gets a few restarts only after a
 reboot, which starts it before its dependencies. Files for `windlass apply` have never needed `restart` to keep a worker
-running.
-Such a service gets a few restarts after its first minute, and no limit once its revision has run like a server.
+running. Such a service gets a few restarts after its first minute, and no limit once its revision has run like a
+server.
 """
 
 from collections.abc import Collection, Sequence
@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from windlass import Obj
 from windlass.clock import Age, parse_rfc3339
 from windlass.objects import annotations_of, find_condition, get_controller_of
-from windlass_compose.markers import NOT_RETRIED, PROVEN, RESTART_LIMITS, REVISION, RUNS_ONCE, UNLIMITED
+from windlass_compose.markers import NOT_RETRIED, PROVEN, RESTART_LIMITS, REVISION, RUNS_ONCE, UNLIMITED, pairs_in
 from windlass_compose.rollouts.dependencies import Observed
 from windlass_compose.rollouts.pods import is_current, is_live, state_of, statuses_of
 
@@ -32,7 +32,7 @@ class Limits:
 def plan_limits(deployment: Obj, observed: Observed) -> Limits:
     """Raise the limits of the containers that start with 0. The Deployment remembers servers beyond their pods."""
     template = annotations_of(deployment["spec"]["template"])
-    undecided = {name for name, limit in _parse(template.get(RESTART_LIMITS, "")).items() if limit == "0"}
+    undecided = {name for name, limit in pairs_in(template.get(RESTART_LIMITS, "")).items() if limit == "0"}
     undecided -= set(annotations_of(deployment).get(RUNS_ONCE, "").split())
     if NOT_RETRIED in annotations_of(deployment):
         return _limits_after_reboot(undecided, observed.pods_of(deployment))
@@ -41,7 +41,7 @@ def plan_limits(deployment: Obj, observed: Observed) -> Limits:
     proven = set()
     for pod in filter(is_live, observed.pods_of(deployment)):
         revision = annotations_of(pod).get(REVISION)
-        before = _parse(annotations_of(pod).get(RESTART_LIMITS, ""))
+        before = pairs_in(annotations_of(pod).get(RESTART_LIMITS, ""))
         limits = dict(before)
         for status in statuses_of(pod):
             name = status["name"]
@@ -55,7 +55,8 @@ def plan_limits(deployment: Obj, observed: Observed) -> Limits:
             elif limits[name] == "0" and (seconds >= TASK_SECONDS or _is_later_start(pod, status, deployment)):
                 limits[name] = FEW_RESTARTS
             if limits[name] != UNLIMITED and state_of(status, "running"):
-                plan.again_seconds.append((TASK_SECONDS if limits[name] == "0" else SERVER_SECONDS) - seconds + 1)
+                next_threshold = TASK_SECONDS if limits[name] == "0" else SERVER_SECONDS
+                plan.again_seconds.append(next_threshold - seconds + 1)
         if limits != before:
             plan.annotate.append((pod, {RESTART_LIMITS: " ".join(map("=".join, limits.items()))}))
     if proven - recorded:
@@ -67,7 +68,7 @@ def plan_limits(deployment: Obj, observed: Observed) -> Limits:
 def _limits_after_reboot(undecided: Collection[str], pods: Sequence[Obj]) -> Limits:
     plan = Limits()
     for pod in filter(is_live, pods):
-        limits = _parse(annotations_of(pod).get(RESTART_LIMITS, ""))
+        limits = pairs_in(annotations_of(pod).get(RESTART_LIMITS, ""))
         restarted = (status["name"] for status in statuses_of(pod) if status.get("restartCount"))
         raised = {name: FEW_RESTARTS for name in restarted if name in undecided and limits.get(name) == "0"}
         if raised:
@@ -80,10 +81,6 @@ def plan_single_runs(deployment: Obj, observed: Observed) -> list[tuple[Obj, dic
     wanted = annotations_of(deployment).get(RUNS_ONCE)
     pods = (pod for pod in observed.pods_of(deployment) if is_live(pod) and is_current(pod, deployment))
     return [(pod, {RUNS_ONCE: wanted}) for pod in pods if annotations_of(pod).get(RUNS_ONCE) != wanted]
-
-
-def _parse(text: str) -> dict[str, str]:
-    return dict(entry.partition("=")[::2] for entry in text.split())
 
 
 def _run_seconds(status: Obj, age: Age) -> float:

@@ -50,7 +50,7 @@ def _key_if_ours(workload: Obj) -> list[str]:
 
 
 class UndoController:
-    """A key is a workload. Caches have no managed fields, so it reads a workload once for each new revision."""
+    """Reads a workload from the API once for each new revision, because the caches have no managed fields."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client = context.client

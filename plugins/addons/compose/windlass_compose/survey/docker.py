@@ -1,4 +1,7 @@
-"""Reads a project's volumes and containers from this machine's Docker, with the `docker` command. Changes nothing."""
+"""Reads a project's volumes and containers from this machine's Docker, with the `docker` command. Changes nothing.
+
+If Docker cannot be read completely, the result's field `doubt` has the reason, for use in messages.
+"""
 
 import json
 import os
@@ -40,7 +43,7 @@ async def survey_docker(client: Client, project: Project, node_name: str) -> Doc
         stored = (await client.list(PERSISTENTVOLUMES, label_selector=VOLUME_LABEL))["items"]
         nodes = await local_nodes(client)
         if not nodes:
-            await client.list(NODES)  # to tell a laptop from a user who may not know
+            await client.list(NODES)  # raises if the list was empty only for lack of permission
     except ForbiddenError:
         return _without_rights(client, project)
     node = min(nodes, key=lambda node: node["metadata"]["name"] != node_name, default=None)
@@ -60,11 +63,11 @@ async def survey_docker(client: Client, project: Project, node_name: str) -> Doc
 
 def _without_rights(client: Client, project: Project) -> Docker:
     """Return the facts for a user who cannot take a volume over, nor find out whether this machine is a node."""
-    doubt = "only an administrator of the cluster can use Docker volumes"
+    reason = "only an administrator of the cluster can use Docker volumes"
     if _allows_new_volumes() or not _may_have(project) or is_server_elsewhere(client):
-        return Docker(doubt=doubt)
+        return Docker(doubt=reason)
     local = read_docker(project.model["name"], project.directory, _volume_names(project))
-    return Docker(doubt=doubt, may_hide_data=bool(local.doubt or local.volumes))
+    return Docker(doubt=reason, may_hide_data=bool(local.doubt or local.volumes))
 
 
 def _volume_names(project: Project) -> set[str]:
@@ -113,6 +116,7 @@ def read_docker(project: str, directory: str, volume_names: Collection[str] = ()
 def _read_containers(project: str, directory: str) -> Iterator[Container]:
     """Yield the containers in the order of their replicas' numbers."""
     lines = run_docker("ps", "--all", f"--filter=label={LABEL}project", f"--format={_ORIGIN_FORMAT}").splitlines()
+    # A row has the ID, the project and its directory. The slices also fit the empty lines of `_ORIGIN_FORMAT`.
     rows = (line.split(" ", 2) for line in lines)
     ids = [row[0] for row in rows if row[1:2] == [project] or (directory and row[2:] == [directory])]
     for found in sorted(inspect_existing("container", ids), key=lambda found: (len(found["Name"]), found["Name"])):

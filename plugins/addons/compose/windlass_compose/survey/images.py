@@ -8,6 +8,7 @@ import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from windlass import Obj
 from windlass.objects import annotations_of
@@ -28,7 +29,7 @@ DURATIONS = {
     "StartInterval": "start_interval",
 }
 MAX_NODES = 10
-"""How many of a service's nodes are asked."""
+"""How many of a service's nodes inspect its image."""
 
 
 @dataclass(slots=True)
@@ -48,6 +49,14 @@ class Service:
         return ImageFacts.from_record(
             annotations_of(self.workload or {}).get(IMAGE_PREFIX + self.container["name"], "")
         )
+
+
+class _Pull(NamedTuple):
+    """One container's image on one node. `spec` is that of the pod that pulls and inspects it."""
+
+    service: Service
+    container: Obj
+    spec: Obj
 
 
 def services_in(manifests: Sequence[Obj], names: Sequence[str], deployed: Deployed) -> list[Service]:
@@ -82,15 +91,10 @@ async def pull_images(
     pods = [pod for pod in deployed.pods if is_live(pod) or pod["status"]["phase"] == "Succeeded"]
     for service in services:
         service.pods = [pod for pod in pods if service.container["name"] in services_of(pod)]
-    wanted = [
-        (service, container, inspecting_spec(container["image"], PULL_POLICIES.get(policy) or own_policy, placement))
-        for service in services
-        for container in (service.container, *service.spec.get("initContainers", ()))
-        for own_policy in [container.get("imagePullPolicy", "IfNotPresent")]
-        for placement in _placements(service, deployed)
-    ]
+    wanted = [pull for service in services for pull in _pulls(service, deployed, policy)]
     built = built or {}
-    specs = {json.dumps(spec): spec for _, container, spec in wanted if container["image"] not in built}
+    # With the spec as the key, services that have the same image on the same node share one pod.
+    specs = {json.dumps(pull.spec): pull.spec for pull in wanted if pull.container["image"] not in built}
     results = await inspect_images(request.client, namespace, specs, request.report) if specs else {}
     errors = []
     for service, container, spec in wanted:
@@ -105,14 +109,22 @@ async def pull_images(
         raise ComposeError("\n".join(dict.fromkeys(errors)))
 
 
+def _pulls(service: Service, deployed: Deployed, policy: str) -> Iterator[_Pull]:
+    for container in (service.container, *service.spec.get("initContainers", ())):
+        pull_policy = PULL_POLICIES.get(policy) or container.get("imagePullPolicy", "IfNotPresent")
+        for placement in _placements(service, deployed):
+            yield _Pull(service, container, inspecting_spec(container["image"], pull_policy, placement))
+
+
 def _placements(service: Service, deployed: Deployed) -> Iterator[Obj]:
     """Yield the fields of the pods that inspect a service's images where it will run. An image may exist only there."""
     constraints = _constraints(service.spec)
     nodes = set()
     if service.workload and _constraints(service.workload["spec"]["template"]["spec"]) == constraints:
         nodes = {pod["spec"].get("nodeName", "") for pod in service.pods}
-    for volume in () if any(nodes) or constraints["nodeSelector"] else service.spec.get("volumes", ()):
-        nodes.add(deployed.node_of(volume.get("persistentVolumeClaim", {}).get("claimName", "")))
+    if not any(nodes) and not constraints["nodeSelector"]:  # a local claim then determines the node
+        for volume in service.spec.get("volumes", ()):
+            nodes.add(deployed.node_of(volume.get("persistentVolumeClaim", {}).get("claimName", "")))
     common = {key: service.spec[key] for key in ("imagePullSecrets", "tolerations") if key in service.spec}
     for node in sorted(filter(None, nodes))[:MAX_NODES] or [""]:
         yield common | ({"nodeName": node} if node else constraints)
@@ -129,26 +141,25 @@ def resolve_images(services: Sequence[Service], applied: Sequence[Service]) -> t
     warnings = []
     unknown: dict[str, list[str]] = {}
     for service in services:
-        found = {one.id: one for one in service.inspections if one.description is not None}
+        found = {inspection.id: inspection for inspection in service.inspections if inspection.description is not None}
         facts = _inspected(service, found) if found else _remembered(service)
         if facts:
             images[service.name] = facts
         # One pulled image has another id on each architecture.
-        digests = [set((one.description or {})["RepoDigests"]) for one in found.values()]
+        digests = [set((inspection.description or {})["RepoDigests"]) for inspection in found.values()]
         if len(found) > 1 and not set.intersection(*digests):
-            nodes = ", ".join(one.node for one in found.values())
+            nodes = ", ".join(inspection.node for inspection in found.values())
             text = f"the nodes {nodes} have different images of this name; pull or import it on all of them"
             warnings.append(f"services.{service.name}.image: {text}")
         elif not found and (service.inspections or (not facts and service in applied)):
-            problem = (
-                service.inspections[0].problem
-                if service.inspections
-                else "only an apply with the windlass command does that"
-            )
+            problem = "only an apply with the windlass command does that"
+            if service.inspections:
+                problem = service.inspections[0].problem
             unknown.setdefault(problem, []).append(service.name)
     for problem, names in unknown.items():
         warnings.append(
-            f"services: the images of {', '.join(names)} were not inspected ({problem}), so a newer image is not noticed, "
+            f"services: the images of {', '.join(names)} were not inspected ({problem}), "
+            "so a newer image is not noticed, "
             "and a HEALTHCHECK or VOLUME counts only if an earlier apply has recorded it"
         )
     return images, warnings
@@ -170,7 +181,7 @@ def _inspected(service: Service, found: Mapping[str, Inspection]) -> ImageFacts:
     recorded = service.recorded
     image = service.container["image"]
     known = [recorded.id, *recorded.other_ids] if recorded else []
-    chosen = min(found, key=lambda one: (known.index(one) if one in known else -1, one))
+    chosen = min(found, key=lambda image_id: (known.index(image_id) if image_id in known else -1, image_id))
     description = found[chosen].description or {}
     facts = replace(_declared(image, description["Config"]), id=chosen, other_ids=sorted(found.keys() - {chosen}))
     name = service.container["name"]
@@ -179,17 +190,21 @@ def _inspected(service: Service, found: Mapping[str, Inspection]) -> ImageFacts:
     # The workload was applied without facts. The annotation that pins its image must not restart it.
     running = {status["imageID"] for pod in service.pods for status in statuses_of(pod) if status["name"] == name}
     digests = {reference.rpartition("@")[2] for reference in ("", chosen, *description["RepoDigests"])}
-    unsaved = {
-        path
-        for pod in filter(is_live, service.pods)
-        for container in pod["spec"]["containers"]
-        if container["name"] == name and _repository(container["image"]) == _repository(image) and any(running)
-        for path in set(facts.volumes)
-        - {posixpath.normpath(mount["mountPath"]) for mount in container.get("volumeMounts", ())}
-    }
-    return replace(
-        facts, is_pinned=any(one.rpartition("@")[2] not in digests for one in running), unsaved=sorted(unsaved)
-    )
+    has_tag_moved = any(image_id.rpartition("@")[2] not in digests for image_id in running)
+    unsaved = _unmounted_volumes(service, facts) if any(running) else set()
+    return replace(facts, is_pinned=has_tag_moved, unsaved=sorted(unsaved))
+
+
+def _unmounted_volumes(service: Service, facts: ImageFacts) -> set[str]:
+    """Return the image's VOLUMEs at which a live container has no mount. Their data would be lost with it."""
+    unmounted: set[str] = set()
+    for pod in filter(is_live, service.pods):
+        for container in pod["spec"]["containers"]:
+            is_own = container["name"] == service.container["name"]
+            if is_own and _repository(container["image"]) == _repository(facts.image):
+                mounted = {posixpath.normpath(mount["mountPath"]) for mount in container.get("volumeMounts", ())}
+                unmounted |= set(facts.volumes) - mounted
+    return unmounted
 
 
 def _declared(image: str, config: Obj) -> ImageFacts:

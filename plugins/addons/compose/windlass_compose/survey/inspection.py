@@ -30,7 +30,10 @@ NOTHING = {"cpu": "0", "memory": "0"}
 
 @dataclass(frozen=True, slots=True)
 class Inspection:
-    """What a node has found. Without a `description`, `problem` is the reason, and `has_failed` if it is the image's."""
+    """What a node has found out about an image.
+
+    Without a `description`, `problem` is the reason. `has_failed` means that the image cannot be pulled.
+    """
 
     node: str = ""
     id: str = ""
@@ -87,8 +90,10 @@ async def _collect(
     ready: set[str] | None = None
     started = time.monotonic()
     report_at = QUIET_SECONDS
-    while pending := sorted(names - results.keys()):
-        await asyncio.sleep(min(max((time.monotonic() - started) / 10, MIN_POLL_SECONDS), MAX_POLL_SECONDS))
+    while names - results.keys():
+        pending = sorted(names - results.keys())
+        pause = (time.monotonic() - started) / 10  # the longer it takes, the less often the pods are listed
+        await asyncio.sleep(min(max(pause, MIN_POLL_SECONDS), MAX_POLL_SECONDS))
         seconds = time.monotonic() - started
         listed = await client.list(PODS, namespace, label_selector=f"{INSPECTION_LABEL}={run}")
         pods = {pod["metadata"]["name"]: pod for pod in listed["items"]}

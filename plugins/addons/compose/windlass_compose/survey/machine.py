@@ -34,7 +34,8 @@ async def local_nodes(client: Client) -> list[Obj]:
         nodes = (await client.list(NODES))["items"]
     except ForbiddenError:
         return []
-    boot_id, machine_id = (read_or_empty(path).strip() for path in (BOOT_ID, MACHINE_ID))
+    boot_id = read_or_empty(BOOT_ID).strip()
+    machine_id = read_or_empty(MACHINE_ID).strip()
     return [node for node in nodes if _is_local(node, boot_id, machine_id)]
 
 
@@ -66,7 +67,7 @@ def _name(node: Obj) -> str:
 
 
 def _is_reserved(node: Obj) -> bool:
-    """Return whether an administrator's taint keeps services away. Those of the node's conditions pass."""
+    """Return whether an administrator's taint keeps services away. Taints for node conditions are temporary."""
     taints = (node.get("spec") or {}).get("taints") or ()
     return any(
         taint["effect"] != "PreferNoSchedule" and not taint["key"].startswith("node.kubernetes.io/") for taint in taints

@@ -62,7 +62,8 @@ async def read_neighbourhood(client: Client, docker: Docker) -> Neighbourhood:
         containers = list(_read_containers())
     except ComposeError as error:
         return replace(found, doubt=str(error))
-    drivers = dict(line.partition("\t")[::2] for line in networks)
+    rows = (line.partition("\t") for line in networks)
+    drivers = {name: driver for name, _, driver in rows}
     nodes = (await client.list(NODES))["items"]
     return replace(found, drivers=drivers, containers=containers, has_other_nodes=len(nodes) > 1)
 

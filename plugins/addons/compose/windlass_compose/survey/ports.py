@@ -18,6 +18,7 @@ from windlass_compose.translation.names import object_name
 from windlass_compose.translation.network.ports import Port, published_range
 
 LISTENING_STATES = {"tcp": "0A", "udp": "07"}
+"""The kernel's states TCP_LISTEN and TCP_CLOSE, as /proc/net prints them. An unconnected UDP socket has the latter."""
 DNS_PORT = 53
 USUAL_ADDRESSES = (EVERY_ADDRESS, "127.0.0.1")
 PROGRAM = "a program on this machine, such as a container of Docker Compose or the ingress; stop that"
@@ -33,7 +34,8 @@ async def read_host_ports(
     it.
     """
     sources = [source for name, source in model["services"].items() if name in only or not only]
-    wanted = set[int]().union(*{published_range(entry) for source in sources for entry in source.get("ports") or ()})
+    ranges = {published_range(entry) for source in sources for entry in source.get("ports") or ()}
+    wanted = set[int]().union(*ranges)
     # The apply updates or deletes the Services of these.
     replaced = {object_name(name) for name, source in model["services"].items() if name in only or source.get("ports")}
     claims: dict[Port, list[HostPort]] = {}
@@ -53,13 +55,17 @@ def without_ports_of(
     freed = {
         (number, protocol.upper()) for text, _, protocol in bindings for number in published_range({"published": text})
     }
-    left = {port: [one for one in found if port not in freed or one.owner != PROGRAM] for port, found in claims.items()}
+    left = {
+        port: [claim for claim in found if port not in freed or claim.owner != PROGRAM]
+        for port, found in claims.items()
+    }
     return {port: found for port, found in left.items() if found}
 
 
 async def _all_claims(
     client: Client, namespace: str, own: str, deployed: Deployed, replaced: set[str] | None
 ) -> list[Claim]:
+    """Return the claims of workloads, Services and local programs. `replaced` is None if the apply prunes."""
     try:
         services = (await client.list(SERVICES))["items"]
     except ForbiddenError:
@@ -73,12 +79,10 @@ async def _all_claims(
             owner = f"the Service {metadata['namespace']}/{metadata['name']}; delete that"
         elif (metadata["namespace"], project) != (namespace, object_name(own)):
             owner = f"the service {name} of the project {project}, even while it is stopped; take that project down"
+        elif replaced is None or name in replaced:
+            owner = ""
         else:
-            owner = (
-                ""
-                if replaced is None or name in replaced
-                else f"the former service {name}; add `--prune` or `--remove-orphans`"
-            )
+            owner = f"the former service {name}; add `--prune` or `--remove-orphans`"
         found += _of_service(service, owner)
     if await local_nodes(client):
         # The cluster DNS and systemd-resolved listen on addresses of their own, where nobody expects a published port.
@@ -99,7 +103,9 @@ def _of_service(service: Obj, owner: str) -> Iterator[Claim]:
 
 def _of_workload(workload: Obj) -> Iterator[Claim]:
     for container in workload["spec"]["template"]["spec"]["containers"]:
-        for port in (port for port in container.get("ports") or () if port.get("hostPort")):
+        for port in container.get("ports") or ():
+            if not port.get("hostPort"):
+                continue
             address = port.get("hostIP") or EVERY_ADDRESS
             yield (port["hostPort"], port.get("protocol", "TCP")), HostPort(address, "", container["name"])
 
@@ -107,13 +113,16 @@ def _of_workload(workload: Obj) -> Iterator[Claim]:
 def _listeners() -> Iterator[Claim]:
     """Read the kernel's tables. Trying to bind would need root for low ports."""
     for protocol, state in LISTENING_STATES.items():
-        rows = (
-            row.split()
-            for name in (protocol, f"{protocol}6")
-            for row in read_or_empty(f"/proc/net/{name}").splitlines()
-        )
-        for digits, _, number in (row[1].partition(":") for row in rows if row[3] == state):
-            words = (socket.ntohl(int(digits[start : start + 8], 16)) for start in range(0, len(digits), 8))
-            address = ip_address(b"".join(word.to_bytes(4) for word in words))
-            text = EVERY_ADDRESS if address.is_unspecified else str(address)
-            yield (int(number, 16), protocol.upper()), HostPort(text, PROGRAM)
+        for table in (protocol, f"{protocol}6"):
+            for line in read_or_empty(f"/proc/net/{table}").splitlines():
+                _, local_address, _, socket_state, *_ = line.split()
+                if socket_state == state:
+                    digits, _, number = local_address.partition(":")
+                    yield (int(number, 16), protocol.upper()), HostPort(_parse_address(digits), PROGRAM)
+
+
+def _parse_address(digits: str) -> str:
+    """Parse an address of /proc/net, which prints 32-bit words in hexadecimal and in the host's byte order."""
+    words = (socket.ntohl(int(digits[start : start + 8], 16)) for start in range(0, len(digits), 8))
+    address = ip_address(b"".join(word.to_bytes(4) for word in words))
+    return EVERY_ADDRESS if address.is_unspecified else str(address)

@@ -1,4 +1,4 @@
-"""Surveys everything but the images, which are known only after a first translation."""
+"""Collects the facts for a translation, except about the images, which are known only after a first translation."""
 
 from windlass.plugin.formats import FormatRequest
 from windlass_compose.loading import ComposeError, Project

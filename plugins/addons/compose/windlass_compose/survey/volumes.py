@@ -16,7 +16,10 @@ from windlass_kinds.objects.docker_volumes import DockerVolumeRequest
 
 
 async def with_cluster_volumes(client: Client, docker: Docker, model: Obj, namespace: str) -> Docker:
-    """Add the namesakes, and the nodes that run Docker. Only an administrator sees any. Raises ApiError."""
+    """Add other namespaces' claims for the same volume names, and the nodes that run Docker. Raises ApiError.
+
+    Only an administrator can list them.
+    """
     names = {volume.get("name") or key for key, volume in (model.get("volumes") or {}).items()}
     if not names:
         return docker

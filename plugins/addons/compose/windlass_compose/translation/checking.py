@@ -1,4 +1,4 @@
-"""Reports the keys of a model that are not obeyed, and checks the values of `x-windlass`, which the loader passes on."""
+"""Reports the keys of a model that have no effect, and checks the values of `x-windlass`, which the loader skips."""
 
 from typing import Any
 
@@ -27,10 +27,13 @@ def check_keys(project: Project) -> None:
 
 def _check_content(project: Project, value: Any, path: str, shown: str) -> None:
     """Check a mapping, or a list of them. `path` is as in the table, and `shown` includes the user's names."""
-    for mapping in value if isinstance(value, list) else [value]:
-        for key, content in mapping.items() if isinstance(mapping, dict) else ():
-            is_foreign = key.startswith("x-") and key != EXTENSION
-            if not is_foreign and content not in (None, {}, []):
+    mappings = value if isinstance(value, list) else [value]
+    for mapping in mappings:
+        if not isinstance(mapping, dict):
+            continue
+        for key, content in mapping.items():
+            is_third_party = key.startswith("x-") and key != EXTENSION
+            if not is_third_party and content not in (None, {}, []):
                 _check_key(project, content, f"{path}.{key}".lstrip("."), f"{shown}.{key}".lstrip("."))
 
 
@@ -40,11 +43,14 @@ def _check_key(project: Project, value: Any, path: str, shown: str) -> None:
     if rule is None:
         report = project.reject if is_extension else project.warn
         report(shown, "Windlass does not know this key; correct or remove it")
-    elif rule.treatment in (Treatment.WARNED, Treatment.REJECTED):
+        return
+    if rule.treatment in (Treatment.WARNED, Treatment.REJECTED):
         report = project.warn if rule.treatment is Treatment.WARNED else project.reject
         if value not in rule.harmless:
             report(shown, rule.text)
-    elif is_extension and (expected := _mismatch(path.rpartition(".")[2], value)):
+        return
+    expected = _mismatch(path.rpartition(".")[2], value) if is_extension else ""
+    if expected:
         project.reject(shown, f"it must be {expected}")
     elif path in NAMED:
         for name, content in value.items():

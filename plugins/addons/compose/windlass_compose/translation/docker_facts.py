@@ -51,20 +51,21 @@ class Container:
 
 @dataclass(frozen=True, slots=True)
 class Docker:
-    """The project's volumes and containers. `doubt` is why there may be others, or ''."""
+    """The project's volumes and containers in this machine's Docker."""
 
     node: Obj | None = None
     volumes: Mapping[str, DockerVolume] = field(default_factory=dict)
     containers: Sequence[Container] = ()
     has_responded: bool = False
     doubt: str = ""
+    """Why Docker could not be read completely, so that it may have further volumes and containers. Otherwise ''."""
     persistent_volumes: Mapping[str, Obj] = field(default_factory=dict)
     """The PersistentVolumes that stand for Docker volumes, of all projects."""
     namesakes: Sequence[Namesake] = ()
     docker_nodes: Sequence[str] = ()
     """The cluster's nodes that run their pods with Docker."""
     may_hide_data: bool = False
-    """Whether the doubt is about this machine's own Docker, so that a new volume is an error."""
+    """Whether this machine's own Docker may have data that was not seen, so that a new volume is an error."""
 
 
 def runs_docker(node: Obj | None) -> bool:

@@ -9,6 +9,7 @@ from windlass_compose.translation.process import literal, whole_seconds
 DEFAULTS = {"interval": "30s", "timeout": "30s", "start_period": "0s", "start_interval": "1s"}
 RETRIES = 3
 NEVER = 2**31 - 1
+"""The largest `failureThreshold`, so that a failing startup probe does not restart the container."""
 
 
 def health_command(draft: Draft) -> list[str]:
@@ -19,7 +20,8 @@ def health_command(draft: Draft) -> list[str]:
         case ["CMD", *command]:
             return list(command)
         case ["CMD-SHELL", *script]:
-            return [*((draft.image and draft.image.shell) or ("/bin/sh", "-c")), *script]
+            shell = draft.image.shell if draft.image and draft.image.shell else ("/bin/sh", "-c")
+            return [*shell, *script]
     return []
 
 

@@ -31,7 +31,8 @@ def _anonymous_volumes(draft: Draft) -> Iterator[Obj]:
     """Yield an entry of `volumes` for each VOLUME. Only a mount at the very same path replaces one."""
     mounted = set(map(posixpath.normpath, _targets(draft, set())))
     mounted |= {posixpath.normpath(entry.partition(":")[0]) for entry in draft.source.get("tmpfs") or ()}
-    for path in draft.image.volumes if draft.image else ():
+    declared = draft.image.volumes if draft.image else ()
+    for path in declared:
         if path in mounted:
             continue
         if draft.replicas <= 1 and not draft.is_global:
@@ -53,7 +54,8 @@ def _targets(draft: Draft, visited: set[str]) -> Iterator[str]:
         draft.charge(entry)
         other = draft.project.drafts.get(entry.partition(":")[0])
         if other and other.name not in visited:
-            yield from other.image.volumes if other.image else ()
+            if other.image:
+                yield from other.image.volumes
             yield from _targets(other, visited)
 
 

@@ -93,7 +93,7 @@ class Kind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Storage:
-    """An entry in the record of a project's storage.
+    """An entry in the record of a project's storage. A real path is one that is mounted from a node, not copied.
 
     - `node`, `path`: the place of a real path. Without a node, it is on that of the project's anchor claim.
     - `digest`: the content of a real path that is configuration, so that a change redeploys its readers.
@@ -182,7 +182,10 @@ class HostPort:
 
 @dataclass(frozen=True, slots=True)
 class Survey:
-    """What is known about the cluster. Without a client, as in the API server, nothing is."""
+    """The facts that were read from the cluster, Docker and the images, and the options of one translation.
+
+    Without a client, as in the API server, there are no facts.
+    """
 
     deployed: Deployed = field(default_factory=Deployed)
     images: Mapping[str, ImageFacts] = field(default_factory=dict)

@@ -44,8 +44,14 @@ def _rejected(advice: str, *harmless: object) -> Rule:
 
 
 NAMED = (
-    *("services", "networks", "volumes", "secrets", "configs"),
-    *("services.depends_on", "services.networks", "services.ulimits"),
+    "services",
+    "networks",
+    "volumes",
+    "secrets",
+    "configs",
+    "services.depends_on",
+    "services.networks",
+    "services.ulimits",
 )
 """The mappings whose keys the user chooses."""
 OBEYED = _obeyed()
@@ -63,11 +69,11 @@ KEYS: dict[str, Rule] = {
     **_each("services", "env_file label_file extends profiles", LOADED),
     **_each(
         "services",
-        "image command entrypoint environment working_dir stdin_open tty init user privileged read_only cap_add cap_drop"
-        " container_name hostname links dns_opt dns_search extra_hosts expose ports networks volumes volumes_from tmpfs"
-        " shm_size secrets configs depends_on healthcheck restart scale deploy stop_signal stop_grace_period pre_start"
-        " post_start pre_stop cpus cpu_quota cpu_period mem_limit mem_reservation gpus platform pull_policy labels"
-        " annotations x-windlass",
+        "image command entrypoint environment working_dir stdin_open tty init user privileged read_only cap_add"
+        " cap_drop container_name hostname links dns_opt dns_search extra_hosts expose ports networks volumes"
+        " volumes_from tmpfs shm_size secrets configs depends_on healthcheck restart scale deploy stop_signal"
+        " stop_grace_period pre_start post_start pre_stop cpus cpu_quota cpu_period mem_limit mem_reservation gpus"
+        " platform pull_policy labels annotations x-windlass",
         OBEYED,
     ),
     "services.build": BUILT,

@@ -26,7 +26,8 @@ def add_placement(draft: Draft) -> None:
     """Restrict a service's nodes. Call it once its mounts are known."""
     key = "deploy.placement.constraints"
     constraints = draft.section("deploy", "placement").get("constraints") or ()
-    expressions = [found for text in constraints if (found := _expression(draft, key, text))]
+    parsed = [_expression(draft, key, text) for text in constraints]
+    expressions = [expression for expression in parsed if expression]
     platform = draft.source.get("platform")
     if platform:
         system, _, architecture = platform.partition("/")
@@ -116,6 +117,7 @@ def _keep_apart(draft: Draft) -> None:
 def colocate(project: Project) -> None:
     """Keep services on one node if one of them would otherwise find two of its claims on different nodes."""
     claims = {draft.object_name: _local_claims(draft) for draft in project.drafts.values()}
+    # Group the services that share a claim, directly or through others.
     groups: list[set[str]] = []
     for service, own in claims.items():
         linked = [group for group in groups if any(claims[member] & own for member in group)]

@@ -47,6 +47,8 @@ def translate(
     """
     survey = survey or Survey()
     editions = earlier_editions(model.get("services") or (), survey)
+    # A service keeps the rules of its earlier edition only while it is unchanged. Moving one to the latest rules can
+    # change others, so repeat until none moves.
     while True:
         project = Project(model, namespace or namespace_of(model), local, survey, editions=editions)
         _check(project, namespace)

@@ -15,7 +15,8 @@ GPU_RESOURCES = {"": "nvidia.com/gpu", "nvidia": "nvidia.com/gpu", "amd": "amd.c
 def add_resources(draft: Draft) -> None:
     """Set the container's resources. A limit reserves nothing in Compose, so its request is 0 unless one is given."""
     source = draft.source
-    limited, reserved = (draft.section("deploy", "resources", key) for key in ("limits", "reservations"))
+    limited = draft.section("deploy", "resources", "limits")
+    reserved = draft.section("deploy", "resources", "reservations")
     quota = max(int(source.get("cpu_quota") or 0), 0) / int(source.get("cpu_period") or CPU_PERIOD_MICROS)
     limits = _quantities(
         limited.get("cpus") or source.get("cpus") or quota, limited.get("memory") or source.get("mem_limit")
@@ -35,7 +36,8 @@ def add_resources(draft: Draft) -> None:
 def _add_ulimits(draft: Draft) -> None:
     entries = []
     for name, limit in sorted(draft.section("ulimits").items()):
-        soft, hard = (limit.get("soft", 0), limit.get("hard", 0)) if isinstance(limit, dict) else (limit, limit)
+        soft = limit.get("soft", 0) if isinstance(limit, dict) else limit
+        hard = limit.get("hard", 0) if isinstance(limit, dict) else limit
         if name in ULIMIT_NAMES:
             entries.append(f"{draft.object_name}={name}:{soft}:{hard}")
         else:
@@ -46,6 +48,7 @@ def _add_ulimits(draft: Draft) -> None:
 
 def _quantities(cpus: float | str | None, memory_bytes: int | str | None) -> dict[str, str]:
     quantities = {}
+    # Round first, or a floating-point error could add a millicore.
     millis = math.ceil(round(float(cpus or 0) * 1000, 3))
     if millis > 0:
         quantities["cpu"] = f"{millis}m"

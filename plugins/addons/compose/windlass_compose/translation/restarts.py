@@ -1,5 +1,7 @@
 """What happens when a service's container exits. Nothing in a file shows whether it is a server or a task."""
 
+from typing import NamedTuple
+
 from windlass import Obj
 from windlass.objects import annotations_of
 from windlass_compose.markers import ATTEMPT, NOT_RETRIED, RESTART_LIMITS, REVISION, RUNS_ONCE, UNLIMITED, WAIT_WARNING
@@ -13,8 +15,16 @@ JOB_RETRIES = 6
 """For `on-failure` without a number. Compose retries forever, and a deployment would never fail."""
 
 
+class _Restart(NamedTuple):
+    """The key that has a service's policy, the policy in the words of `restart`, and its attempts. 0 is no limit."""
+
+    key: str
+    policy: str
+    attempts: int
+
+
 def add_restart_limit(draft: Draft) -> None:
-    """Let a container stay finished or failed. `RUNS_ONCE` overrides the limit, and `rollouts.restarts` may raise it."""
+    """Let a container stay finished or failed. `RUNS_ONCE` overrides the limit; `rollouts.restarts` may raise it."""
     key, policy, attempts = _restart_policy(draft)
     if policy not in ("no", "on-failure", "always", "unless-stopped"):
         draft.reject(key, f"{policy} is not a restart policy; use no, always, on-failure or unless-stopped")
@@ -50,7 +60,7 @@ def restart_annotations(draft: Draft, workload: Obj) -> dict[str, str]:
 
 def _declares_no_restart(draft: Draft) -> bool:
     is_declared = bool(draft.source.get("restart") or draft.section("deploy", "restart_policy"))
-    return is_declared and _restart_policy(draft)[1] == "no"
+    return is_declared and _restart_policy(draft).policy == "no"
 
 
 def _is_retried(draft: Draft, template: Obj) -> bool:
@@ -79,8 +89,7 @@ def _is_server(draft: Draft) -> bool:
     return has_ports or bool(health_command(draft)) or any(draft.dependents("service_healthy"))
 
 
-def _restart_policy(draft: Draft) -> tuple[str, str, int]:
-    """Return the key that has the policy, the policy in the words of `restart`, and its attempts. 0 means no limit."""
+def _restart_policy(draft: Draft) -> _Restart:
     key = "restart"
     text = draft.source.get("restart") or "no"
     section = draft.section("deploy", "restart_policy")
@@ -89,4 +98,5 @@ def _restart_policy(draft: Draft) -> tuple[str, str, int]:
         key = "deploy.restart_policy"
         text = f"{CONDITIONS.get(condition, condition)}:{section.get('max_attempts')}"
     policy, _, attempts = text.partition(":")
-    return key, policy, int(attempts) if policy == "on-failure" and attempts.isdecimal() else 0
+    has_limit = policy == "on-failure" and attempts.isdecimal()
+    return _Restart(key, policy, int(attempts) if has_limit else 0)

@@ -44,7 +44,9 @@ def set_user(draft: Draft, container: Obj, user: str) -> None:
     ids = ["0" if part == "root" else part for part in user.split(":")]
     if user and not _USER.fullmatch(user):
         draft.reject("user", "use USER or USER:GROUP, by name or number")
-    elif problems := validate_user(user):
+        return
+    problems = validate_user(user)
+    if problems:
         draft.reject("user", problems[0])
     elif all(map(str.isdecimal, ids)):
         container["securityContext"].update(zip(("runAsUser", "runAsGroup"), map(int, ids), strict=False))

@@ -1,4 +1,4 @@
-"""Relates a new workload to the deployed ones: what has finished stays, what has failed runs again, and the rest is replaced."""
+"""Relates a new workload to the deployed ones: a finished one stays, a failed one runs again, others are replaced."""
 
 from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted, labels_of

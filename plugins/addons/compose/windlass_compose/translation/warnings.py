@@ -27,7 +27,8 @@ def record_warnings(manifests: Sequence[Obj], unset: Mapping[str, Collection[str
         key = re.match(r"services\.([^.:]+)\.", warning)
         if key:
             by_service.setdefault(object_name(key[1]), []).append(warning)
-    for workload in (one for one in manifests if "template" in one.get("spec", ())):
+    workloads = (manifest for manifest in manifests if "template" in manifest.get("spec", ()))
+    for workload in workloads:
         own = [warning for service in services_of(workload) for warning in by_service.get(service, ())]
         lines = [line[:MAX_LENGTH] for line in dict.fromkeys(own)][:MAX_WARNINGS]
         if lines:

@@ -80,7 +80,9 @@ def build_workload(draft: Draft, built: dict[str, Obj]) -> Obj:
         annotations[VOLUME_KEYS] = " ".join(sorted(keys))
     checked = [member for member in (draft, *draft.guests) if health_command(member)]
     if checked:
-        annotations[UNHEALTHY_AFTER] = " ".join(f"{one.object_name}={unhealthy_after_seconds(one)}" for one in checked)
+        annotations[UNHEALTHY_AFTER] = " ".join(
+            f"{member.object_name}={unhealthy_after_seconds(member)}" for member in checked
+        )
     if waits or workload["kind"] == "Job" or draft.stops_first:
         # Another attempt waits for its dependencies again.
         awaited = [_revision(workload), waits, *_attempt(workload).values()]
@@ -104,7 +106,8 @@ def _workload(draft: Draft, restarts_with: list[str]) -> Obj:
     draft.charge(template)
     # A Job's spec is immutable, so all of it is in the revision that names the Job.
     job_spec = _job_spec(draft) if draft.is_one_off else {}
-    revision = annotations[REVISION] = digest_of([template, restarts_with, job_spec])
+    revision = digest_of([template, restarts_with, job_spec])
+    annotations[REVISION] = revision
     kept = completed_job(draft, template, revision)
     if kept:
         workload = kept

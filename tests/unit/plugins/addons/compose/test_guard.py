@@ -139,7 +139,7 @@ def test_only_writable_data_is_checked(mount, is_checked):
 
 
 @pytest.mark.parametrize(
-    ("fields", "source", "target", "is_rival"),
+    ("fields", "source", "target", "is_second_writer"),
     [
         ({"image": "registry.example:5000/library/postgres:15"}, "data", "/other", True),
         ({"image_id": "1"}, "link", "/other", True),
@@ -154,14 +154,14 @@ def test_only_writable_data_is_checked(mount, is_checked):
         ({"image": "postgres"}, "missing", "/pg/data", None),
     ],
 )
-def test_a_second_copy_is_told_from_other_sharing(tmp_path, fields, source, target, is_rival):
+def test_a_second_copy_is_told_from_other_sharing(tmp_path, fields, source, target, is_second_writer):
     (tmp_path / "data/wal").mkdir(parents=True)
     (tmp_path / "link").symlink_to("data")
     own = Writer("own", "my-db--12ab34", "postgres:16", "1", [Mount(tmp_path / "data", PurePosixPath("/pg/data"))])
     other = replace(Writer("other", "", "alpine", "2", [Mount(tmp_path / source, PurePosixPath(target))]), **fields)
     found = sharing_of(own, other)
-    assert (found and found.is_rival) == is_rival
-    assert sharing_of(own, other, only_rivals=True) == (found if is_rival else None)
+    assert (found and found.is_second_writer) == is_second_writer
+    assert sharing_of(own, other, only_second_writers=True) == (found if is_second_writer else None)
 
 
 @pytest.mark.parametrize(

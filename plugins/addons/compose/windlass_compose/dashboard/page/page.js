@@ -1,6 +1,8 @@
 // Compose projects, and with the parameter `logs` the merged logs of one project or service.
 
-import { badge, card, confirmAction, grid, h, heading, logsPanel, objectHref, poll, request, webUrl } from "/static/sdk.js";
+import {
+  badge, card, confirmAction, grid, h, heading, logsPanel, objectHref, poll, request, webUrl,
+} from "/static/sdk.js";
 
 const PATH = "/compose.windlass.dev/projects";
 const PROJECT_LABEL = "compose.windlass.dev/project";
@@ -8,7 +10,8 @@ const COLUMNS = ["Service", "State", "URLs", "Ports", "Volumes", ""];
 const VERBS = ["Start", "Restart", "Stop"];
 const EFFECTS = {
   Start: "Its containers start again.",
-  Restart: "Its containers are replaced. Files outside its volumes are lost, and changes of the Compose file are not read.",
+  Restart:
+    "Its containers are replaced. Files outside its volumes are lost, and changes of the Compose file are not read.",
   Stop: "Its containers stay stopped, also after a reboot. Its volumes are kept, but other files are lost.",
 };
 
@@ -18,7 +21,9 @@ export default function composePage(scope) {
   const state = (text) => h("div", { class: "state" }, h("p", text));
   return [heading("Compose projects"), scope.live(() => {
     if (!projects.latest) return state(projects.error?.message ?? "Loading…");
-    if (projects.latest.length === 0) return state("No project is deployed. Run “windlass compose up -d” in the directory of one.");
+    if (projects.latest.length === 0) {
+      return state("No project is deployed. Run “windlass compose up -d” in the directory of one.");
+    }
     return projects.latest.map((project) => projectCard(scope, project));
   })];
 }
@@ -38,17 +43,24 @@ function projectCard(scope, project) {
     service.volumes.map(volume),
     buttons(scope, project, service),
   ];
-  const summary = h("div", { class: "toolbar" }, h("span", { class: "muted" }, `Namespace ${namespace}`), buttons(scope, project));
+  const caption = h("span", { class: "muted" }, `Namespace ${namespace}`);
+  const summary = h("div", { class: "toolbar" }, caption, buttons(scope, project));
   return card(name, summary, grid(COLUMNS, services.map(row)));
 }
 
-const address = (text, url) => h("div", [url ? h("a", { href: url, target: "_blank", rel: "noopener noreferrer" }, text) : text]);
+const address = (text, url) =>
+  h("div", [url ? h("a", { href: url, target: "_blank", rel: "noopener noreferrer" }, text) : text]);
 
 function statusOf({ state, health, exitCode, running, replicas }) {
   if (state === "exited") return { level: exitCode ? "bad" : "idle", label: `exited (${exitCode})` };
   if (state !== "running") return { level: { stopped: "idle", restarting: "bad" }[state] ?? "busy", label: state };
-  const level = health === "unhealthy" ? "bad" : health === "starting" || running < replicas ? "busy" : "ok";
-  return { level, label: [state, replicas > 1 && `${running}/${replicas}`, health && `(${health})`].filter(Boolean).join(" ") };
+  let level = "ok";
+  if (health === "unhealthy") level = "bad";
+  else if (health === "starting" || running < replicas) level = "busy";
+  const words = [state];
+  if (replicas > 1) words.push(`${running}/${replicas}`);
+  if (health) words.push(`(${health})`);
+  return { level, label: words.join(" ") };
 }
 
 /** Return the buttons of a service, or without one those of the project. */
@@ -65,8 +77,10 @@ function buttons(scope, project, service) {
 function confirm(verb, { name, namespace, key }, service) {
   const run = async () => {
     // The patches depend on the workloads, which may have changed while the dialog was open.
-    const project = (await request(PATH, { query: { namespace } })).find((one) => one.key === key);
-    const patches = (service ? project?.services.find((one) => one.key === service.key) : project)?.actions[verb];
+    const projects = await request(PATH, { query: { namespace } });
+    const project = projects.find((candidate) => candidate.key === key);
+    const subject = service ? project?.services.find((candidate) => candidate.key === service.key) : project;
+    const patches = subject?.actions[verb];
     if (!patches) throw new Error(`Its state has changed, so there is nothing to ${verb.toLowerCase()}.`);
     for (const { path, query, body } of patches) {
       await request(path, { method: "PATCH", type: "application/merge-patch+json", query, body });

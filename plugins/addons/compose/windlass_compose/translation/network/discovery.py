@@ -104,7 +104,7 @@ def _peer_names(draft: Draft, link_aliases: list[str]) -> str:
 
 
 def _external_links(project: Project, own_hosts: Collection[str]) -> list[Obj]:
-    """Return the Services for the aliases of other projects' containers. Their own names resolve on a shared network."""
+    """Return the Services for aliases of other projects' containers, whose own names resolve on a shared network."""
     targets: dict[str, str] = {}
     for draft in project.drafts.values():
         for link in draft.source.get("external_links") or ():
@@ -134,7 +134,7 @@ def _name(draft: Draft, name: str, ports: list[Port], peer_names: str) -> Obj:
 
 
 def _shared_name(project: Project, host: str, drafts: list[Draft]) -> Obj:
-    """Return a Service for all pods with that name. A client on one of their networks gets only those that are on it."""
+    """Return a Service for all pods with that name. A client gets only the pods with which it shares a network."""
     label = {ALIAS_PREFIX + service_name_for(host): "true"}
     for draft in drafts:
         draft.labels.update(label)
@@ -165,7 +165,9 @@ def _configure_resolver(draft: Draft, own_names: set[str], dots: int) -> None:
             draft.pod["hostname"] = short
         if draft.pod.get("hostname") != hostname:
             draft.warn("hostname", f"the container's own host name is {draft.pod.get('hostname', 'that of its pod')}")
-    options = dict(option.partition(":")[::2] for option in draft.source.get("dns_opt") or ())
+    entries = (entry.partition(":") for entry in draft.source.get("dns_opt") or ())
+    options = {name: value for name, _, value in entries}
+    # A name with `ndots` or more dots would be looked up outside the cluster first.
     if dots >= CLUSTER_NDOTS:
         options["ndots"] = str(dots + 1)
     elif options.pop("ndots", None):

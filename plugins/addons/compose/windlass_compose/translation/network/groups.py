@@ -36,11 +36,13 @@ def find_groups(project: Project) -> None:
     """Set `host` and `guests`. A service without replicas stays by itself, and without a network."""
     targets = {name: _targets(draft) for name, draft in project.drafts.items()}
     for draft in project.drafts.values():
+        # Follow the references to the services that use no other's namespaces. Such a root becomes the host.
         roots = []
         pending = [draft]
         seen = {draft.name}
         for member in pending:
-            roots += [] if targets[member.name] else [member]
+            if not targets[member.name]:
+                roots.append(member)
             pending += [target for target in targets[member.name] if target.name not in seen]
             seen.update(target.name for target in targets[member.name])
         if len(roots) > 1:
@@ -56,11 +58,15 @@ def _targets(draft: Draft) -> list[Draft]:
     """Return the services whose namespaces a service uses, and make it depend on them."""
     found = {}
     for key in NAMESPACE_KEYS:
-        if not (mode := draft.source.get(key) or "").startswith(SHARING):
+        mode = draft.source.get(key) or ""
+        if not mode.startswith(SHARING):
             continue
         kind, _, name = mode.partition(":")
-        drafts = draft.project.drafts.values()
-        target = next((d for d in drafts if name in ([d.name] if kind == "service" else d.container_names)), None)
+        drafts = draft.project.drafts
+        if kind == "service":
+            target = drafts.get(name)
+        else:
+            target = next((other for other in drafts.values() if name in other.container_names), None)
         if target:
             found[target.name] = target
         else:
@@ -77,10 +83,9 @@ def _check_guest(guest: Draft, host: Draft) -> None:
             guest.reject(key, f"as in Docker, it conflicts with `network_mode`; move it to the service {host.name}")
     else:
         key = next(key for key in NAMESPACE_KEYS if (guest.source.get(key) or "").startswith(SHARING))
-        if (
-            len({(member.source.get("network_mode"), *sorted(member.section("networks"))) for member in (guest, host)})
-            > 1
-        ):
+        has_same_mode = guest.source.get("network_mode") == host.source.get("network_mode")
+        has_same_networks = sorted(guest.section("networks")) == sorted(host.section("networks"))
+        if not (has_same_mode and has_same_networks):
             guest.reject(key, f"it also shares the network of {host.name}; give both the same `networks`")
         guest.warn(key, f"it also shares the network of {host.name}, so they cannot listen on the same port")
     if guest.replicas != host.replicas and host.replicas:
@@ -91,7 +96,8 @@ def _check_guest(guest: Draft, host: Draft) -> None:
 
 def merge_groups(project: Project, order: Sequence[Draft]) -> None:
     """Move the guests into their hosts' pods. `order` has each service after its dependencies."""
-    for host in (draft for draft in order if draft.guests):
+    hosts = [draft for draft in order if draft.guests]
+    for host in hosts:
         members = [host, *host.guests]
         for member in members:
             _keep_own_settings(member, members)
@@ -166,7 +172,8 @@ def _move_metadata(guest: Draft, host: Draft) -> None:
         if "windlass.dev/" in key:  # these are lists
             host.annotations[key] = " ".join(dict.fromkeys([*host.annotations.get(key, "").split(), *value.split()]))
         host.annotations.setdefault(key, value)
-    for spec in (manifest.get("spec") or {} for manifest in guest.objects):
+    for manifest in guest.objects:
+        spec = manifest.get("spec") or {}
         if "selector" in spec:
             spec["selector"] = spec["selector"] | {SERVICE_LABEL: host.object_name}
         if "podSelector" in spec:
@@ -179,13 +186,16 @@ def _merge_dependencies(project: Project, order: Sequence[Draft]) -> None:
     awaited: dict[str, set[str]] = {name: {name} for name in merged}  # includes what is awaited indirectly
     for draft in order:
         own = (draft.host or draft).name
-        for name in (name for name in draft.section("depends_on") if name in project.drafts):
+        for name in draft.section("depends_on"):
+            if name not in project.drafts:
+                continue
             other = (project.drafts[name].host or project.drafts[name]).name
             if own not in awaited[other]:
                 uses = [use for use in (merged[own].get(name), draft.section("depends_on", name)) if use is not None]
                 merged[own][name] = _strictest(uses)
-                for names in (names for names in awaited.values() if own in names and other not in names):
-                    names.update(awaited[other])
+                for names in awaited.values():
+                    if own in names and other not in names:
+                        names.update(awaited[other])
             elif own != other:
                 draft.warn("depends_on", f"it does not wait for {name}, which waits for the pod of {own}")
     for draft in order:  # a guest comes after its host, and so does whatever waits for it

@@ -23,7 +23,11 @@ BRIDGE = "bridge"
 
 
 class Network(NamedTuple):
-    """`label` is the key on its members in all projects. With `is_named`, the file gives its name, in order to share it."""
+    """A network that a service joins.
+
+    `label` is the label key of its members in all projects. With `is_named`, the file names it in order to share it.
+    With `leaves_namespace`, pods of other namespaces can join it.
+    """
 
     key: str
     name: str
@@ -53,7 +57,7 @@ def _network(project: Project, key: str, definition: Obj) -> Network:
 
 
 def namespace_manifest(project: Project) -> Obj:
-    """Return the Namespace, with the labels that let it join its networks. A user who may not set them can still deploy."""
+    """Return the Namespace, with the labels that join it to its networks. Deploying works without them."""
     networks = {found for draft in project.drafts.values() for found in networks_of(draft) if found.leaves_namespace}
     metadata = {
         "name": project.namespace,

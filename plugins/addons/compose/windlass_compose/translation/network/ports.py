@@ -24,7 +24,8 @@ def declared_ports(draft: Draft) -> list[Port]:
     ports = [_target(entry) for entry in draft.source.get("ports") or ()]
     for entry in draft.source.get("expose") or ():
         numbers, _, protocol = str(entry).partition("/")
-        if (first := numbers.partition("-")[0]).isdecimal():
+        first = numbers.partition("-")[0]
+        if first.isdecimal():
             ports.append((int(first), (protocol or "tcp").upper()))
     return list(dict.fromkeys(ports))
 
@@ -70,7 +71,8 @@ def publish(draft: Draft) -> list[Port]:
             port = (published or target[0], target[1])
             application = {"appProtocol": entry["app_protocol"]} if entry.get("app_protocol") else {}
             ports = by_address[address if published else None]
-            if ports.setdefault(port, service_port(port, target[0]) | application)["targetPort"] != target[0]:
+            served_port = ports.setdefault(port, service_port(port, target[0]) | application)
+            if served_port["targetPort"] != target[0]:
                 draft.reject("ports", f"port {published} is published twice; remove one of them")
         if not ip_address(address).is_loopback:
             public.append(target)
@@ -102,7 +104,10 @@ def _target(entry: Obj) -> Port:
 def published_range(entry: Obj) -> range:
     """Return the host's ports of which an entry of `ports` needs one. It is empty if they are not numbers."""
     first, _, last = str(entry.get("published") or "0").partition("-")
-    return range(int(first), min(int(last or first), 65535) + 1) if (first + last).isdecimal() and first else range(0)
+    if not first or not (first + last).isdecimal():
+        return range(0)
+    highest = min(int(last or first), 65535)
+    return range(int(first), highest + 1)
 
 
 def _take_port(draft: Draft, entry: Obj, address: str) -> int:
@@ -135,9 +140,10 @@ def _take_port(draft: Draft, entry: Obj, address: str) -> int:
 
 def _owner(claims: Iterable[HostPort], address: str) -> str:
     """Return who has a port on an address, or ''. The first claim wins."""
-    return next(
-        (claim.owner for claim in claims if EVERY_ADDRESS in (claim.address, address) or claim.address == address), ""
-    )
+    for claim in claims:
+        if claim.address == address or EVERY_ADDRESS in (claim.address, address):
+            return claim.owner
+    return ""
 
 
 def _add_host_port(draft: Draft, target: Port, address: str, published: int) -> None:
@@ -211,7 +217,9 @@ def add_ingress(draft: Draft) -> list[Port]:
 def add_waiting(project: Project) -> None:
     """Let connections wait while a service that stops first is replaced. Call it once all Services exist."""
     for draft in project.drafts.values():
-        for manifest in draft.objects if draft.stops_first and not draft.is_one_off else ():
+        if not draft.stops_first or draft.is_one_off:
+            continue
+        for manifest in draft.objects:
             if manifest["kind"] == "Service" and _is_proxied(manifest["spec"]):
                 manifest["metadata"].setdefault("annotations", {})[WAIT_SECONDS] = str(HOLD_SECONDS)
 

@@ -21,7 +21,9 @@ def add_presence(project: Project, namespace: Obj) -> None:
     """Annotate one Service of each pod, and add the grants to the manifest of the Namespace."""
     metadata = namespace["metadata"]
     reported = metadata["annotations"][ADDS_LABELS].split()
-    for draft in (draft for draft in project.drafts.values() if not draft.host):
+    for draft in project.drafts.values():
+        if draft.host:
+            continue  # its host's request includes it
         members = [draft, *draft.guests]
         names = {member.object_name: docker_name(member) for member in members if docker_name(member)}
         networks = _aliases(members)

@@ -89,7 +89,8 @@ def _mount_claim(source: Source, storage: Storage) -> None:
     draft = source.draft
     volume = claim(source.draft.project, PROJECT_CLAIM)
     mount = draft.mount(volume, source.target, read_only=not source.is_writable, sub_path=source.key[2:])
-    draft.writes |= source.is_writable
+    if source.is_writable:
+        draft.writes = True
     if storage.kind is Kind.WRITABLE_COPY:
         fill_claim(source, mount["name"])
         source.warn(
@@ -108,7 +109,8 @@ def _mount_host_path(draft: Draft, use: Obj, path: str) -> None:
     read_only = bool(use.get("read_only"))
     mount = draft.mount({"hostPath": {"path": path}}, use["target"], read_only=read_only)
     request_label(draft, use, mount)
-    draft.writes |= not (read_only or is_system_path(path))
+    if not read_only and not is_system_path(path):
+        draft.writes = True
     if path.endswith(("docker.sock", "podman.sock")):
         draft.warn("volumes", f"{path} is that of the node, and does not show this project's containers as Compose's")
     propagation = PROPAGATIONS.get((use.get("bind") or {}).get("propagation", ""))

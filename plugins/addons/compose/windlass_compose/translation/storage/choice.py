@@ -2,6 +2,8 @@
 
 What a directory contains, and where the command runs, count only the first time. After that the record decides, and
 only the setting `storage` changes it. Nested paths get the same storage, so that their services see the same files.
+
+A real path is one that is mounted from a node (`Kind.NODE`), as opposed to a copy or a directory in a claim.
 """
 
 import stat
@@ -62,7 +64,9 @@ def _with_local_facts(source: Source, storage: Storage, *, is_written: bool) -> 
 def pin_bound_volumes(draft: Draft) -> None:
     """Keep a service on the node of its volumes whose `driver_opts` bind a directory."""
     project = draft.project
-    for volume in draft.pod.get("volumes", ()) if project.local else ():
+    if not project.local:
+        return
+    for volume in draft.pod.get("volumes", ()):
         if volume.get("hostPath", {}).get("type") == "Directory":
             path = volume["hostPath"]["path"]
             node = project.storage.setdefault(f"device:{path}", _on_node(project, path, [draft])).node
@@ -71,6 +75,7 @@ def pin_bound_volumes(draft: Draft) -> None:
 
 
 def _choose(project: Project, sources: Sequence[Source], *, is_written: bool) -> Storage | None:
+    """Return the storage for all mounts of one path: the requested one, else the earlier one, else a new one."""
     source = next((source for source in sources if source.requested), sources[0])
     if _has_invalid_request(sources):
         return None
@@ -86,7 +91,9 @@ def _choose(project: Project, sources: Sequence[Source], *, is_written: bool) ->
 
 
 def _has_invalid_request(sources: Sequence[Source]) -> bool:
-    source, requested = sources[0], {source.requested for source in sources} - {""}
+    """Reject an invalid `x-windlass.storage` on the mounts of one path, and return whether there was one."""
+    source = sources[0]
+    requested = {other.requested for other in sources} - {""}
     if not requested <= set(Kind):
         source.reject(f"has an unknown `x-windlass.storage`; use one of {', '.join(Kind)}")
     elif len(requested) > 1:
@@ -124,11 +131,15 @@ def _on_node(project: Project, path: str, drafts: Sequence[Draft]) -> Storage:
 
 def _of_parent(project: Project, source: Source) -> Storage | None:
     """Return the storage that a project path has as a part of a recorded directory."""
-    key = source.key if source.is_in_project and source.section == "volumes" else ""
-    while key := key.rpartition("/")[0]:
+    if not source.is_in_project or source.section != "volumes":
+        return None
+    key = source.key.rpartition("/")[0]
+    while key:
         parent = project.storage.get(key)
         if parent:
-            return Storage(parent.kind, parent.node, parent.path and parent.path + source.key.removeprefix(key))
+            path = parent.path + source.key.removeprefix(key) if parent.path else ""
+            return Storage(parent.kind, parent.node, path)
+        key = key.rpartition("/")[0]
     return None
 
 
@@ -144,9 +155,9 @@ def _first(project: Project, sources: Sequence[Source], *, is_written: bool) -> 
     has_data_in_claim = any(storage.kind in IN_CLAIM for storage in below.values())
     is_real = bool(node) and not has_data_in_claim and all(source.draft.can_stay_on(node) for source in sources)
     for key, storage in below.items():
-        is_part = is_real and source.is_at(
-            replace(storage, path=storage.path.removesuffix(key.removeprefix(source.key)))
-        )
+        # A real path below this one must really be inside it, or their services would see different files.
+        parent_path = storage.path.removesuffix(key.removeprefix(source.key))
+        is_part = is_real and source.is_at(replace(storage, path=parent_path))
         if storage.kind is Kind.NODE and not is_part:
             source.reject(
                 f"contains {key}, which is {storage.path} on a node; apply there, or set `x-windlass.storage`"
@@ -172,8 +183,9 @@ def _follow(project: Project, source: Source, kept: Storage) -> Storage:
         source.reject(f"was {kept.path}, whose files are gone; if you have moved the project, add --take-over")
     if not source.is_host_path or kept.path != str(source.path) or (survey.node and kept.node):
         setting = " and `x-windlass: {storage: node}` on the mount" if source.section == "volumes" else ""
+        node = f"the node {kept.node}" if kept.node else "its node"
         source.warn(
-            f"remains {kept.path} on {f'the node {kept.node}' if kept.node else 'its node'}, so keep it and edit it there; "
+            f"remains {kept.path} on {node}, so keep it and edit it there; "
             f"to replace it, apply on a node with --take-over{setting}"
         )
     return kept

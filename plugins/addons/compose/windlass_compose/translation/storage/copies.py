@@ -84,7 +84,10 @@ def _read_only(file: LocalFile, mode: int, *, is_legacy: bool) -> LocalFile:
         mode = mode or (0o755 if file.mode & stat.S_IXUSR else 0o644)
     if mode and not stat.S_ISDIR(file.mode):
         return replace(file, mode=stat.S_IFMT(file.mode) | mode, owner=ROOT)
-    is_public = file.mode >> 6 & 0o5 == file.mode & 0o5
+    read_and_execute = 0o5
+    owner_access = (file.mode >> 6) & read_and_execute
+    others_access = file.mode & read_and_execute
+    is_public = others_access == owner_access
     return replace(file, owner=ROOT) if is_public else file
 
 
@@ -132,7 +135,7 @@ def _archive(files: Iterable[LocalFile], directory: str) -> bytes:
         for file in files:
             member = tarfile.TarInfo(posixpath.normpath(f"{directory}/{file.name}"))
             member.mode = stat.S_IMODE(file.mode)
-            (member.uid, member.gid) = file.owner
+            member.uid, member.gid = file.owner
             if stat.S_ISDIR(file.mode):
                 member.type = tarfile.DIRTYPE
             elif stat.S_ISLNK(file.mode):

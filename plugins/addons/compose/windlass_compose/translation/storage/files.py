@@ -43,7 +43,8 @@ def add_secret(draft: Draft, key: str, values: Mapping[str, bytes]) -> str:
 
 def mount_files(draft: Draft, key: str, files: Sequence[LocalFile], target: str, *, is_exact: bool = False) -> None:
     """Mount regular files, or a single one without a name. `is_exact` hides the links of a Secret's volume."""
-    stem, directory = ("copy", "files") if is_exact else ("file", "")
+    stem = "copy" if is_exact else "file"
+    directory = "files" if is_exact else ""
     contents: dict[str, bytes] = {}
     items: list[Obj] = []
     for number, file in enumerate(files):
@@ -82,7 +83,10 @@ def mount_value(draft: Draft, section: str, use: Obj) -> None:
 
 
 def mode_of(use: Obj) -> int:
-    """Return a file's mode, or 0. It belongs to root, so everybody must be able to read one that is meant for another owner."""
+    """Return a file's mode, or 0 for the default.
+
+    The file belongs to root, so one that is meant for another owner must be readable by all users.
+    """
     given = use.get("mode") or 0
     mode = (int(given, 8) if isinstance(given, str) else int(given)) & 0o777
     if {str(use.get(key) or 0) for key in ("uid", "gid")} == {"0"}:
@@ -99,9 +103,10 @@ def _content(draft: Draft, key: str, definition: Obj) -> str:
         return definition.get("content") or ""
     if local is None or source == "file":
         problem = NEEDS_CLI
-    elif (value := local.variable(definition[source])) is not None:
-        return value
     else:
+        value = local.variable(definition[source])
+        if value is not None:
+            return value
         problem = f"{definition[source]} is not set; export it, or add it to .env"
     project.reject(f"{key}.{source}", problem)
     return ""

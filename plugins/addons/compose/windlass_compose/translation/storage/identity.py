@@ -63,7 +63,8 @@ def _assign_claims(project: Project) -> dict[str, str]:
             assigned[key] = usual
             taken[usual] = name
             by_volume.setdefault(name, usual)
-    for key in (key for key in keys if key not in assigned):
+    unassigned = [key for key in keys if key not in assigned]
+    for key in unassigned:
         name = volume_name(project, key)
         if name not in by_volume:
             by_volume[name] = _choose_claim(project, key, taken)
@@ -114,7 +115,7 @@ def _usual_claim(project: Project, key: str) -> str:
 
 
 def anonymous_claim_name(owner: Draft, target: str) -> str:
-    """Return the claim of an anonymous volume. Each renewal adds a claim with a higher number, and keeps the earlier one."""
+    """Return the claim of an anonymous volume. A renewal adds a claim with a higher number, and keeps the old one."""
     number = _latest_number(owner, target)
     if owner.name in owner.project.survey.renewed or retired_at(owner, target):
         number += 1

@@ -38,7 +38,8 @@ def add_mounts(draft: Draft) -> None:
     for device in draft.source.get("devices") or ():
         add_device(draft, device)
     add_spares(draft)
-    draft.stops_first |= draft.writes
+    if draft.writes:
+        draft.stops_first = True  # the old and the new pod must not write at the same time
 
 
 def _uses(draft: Draft, visited: set[str]) -> Iterator[tuple[Obj, Draft]]:

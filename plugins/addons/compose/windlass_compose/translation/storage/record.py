@@ -25,9 +25,9 @@ def record_manifests(project: Project) -> list[Obj]:
     """Return the record, unless it would be empty."""
     if not project.storage:
         return []
-    entries = {
-        key: {name: value for name, value in asdict(one).items() if value} for key, one in project.storage.items()
-    }
+    entries = {}
+    for key, storage in project.storage.items():
+        entries[key] = {name: value for name, value in asdict(storage).items() if value}
     data = {KEY: json.dumps(entries, indent=1, sort_keys=True)}
     manifest = project.manifest("v1", "ConfigMap", record_name(project.model["name"]), data=data)
     manifest["metadata"]["annotations"] = {HOLDS_DATA: "the record of where the project's data is"}

@@ -24,7 +24,7 @@ def follow_release(project: Project, by_key: Mapping[str, Sequence[Source]]) -> 
     local = project.local
     if local is None:
         return
-    recorded = {key: one for key, one in project.storage.items() if one.path and project.survey.is_on(one)}
+    recorded = {key: entry for key, entry in project.storage.items() if entry.path and project.survey.is_on(entry)}
     written = set(_written_paths(project, by_key))
     for key, storage in recorded.items():
         if key in by_key:
@@ -42,13 +42,14 @@ def follow_release(project: Project, by_key: Mapping[str, Sequence[Source]]) -> 
 
 
 def _has_two_versions(source: Source, kept: Storage) -> bool:
+    """Return whether the old and the new directory both have files, and a recorded digest to compare them with."""
     if not kept.deployed_files or source.is_at(kept):
         return False
     return source.contents not in NO_FILES and source.local.contents(kept.path) not in NO_FILES
 
 
 def behind_link(local: LocalReader, path: str) -> str:
-    """Return a project's path without the links that lead to the project, such as `current`, or '' if there are none."""
+    """Return a project's path with the links to the project, such as `current`, resolved, or '' if there are none."""
     directory = local.resolve(local.directory)
     if directory == local.directory or not PurePosixPath(path).is_relative_to(local.directory):
         return ""
@@ -56,6 +57,7 @@ def behind_link(local: LocalReader, path: str) -> str:
 
 
 def _followed(local: LocalReader, storage: Storage, path: str, *, is_data: bool) -> Storage:
+    """Return an entry with the new `path`, or with its old one if moving would hide files."""
     old = storage.behind_link or storage.path
     if old == (behind_link(local, path) or path) and local.resolve(storage.path) == local.resolve(path):
         return storage
@@ -73,7 +75,9 @@ def _written_paths(project: Project, by_key: Mapping[str, Sequence[Source]]) -> 
     """Yield the real paths to which a service can write, or once could."""
     for sources in by_key.values():
         yield from (str(source.path) for source in sources if source.is_writable)
-    yield from (one.path for one in project.storage.values() if one.kind is Kind.NODE and one.was_writable)
+    yield from (
+        storage.path for storage in project.storage.values() if storage.kind is Kind.NODE and storage.was_writable
+    )
     for mount, volume in mounts_of(project.survey.deployed.workloads):  # 0.4.0 did not record it
         if "hostPath" in volume and not mount.get("readOnly"):
             yield volume["hostPath"]["path"]

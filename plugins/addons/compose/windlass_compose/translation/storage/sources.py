@@ -51,11 +51,9 @@ class Source:
     def relative(self) -> str:
         """The path from the project's directory, as in `./data` or `../shared`."""
         relative = posixpath.relpath(self.path, self.local.directory)
-        return (
-            f"./{relative}".removesuffix("/.")
-            if self.is_in_project
-            else posixpath.join("..", relative.removeprefix("../"))
-        )
+        if self.is_in_project:
+            return f"./{relative}".removesuffix("/.")
+        return posixpath.join("..", relative.removeprefix("../"))
 
     @property
     def shown(self) -> str:
@@ -70,7 +68,10 @@ class Source:
 
     @property
     def key(self) -> str:
-        """Its key in the record. From another checkout, `../shared` keeps its relative path, and `/srv` its absolute one."""
+        """Its key in the record.
+
+        From another checkout, `../shared` is recognized by its relative path, and `/srv` by its absolute one.
+        """
         prefix = "." if self.section == "volumes" else "file:."
         if not self.is_in_project:
             for key, storage in self.draft.project.survey.deployed.storage.items():

@@ -31,12 +31,12 @@ def mounted_storage(source: Source) -> Storage | None:
     """Return the copy or host path that a source's service has at its target."""
     draft = source.draft
     workloads = draft.project.survey.deployed.workloads
-    for mount, volume in mounts_of(one for one in workloads if labels_of(one).get(SERVICE_LABEL) == draft.object_name):
+    own = [workload for workload in workloads if labels_of(workload).get(SERVICE_LABEL) == draft.object_name]
+    for mount, volume in mounts_of(own):
         if mount["mountPath"] != source.target:
             continue
-        if not source.is_host_path and any(
-            item["key"] == "file-0" for item in volume.get("secret", {}).get("items", ())
-        ):
+        items = volume.get("secret", {}).get("items", ())
+        if not source.is_host_path and any(item["key"] == "file-0" for item in items):  # later copies use `copy-0`
             return LEGACY_COPY
         path = volume.get("hostPath", {}).get("path", "")
         is_from_elsewhere = source.requested and source.is_in_project and path.endswith(source.relative[1:])

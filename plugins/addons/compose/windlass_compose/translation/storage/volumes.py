@@ -53,7 +53,8 @@ def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
     mount = draft.mount(source, use["target"], read_only=read_only, sub_path=options.get("subpath", ""))
     if "hostPath" in source or (use.get("bind") or {}).get("selinux") == "Z":  # a claim is shared by default
         request_label(draft, use, mount)
-    draft.writes |= not (read_only or "emptyDir" in source)
+    if not read_only and "emptyDir" not in source:
+        draft.writes = True
     if "persistentVolumeClaim" in source and not options.get("nocopy"):
         filled = {*draft.annotations.get(FILL_VOLUMES, "").split(), mount["name"]}
         draft.annotations[FILL_VOLUMES] = " ".join(sorted(filled))
@@ -141,7 +142,9 @@ def source_of_options(options: Mapping[str, str]) -> Obj | None:
 
 
 def _flags(options: Mapping[str, str]) -> dict[str, str]:
-    return dict(flag.partition("=")[::2] for flag in str(options.get("o", "")).split(","))
+    """Return the mount options in `o` by name."""
+    entries = (flag.partition("=") for flag in str(options.get("o", "")).split(","))
+    return {name: value for name, _, value in entries}
 
 
 def _with_options(draft: Draft, key: str, options: Obj) -> Obj:
@@ -149,7 +152,8 @@ def _with_options(draft: Draft, key: str, options: Obj) -> Obj:
     where = f"volumes.{key}.driver_opts"
     source = source_of_options(options)
     if source:
-        if "nfs" in source and (ignored := sorted(flags.keys() - {"addr", "rw"})):
+        ignored = sorted(flags.keys() - {"addr", "rw"})
+        if ignored and "nfs" in source:
             draft.project.warn(where, f"the options {', '.join(ignored)} have no effect")
         return source
     if options.get("type") == "tmpfs":

@@ -49,17 +49,19 @@ def way_back(survey: Survey, project_name: str) -> str:
 def describe_conflict(
     containers: Sequence[Container], volumes: Collection[str], pods: Iterable[Obj], ports: set[str]
 ) -> str:
-    """Return which containers keep these pod specs from running, and the commands that end that. Return '' if none does."""
+    """Return which containers keep these pod specs from running, and the commands that stop them, or ''."""
     paths = list(_host_paths(pods))
 
     def is_shared(source: str) -> bool:
         path = PurePosixPath(source)
         return source in volumes or any(path.is_relative_to(own) or own.is_relative_to(path) for own in paths)
 
-    rivals = [found for found in containers if any(map(is_shared, found.written)) or ports & set(found.ports)]
-    running = [found for found in rivals if found.is_running]
+    conflicting = [
+        container for container in containers if any(map(is_shared, container.written)) or ports & set(container.ports)
+    ]
+    running = [container for container in conflicting if container.is_running]
     commands = list(dict.fromkeys(map(stop_command, running)))
-    is_conflict = any(found.is_running or found.starts_at_boot for found in rivals)
+    is_conflict = any(container.is_running or container.starts_at_boot for container in conflicting)
     # The project's other containers would return at a boot too, beside their replacements.
     restarting = " ".join(found.name for found in containers if found.starts_at_boot)
     if is_conflict and restarting:
@@ -72,14 +74,15 @@ def describe_conflict(
 
 
 def stop_command(container: Container) -> str:
-    """Return a command that keeps the container, since only that shows whose an anonymous volume is."""
+    """Return a command that keeps the container, which is the only record of an anonymous volume's service."""
     return f"docker stop {container.name}" if container.is_one_off else f"docker compose -p {container.project} stop"
 
 
 def _host_paths(pods: Iterable[Obj]) -> Iterator[PurePosixPath]:
     for pod in pods:
         sources = {volume["name"]: volume.get("hostPath") for volume in pod.get("volumes", ())}
-        for mount in (mount for container in pod["containers"] for mount in container.get("volumeMounts", ())):
+        mounts = (mount for container in pod["containers"] for mount in container.get("volumeMounts", ()))
+        for mount in mounts:
             source = sources[mount["name"]]
             if source and not is_system_path(source["path"]):
                 yield PurePosixPath(source["path"], mount.get("subPath", ""))

@@ -66,9 +66,8 @@ def take_over(project: Project) -> list[Obj]:
             binder.keep(use, existing[use.claim])
         else:
             binder.take(use)
-    _warn_of_doubt(
-        project, docker, [use for use in uses if use.claim not in existing and use.claim not in binder.bound]
-    )
+    unbound = [use for use in uses if use.claim not in existing and use.claim not in binder.bound]
+    _warn_of_empty_claims(project, docker, unbound)
     _warn_of_others(project, docker, {use.volume for use in uses})
     definitions = (project.model.get("volumes") or {}).values()
     with_options = {definition.get("name") for definition in definitions if definition.get("driver_opts")}
@@ -77,7 +76,7 @@ def take_over(project: Project) -> list[Obj]:
 
 
 def docker_volume_of(existing: Obj) -> str:
-    """Return the Docker volume that a claim took over, or ''. One that was restored or moved has only kept its annotation."""
+    """Return the Docker volume that a claim took over, or ''. A restored or moved claim has only the annotation."""
     is_bound_to_it = existing["spec"].get("volumeName", "").startswith(PREFIX)
     return annotations_of(existing).get(DOCKER_VOLUME, "") if is_bound_to_it else ""
 
@@ -89,12 +88,16 @@ def retention_note(volume: str) -> str:
 
 def _uses(project: Project, docker: Docker) -> Iterator[_Use]:
     for draft in project.drafts.values():
-        for use in (use for use in draft.source.get("volumes") or () if use["type"] == "volume"):
+        for use in draft.source.get("volumes") or ():
+            if use["type"] != "volume":
+                continue
             key = use.get("source")
             if not key:
                 volume = _inherited(draft, docker, posixpath.normpath(use["target"]))
                 yield _Use(f"services.{draft.name}.volumes", anonymous_claim_name(draft, use["target"]), volume)
-            elif not (definition := project.definition("volumes", key)).get("driver_opts"):
+                continue
+            definition = project.definition("volumes", key)
+            if not definition.get("driver_opts"):
                 name = definition.get("name") or key
                 is_external = bool(definition.get("external"))
                 yield _Use(f"volumes.{key}", claim_name(project, key), name, is_external, key)
@@ -141,8 +144,8 @@ class _Binder:
                 advice = (
                     f"create the claim {use.claim} in namespace {project.namespace}, or the Docker volume on a node"
                 )
-                doubt = self.docker.doubt and f" (Docker's volumes were not searched: {self.docker.doubt})"
-                project.reject(use.key, f'external volume "{use.volume}" not found{doubt}; {advice}')
+                note = f" (Docker's volumes were not searched: {self.docker.doubt})" if self.docker.doubt else ""
+                project.reject(use.key, f'external volume "{use.volume}" not found{note}; {advice}')
             return
         if not use.is_external and self._is_of_deleted_claim(use):
             return
@@ -169,6 +172,7 @@ class _Binder:
         if used and stored and self._is_here(stored) and docker.has_responded:
             self._check_present(use, stored, used)
         if use.claim not in self.project.claims:
+            # The claim is external or another project's. It gets a manifest only if this project has bound it before.
             if not self._is_own(existing) or recorded_name(existing) != use.volume:
                 return
             if not annotations_of(existing).keys() & {DOCKER_VOLUME, SHARED_WITH}:
@@ -255,17 +259,13 @@ class _Binder:
             is_same = annotations_of(stored).get(DOCKER_VOLUME) == use.volume
             is_near = self.docker.node is None or self._is_here(stored)
             namespace = str(claim_ref(stored).get("namespace", ""))
-            if (
-                is_same
-                and is_near
-                and stored["status"].get("phase") != "Released"
-                and namespace != self.project.namespace
-            ):
+            is_in_use = is_same and is_near and stored["status"].get("phase") != "Released"
+            if is_in_use and namespace != self.project.namespace:
                 return namespace
         return ""
 
     def _is_of_deleted_claim(self, use: _Use) -> bool:
-        """Return whether the node has created the Docker volume for an earlier claim of this name, and may delete it."""
+        """Return whether the node created the Docker volume for an earlier claim of this name, and may delete it."""
         for stored in self.docker.persistent_volumes.values():
             annotations = annotations_of(stored)
             reference = claim_ref(stored)
@@ -281,7 +281,7 @@ class _Binder:
         return [other for other in found if use.is_external or not self._is_own(other.claim)]
 
     def _share(self, use: _Use) -> bool:
-        """Bind a new claim to the data that a project in another namespace has under its name. Return whether one has."""
+        """Bind a new claim to the volume of the same name in another namespace. Return whether it was bound."""
         others = self._namesakes(use)
         for other in others:
             if other.volume is None or not other.volume["spec"].keys() & {"local", "nfs"}:
@@ -318,8 +318,10 @@ class _Binder:
             return {}
         if "hostPath" in source:
             source = {"local": {"path": source["hostPath"]["path"]}}
-        elif options := [option for option in volume.options["o"].split(",") if not option.startswith("addr=")]:
-            source = {**source, "mountOptions": options}
+        else:
+            options = [option for option in volume.options["o"].split(",") if not option.startswith("addr=")]
+            if options:
+                source = {**source, "mountOptions": options}
         host = {"key": HOSTNAME, "operator": "In", "values": [node["metadata"]["name"]]}
         return source | {"nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [host]}]}}}
 
@@ -330,7 +332,7 @@ class _Binder:
         set_adoption(self.project, use.claim, volume, adopts=True)
 
     def _bind_shared(self, use: _Use, namespace: str, name: str, location: Obj, model: Obj) -> None:
-        """Bind a claim to another claim's directory. With `MADE_BY_NODE`, the node keeps that until both are deleted."""
+        """Bind a claim to another claim's directory. With `MADE_BY_NODE`, the node keeps it until both are deleted."""
         annotations = {key: text for key, text in annotations_of(model).items() if key == MADE_BY_NODE}
         self._bind_to(use, name, location, annotations)
         self.project.claims[use.claim]["metadata"]["annotations"][SHARED_WITH] = namespace
@@ -357,7 +359,7 @@ class _Binder:
         self.manifests.append({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec})
 
     def _can_be_bound(self, name: str) -> bool:
-        """Return whether a new claim can get a PersistentVolume of this name. One that has had a claim stays released."""
+        """Return whether a new claim can get a PersistentVolume of this name. A released one is never bound again."""
         stored = self.docker.persistent_volumes.get(name)
         return stored is None or not (claim_ref(stored).get("uid") or is_being_deleted(stored))
 
@@ -388,7 +390,7 @@ def _is_mounted(project: Project, name: str) -> bool:
     return any(source.get("claimName") == name for source in sources)
 
 
-def _warn_of_doubt(project: Project, docker: Docker, new: Sequence[_Use]) -> None:
+def _warn_of_empty_claims(project: Project, docker: Docker, new: Sequence[_Use]) -> None:
     """Name the new claims whose Docker volumes may exist unseen."""
     empty = [use for use in new if use.volume not in docker.volumes and not use.is_external]
     reject_unseen(project, docker, [use.claim for use in empty])
@@ -411,7 +413,9 @@ def _warn_of_others(project: Project, docker: Docker, known: Collection[str]) ->
             if container.volumes and not project.survey.deployed.workloads:
                 advice = "its volumes are used only by a project of that name"
                 project.warn("name", f"Docker Compose has run this directory as {container.project}; {advice}")
-        elif (draft := project.drafts.get(container.service)) and not container.is_one_off:
+            continue
+        draft = project.drafts.get(container.service)
+        if draft and not container.is_one_off:
             why = "" if draft.image else ", as long as the image's VOLUMEs are not known"
             for target, name in container.volumes.items():
                 if _ANONYMOUS.fullmatch(name) and name not in known:

@@ -22,12 +22,14 @@ LIKE_TRAEFIK = {"proxy-body-size": "0", "proxy-request-buffering": "off", "proxy
 HTTP_PORT = 80
 REST = "/?(.*)"
 """Ends every prefix, so that their lengths still order them. Traefik's prefixes need not end at a slash."""
-HOW_TO_ASK = "to serve Traefik's routers with the ingress, add `-O traefik=true`, or `x-windlass: {traefik: true}`"
+HOW_TO_ENABLE = "to serve Traefik's routers with the ingress, add `-O traefik=true`, or `x-windlass: {traefik: true}`"
 
 
 def record_option(project: Project, workloads: list[Obj]) -> None:
     """Note the option on the workloads, where the next apply finds it."""
-    for workload in workloads if _option_of(project) else ():
+    if not _option_of(project):
+        return
+    for workload in workloads:
         workload["metadata"].setdefault("annotations", {})[TRAEFIK] = "true"
 
 
@@ -38,16 +40,16 @@ def _option_of(project: Project) -> bool | None:
 
 
 def add_routers(project: Project) -> None:
-    """Serve the routers of the services for which the user asks, and leave out Traefik. Call it before other steps."""
+    """Serve the routers of the services that enable `traefik`, and leave out Traefik. Call it before other steps."""
     option = _option_of(project)
     default = (project.model.get("x-windlass") or {}).get("traefik", False) if option is None else option
     drafts = list(project.drafts.values())
     labels = {draft.name: _labels_of(draft) for draft in drafts}
-    asked = [draft for draft in drafts if draft.section("x-windlass").get("traefik", default)]
+    enabled = [draft for draft in drafts if draft.section("x-windlass").get("traefik", default)]
     proxies = [draft for draft in drafts if is_proxy(draft.source)]
     for draft in drafts:
-        is_undecided = draft not in asked and "traefik" not in draft.section("x-windlass")
-        if draft in proxies and asked and draft.section("x-windlass").get("traefik", True):
+        is_undecided = draft not in enabled and "traefik" not in draft.section("x-windlass")
+        if draft in proxies and enabled and draft.section("x-windlass").get("traefik", True):
             _leave_out(draft)
         elif is_undecided and draft in proxies:
             # An error hides the warnings, and the ingress may have Traefik's port.
@@ -55,15 +57,15 @@ def add_routers(project: Project) -> None:
                 claims[0].owner for (number, _), claims in project.survey.ports.items() if number == HTTP_PORT
             )
             report = draft.reject if is_taken else draft.warn
-            report("image", f"Traefik cannot see the labels of containers in a cluster; {HOW_TO_ASK}")
+            report("image", f"Traefik cannot see the labels of containers in a cluster; {HOW_TO_ENABLE}")
         elif is_undecided and below(labels[draft.name], "http.routers"):
-            draft.warn("labels", f"no proxy reads them, so nothing serves their hosts; {HOW_TO_ASK}")
+            draft.warn("labels", f"no proxy reads them, so nothing serves their hosts; {HOW_TO_ENABLE}")
     proxy = Proxy(proxies[0].source if proxies else {})
     middlewares = sections(
         below({key: text for own in labels.values() for key, text in own.items()}, "http.middlewares")
     )
     routers = []
-    for draft in asked:
+    for draft in enabled:
         own = labels[draft.name]
         if draft in proxies or is_false(own.get("enable", str(proxy.exposes_all))):
             continue
@@ -91,8 +93,8 @@ def _leave_out(draft: Draft) -> None:
         ]
         if any(draft.name in str(entry).split(":") for entry in shared):
             raise TranslationError(
-                f"services.{other.name}: it shares volumes or namespaces with {draft.name}, which the ingress replaces; "
-                "remove the service, or that key"
+                f"services.{other.name}: it shares volumes or namespaces with {draft.name}, "
+                "which the ingress replaces; remove the service, or that key"
             )
     draft.warn(
         "image",
@@ -108,9 +110,10 @@ def _by_match(routers: list[Router]) -> dict[Match, list[Router]]:
     secured_hosts = {match.host for match in secured}
     by_match: dict[Match, list[Router]] = defaultdict(list)
     for router in sorted(routers, key=lambda router: not router.is_tls):
-        # Whatever such a router's middlewares do, a redirect to its twin admits nobody else.
-        is_twin = not router.is_tls and router.matches and secured.issuperset(router.matches)
-        if router.error and is_twin:
+        # If TLS routers serve the same requests, a redirect to them admits no further client, whatever this
+        # router's middlewares do.
+        has_tls_equivalent = not router.is_tls and router.matches and secured.issuperset(router.matches)
+        if router.error and has_tls_equivalent:
             router.warn("it is replaced by a redirect to HTTPS")
         elif router.error:
             router.reject(router.error)
@@ -148,9 +151,9 @@ def _add_ingress(router: Router, match: Match, *, is_plain: bool) -> None:
         settings["auth-secret"] = add_secret(draft, "labels", {"auth": "\n".join(effects.users).encode()})
     annotations = {NGINX + key: text for key, text in settings.items()}
     host = {"host": match.host} if match.host else {}
-    spec: Obj = {
-        "rules": [host | {"http": {"paths": [path | add_backend(draft, name, digest_of(match), router.port)]}}]
-    }
+    backend = add_backend(draft, name, digest_of(match), router.port)
+    rule = host | {"http": {"paths": [path | backend]}}
+    spec: Obj = {"rules": [rule]}
     if router.is_tls:
         spec["tls"] = [{"hosts": [match.host]} if match.host else {}]
         if router.has_resolver and match.host:
@@ -166,9 +169,10 @@ def _add_ingress(router: Router, match: Match, *, is_plain: bool) -> None:
 def _path(router: Router, match: Match) -> tuple[Obj, dict[str, str]]:
     """Return the path of an Ingress, and the annotations that it needs."""
     prefix = match.path.rstrip("/")
-    stripped = next(
-        (one for one in router.effects.stripped if match.path.startswith(one) or one.startswith(prefix)), ""
+    overlapping = (
+        strip for strip in router.effects.stripped if match.path.startswith(strip) or strip.startswith(prefix)
     )
+    stripped = next(overlapping, "")
     if stripped and (match.is_exact or stripped != prefix):
         router.reject(f"the ingress can strip only the whole prefix of a rule; use PathPrefix(`{stripped}`)")
     if match.is_exact or not prefix:

@@ -61,6 +61,7 @@ def check_tls_options(settings: Options) -> None:
 def options_of(source: Obj) -> dict[str, str]:
     """Return the static configuration in a service's variables and command."""
     variables = {name.lower().replace("_", "."): str(text) for name, text in (source.get("environment") or {}).items()}
+    # With NUL between the words, one pattern finds `--name=value`, `--name value` and a bare `--name`.
     words = "\0".join(source.get("command") or ())
     flags = re.findall(r"(?:^|\0)--([^=\0]+)(?:(?:=|\0(?!--))([^\0]*))?", words)
     return below(variables, "traefik") | {name.lower(): text or "true" for name, text in flags}
@@ -74,23 +75,22 @@ def is_proxy(source: Obj) -> bool:
 
 
 class Proxy:
-    """The project's Traefik. If it has none, or one with a configuration file, entry points have their usual meaning."""
+    """The project's Traefik. Without one, or with a configuration file, entry points have their usual meaning."""
 
     def __init__(self, source: Obj) -> None:
         options = options_of(source)
         self._ports = source.get("ports") or ()
         self.entry_points = sections(below(options, "entrypoints"))
         self.exposes_all = not any(
-            is_false(options.get(f"providers.{one}.exposedbydefault")) for one in ("docker", "swarm")
+            is_false(options.get(f"providers.{provider}.exposedbydefault")) for provider in ("docker", "swarm")
         )
 
     def entry_points_of(self, names: list[str]) -> list[EntryPoint]:
         """Return those of a router's entry points that the ingress replaces. No names mean all. Raises RouterError."""
         if not names and not self.entry_points:
             return [EntryPoint(is_tls=False)]
-        found = [
-            entry for name in names or self.entry_points if (entry := self._entry_point(name, is_named=bool(names)))
-        ]
+        entries = [self._entry_point(name, is_named=bool(names)) for name in names or self.entry_points]
+        found = [entry for entry in entries if entry]
         if not found:
             raise RouterError(
                 "the ingress is open to all on ports 80 and 443, which its entry points may not be; "
@@ -99,12 +99,14 @@ class Proxy:
         return found
 
     def _entry_point(self, name: str, *, is_named: bool) -> EntryPoint | None:
+        """Return an entry point if it is public on port 80 or 443. The ingress would expose any other."""
         settings = self.entry_points.get(name, {})
         host, _, number = settings.get("address", f":{USUAL_PORTS.get(name, 0)}").removesuffix("/tcp").rpartition(":")
         published = [entry for entry in self._ports if str(entry["target"]) == number]
         public = [entry for entry in published if entry.get("host_ip") in (None, "", "0.0.0.0", "::")]  # noqa: S104
         numbers = {number, *(str(entry.get("published")) for entry in public)}
-        if host not in ("", "0.0.0.0", "[::]") or (published and not public) or not numbers & {"80", "443"}:  # noqa: S104
+        listens_everywhere = host in ("", "0.0.0.0", "[::]")  # noqa: S104
+        if not listens_everywhere or (published and not public) or not numbers & {"80", "443"}:
             return None
         check_tls_options(below(settings, "http"))
         return EntryPoint(

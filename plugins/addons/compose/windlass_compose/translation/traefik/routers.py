@@ -56,7 +56,7 @@ def read_router(draft: Draft, name: str, labels: Options, proxy: Proxy, middlewa
         router.is_plain = not has_tls(settings) and any(not (entry.is_tls or entry.redirects) for entry in entries)
         router.has_resolver = "tls.certresolver" in settings or any(entry.has_resolver for entry in entries)
         check_tls_options(settings)
-        names = dict.fromkeys(one for entry in entries for one in entry.middlewares)
+        names = dict.fromkeys(middleware for entry in entries for middleware in entry.middlewares)
         router.effects = effects_of([*names, *items(settings.get("middlewares", ""))], middlewares)
         router.is_plain = router.is_plain and not router.effects.redirects
         if router.is_tls or router.is_plain:
@@ -84,7 +84,10 @@ def _read_service(router: Router, name: str, services: Mapping[str, Options]) ->
     ignored = [key for key, text in settings.items() if (key, text) != ("passhostheader", "true")]
     if ignored:
         router.warn(f"these settings of its service have no effect: {', '.join(ignored)}")
-    router.port = _default_port(router.draft) if not port else int(port) if port.isdecimal() and len(port) < 6 else 0
+    if not port:
+        router.port = _default_port(router.draft)
+    elif port.isdecimal() and len(port) < 6:
+        router.port = int(port)
     if not 0 < router.port < 65536:
         raise RouterError("set `traefik.http.services.NAME.loadbalancer.server.port` to the container's HTTP port")
 
@@ -93,5 +96,6 @@ def _default_port(draft: Draft) -> int:
     """Return the lowest port that a container exposes, as Traefik does, or 0."""
     ports = [number for number, protocol in declared_ports(draft) if protocol == "TCP"]
     survey = draft.project.survey
-    ports += survey.images[draft.name].ports if draft.name in survey.images else ()
+    if draft.name in survey.images:
+        ports += survey.images[draft.name].ports
     return min(ports, default=PLACEHOLDER_PORT if survey.is_preliminary else 0)

@@ -25,6 +25,11 @@ class Match(NamedTuple):
     path: str = "/"
     is_exact: bool = False
 
+    @property
+    def has_path(self) -> bool:
+        """Whether it matches only some paths."""
+        return self.path != "/" or self.is_exact
+
 
 def parse_rule(rule: str) -> list[Match]:
     """Return the alternatives of a rule. Raises RouterError."""
@@ -39,13 +44,15 @@ def parse_rule(rule: str) -> list[Match]:
 
 
 def _as_python(token: re.Match[str]) -> str:
-    return repr(token[token.lastindex]) if token.lastindex else {"&&": " and ", "||": " or "}.get(token[0], " ")
+    if token.lastindex:  # a quoted string
+        return repr(token[token.lastindex])
+    return {"&&": " and ", "||": " or "}.get(token[0], " ")
 
 
 def _matches(node: ast.expr) -> list[Match]:
     match node:
         case ast.BoolOp(ast.Or(), operands):
-            return _limited([one for operand in operands for one in _matches(operand)])
+            return _limited([alternative for operand in operands for alternative in _matches(operand)])
         case ast.BoolOp(ast.And(), operands):
             found = [Match()]
             for operand in operands:
@@ -64,10 +71,12 @@ def _limited(matches: list[Match]) -> list[Match]:
     return matches
 
 
-def _both(one: Match, other: Match) -> Match:
-    if (one.host and other.host) or Match()[1:] not in (one[1:], other[1:]):
+def _both(left: Match, right: Match) -> Match:
+    """Return the match for `left && right`. Raises RouterError."""
+    if (left.host and right.host) or (left.has_path and right.has_path):
         raise RouterError("its rule requires two hosts or two paths at once; join them with ||")
-    return max(one, other, key=lambda match: match[1:])._replace(host=one.host or other.host)
+    with_path = right if right.has_path else left
+    return with_path._replace(host=left.host or right.host)
 
 
 def _match(matcher: str, text: str) -> Match:

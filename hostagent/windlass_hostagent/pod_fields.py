@@ -61,8 +61,19 @@ def is_lost_path(pod: ObjView, path: str) -> bool:
         return False
 
 
+def image_volumes(pod: ObjView) -> dict[str, Obj]:
+    """Return the source of each image volume, by the volume's name."""
+    return {volume["name"]: volume["image"] for volume in pod["spec"].get("volumes") or () if volume.get("image")}
+
+
+def env_file_references(container: ObjView) -> list[Obj]:
+    """Return the `fileKeyRef` of each of a container's variables that has one."""
+    origins = (variable.get("valueFrom") or {} for variable in container.get("env") or ())
+    return [origin["fileKeyRef"] for origin in origins if origin.get("fileKeyRef")]
+
+
 def used_volumes(pod: ObjView) -> list[Obj]:
-    """Return the volumes that some container mounts or uses as a device, and the archives."""
+    """Return the volumes that need a driver: those that some container uses, except images, and the archives."""
     spec = pod["spec"]
     used = {
         use["name"]
@@ -71,6 +82,7 @@ def used_volumes(pod: ObjView) -> list[Obj]:
     }
     used.update(archive for archive, _ in unpacked_volumes(pod))
     used.update(spare_volumes(pod).values())
+    used.difference_update(image_volumes(pod))
     return [volume for volume in spec.get("volumes") or () if volume["name"] in used]
 
 

@@ -14,7 +14,9 @@ from windlass.objects import is_extended
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.runtime import Image
 from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.features import declared_features
 from windlass_hostagent.pods.status.conditions import condition, merge
+from windlass_hostagent.pods.steps.node_files import SIMULATED
 
 CHECK_SECONDS = 10.0
 """This, `REPORT_SECONDS` and `MAX_IMAGES` are the kubelet's defaults."""
@@ -77,7 +79,8 @@ def without_heartbeat(conditions: Sequence[Obj]) -> list[Obj]:
 def resource_status(context: AgentContext) -> Obj:
     """Build the resources, which change with the node's devices, and the features, which change with its runtime."""
     resources = {"capacity": context.capacity.resources(), "allocatable": dict(context.allocatable)}
-    return resources | context.features.node_status()
+    declared = declared_features(context.runtime, is_simulated=context.runtime_name == SIMULATED)
+    return resources | context.features.node_status() | {"declaredFeatures": declared}
 
 
 def advertised_changes(node: Obj, own_capacity: Mapping[str, str]) -> dict[str, str | None]:

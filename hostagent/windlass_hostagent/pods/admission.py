@@ -19,6 +19,7 @@ from windlass_hostagent.pods.features import UNREPORTED
 from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.static.manifest import is_static
+from windlass_kinds.rules.declared_features import required_for_scheduling
 from windlass_kinds.rules.node_selection import matches_node
 from windlass_kinds.rules.pod_resources import pod_requests, resource_amount
 
@@ -139,6 +140,15 @@ def unsupported(pod: Obj, options: PodOptions, features: RuntimeFeatures = UNREP
             if apparmor_of(effective(pod, container)) not in ("", UNCONFINED):
                 return TerminationReason("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host")
     return None
+
+
+def undeclared(pod: Obj, declared: Collection[str]) -> TerminationReason | None:
+    """Return the rejection of a pod that needs a feature which this node does not declare."""
+    missing = sorted(required_for_scheduling(pod["spec"]).difference(declared))
+    if not missing:
+        return None
+    message = f"Pod was rejected: this node or its runtime lacks the features {', '.join(missing)}"
+    return TerminationReason("PodFeatureUnsupported", message)
 
 
 def _failed(predicate: str, detail: str) -> TerminationReason:

@@ -22,6 +22,7 @@ from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.providers import ImageProviders
 from windlass_hostagent.pods.resize_queue import ResizeQueue
 from windlass_hostagent.pods.slots import Slots
+from windlass_hostagent.pods.volumes.image_copies import ImageCopies
 from windlass_hostagent.pods.watching.watchers import ContainerWatchers
 
 if TYPE_CHECKING:
@@ -159,11 +160,13 @@ class AgentContext:
     start_checks: list[Callable[[Obj, Obj], Awaitable[str]]] = field(default_factory=list)
     on_node: list[Callable[[Obj], None]] = field(default_factory=list)
     service_env: ServiceEnvCache = field(default_factory=ServiceEnvCache)
+    image_copies: ImageCopies = field(init=False)
     starts: Slots = field(init=False)
     removals: Slots = field(init=False)
     status_writes: Slots = field(init=False)
 
     def __post_init__(self) -> None:
+        self.image_copies = ImageCopies(self.data_dir)
         limit = self.options.max_parallel_starts
         self.starts = Slots(limit, self.clock)
         self.removals = Slots(limit, self.clock)

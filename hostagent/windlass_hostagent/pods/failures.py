@@ -17,9 +17,10 @@ QUICK_RETRY_REASONS = frozenset(
 
 @dataclass(slots=True)
 class Failure:
-    """One container's failed start."""
+    """One container's failed start. `pulled_image` is the container's `image`, or that of one of its volumes."""
 
     image: str
+    pulled_image: str
     waiting: Waiting
     retry_at: float
     delay_seconds: float
@@ -34,13 +35,17 @@ class Failures:
 
     entries: dict[str, Failure] = field(default_factory=dict)
 
-    def add(self, container: str, image: str, waiting: Waiting, *, now: float, attempt: int) -> None:
+    def add(
+        self, container: str, image: str, waiting: Waiting, *, now: float, attempt: int, volume_image: str = ""
+    ) -> None:
         """Record a failure. The retry backs off from 10 s to 5 min, except for `QUICK_RETRY_REASONS`."""
         old = self.entries.get(container)
         delay = QUICK_RETRY_SECONDS
         if waiting.reason not in QUICK_RETRY_REASONS:
             delay = min(old.delay_seconds * 2, MAX_SECONDS) if old else INITIAL_SECONDS
-        self.entries[container] = Failure(image, waiting, now + delay, delay, now + SHOW_SECONDS, attempt)
+        self.entries[container] = Failure(
+            image, volume_image or image, waiting, now + delay, delay, now + SHOW_SECONDS, attempt
+        )
 
     def forget(self, container: str) -> None:
         """Clear a container's failure."""
@@ -67,7 +72,7 @@ class Failures:
         for name, entry in self.entries.items():
             if entry.waiting.reason in IMAGE_REASONS and now >= entry.shown_until:
                 error = f"{entry.waiting.reason}: {entry.waiting.message}"
-                shown[name] = Waiting("ImagePullBackOff", f'Back-off pulling image "{entry.image}": {error}')
+                shown[name] = Waiting("ImagePullBackOff", f'Back-off pulling image "{entry.pulled_image}": {error}')
             else:
                 shown[name] = entry.waiting
         return shown
@@ -78,7 +83,7 @@ class Failures:
         for name, entry in self.entries.items():
             if entry.waiting.reason in IMAGE_REASONS and now >= entry.shown_until and not entry.announced:
                 entry.announced = True
-                found.append((name, entry.image))
+                found.append((name, entry.pulled_image))
         return found
 
     def wake_seconds(self, now: float) -> float | None:

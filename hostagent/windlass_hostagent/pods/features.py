@@ -4,10 +4,23 @@ from collections.abc import Mapping
 
 from windlass import Obj
 from windlass.plugin.interfaces.runtime import RuntimeDriver
-from windlass.plugin.interfaces.runtime_features import FeatureReporting, RuntimeFeatures
+from windlass.plugin.interfaces.runtime_features import FeatureReporting, ImageUnpacking, RuntimeFeatures
+from windlass_kinds.rules import declared_features as declared
 
 UNREPORTED = RuntimeFeatures(recursive_readonly_mounts=True)
 """The features of a runtime that reports none: those that its Protocol required before there were optional ones."""
+ALWAYS_DECLARED = (
+    declared.ENV_FILES,
+    declared.HOSTNAME_OVERRIDE,
+)
+
+
+def declared_features(runtime: RuntimeDriver, *, is_simulated: bool) -> list[str]:
+    """Return the Node's `status.declaredFeatures`."""
+    features = list(ALWAYS_DECLARED)
+    if is_simulated or isinstance(runtime, ImageUnpacking):
+        features.append(declared.IMAGE_VOLUME)
+    return sorted(features)
 
 
 class NodeFeatures:

@@ -16,13 +16,15 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass.plugin.node_workers import is_holder_pod
 from windlass_hostagent.pod_fields import priority_of
-from windlass_hostagent.pods.admission import DEPENDS_ON_NODE, rejection_of, unsupported
+from windlass_hostagent.pods.admission import DEPENDS_ON_NODE, rejection_of, undeclared, unsupported
 from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.features import declared_features
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.probes.table import ProbeTable
 from windlass_hostagent.pods.sandboxless.holder import HolderWorker
 from windlass_hostagent.pods.sandboxless.inspector import Inspector, is_inspection
 from windlass_hostagent.pods.status.announcer import Announcer
+from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.steps.teardown import remove_sandboxes
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.pods.trial import TrialWorker
@@ -199,6 +201,8 @@ class PodManager:
         if self.closed():
             return TerminationReason("NodeShutdown", "Pod was rejected as the node is shutting down.")
         never = unsupported(pod, self._context.options, self._context.features.of())
+        declared = declared_features(self._context.runtime, is_simulated=self._context.runtime_name == SIMULATED)
+        never = never or undeclared(pod, declared)
         allocatable = self._context.allocatable
         if awaited := self._context.devices.awaited():  # a device plugin needs a moment to notice a new agent
             allocatable = {name: amount for name, amount in allocatable.items() if name not in awaited}
@@ -365,6 +369,7 @@ class PodManager:
         self._context.log_files.collect(is_kept)
         if self._context.volumes is not None:
             await self._context.volumes.collect(is_kept)
+            await self._context.image_copies.collect()
 
     async def _follow_events(self) -> None:
         """Wake workers on runtime events, and all workers after a lost connection."""

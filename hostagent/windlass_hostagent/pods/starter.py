@@ -15,6 +15,7 @@ from windlass_hostagent.pods.plan import ContainerStart, PodPlan, plan_pod, spec
 from windlass_hostagent.pods.restart import BackOff, next_back_off, recovered_back_off
 from windlass_hostagent.pods.steps.containers import create_container, start_container
 from windlass_hostagent.pods.steps.hooks import post_start
+from windlass_hostagent.pods.steps.image_volumes import VolumePullError
 from windlass_hostagent.pods.steps.pending_hooks import PendingHook
 from windlass_hostagent.pods.steps.start_checks import check_start
 from windlass_hostagent.pods.steps.termination import Terminator, pod_grace
@@ -112,7 +113,10 @@ class Starter:
                 await start_container(context, pod, name, container_id)
         except RuntimeDriverError as error:
             waiting = Waiting(error.reason, str(error))
-            self._failures.add(name, start.spec["image"], waiting, now=self._now(), attempt=start.attempt)
+            volume_image = error.image if isinstance(error, VolumePullError) else ""
+            self._failures.add(
+                name, start.spec["image"], waiting, now=self._now(), attempt=start.attempt, volume_image=volume_image
+            )
             return
         self._failures.forget(name)
         if start.restart:

@@ -83,3 +83,16 @@ class Resizing(Protocol):
     async def update_pod_sandbox_resources(self, sandbox_id: str, resources: ContainerResources) -> None:
         """Change the values of a pod's cgroup. Raise RuntimeDriverError if the pod uses more than the new memory limit."""
         ...
+
+
+@runtime_checkable
+class ImageUnpacking(Protocol):
+    """Optional for a runtime: the files of image volumes. The agent shares them between pods, and mounts them."""
+
+    async def unpack_image(self, image_id: str, directory: str, sandbox_id: str) -> None:
+        """Copy a local image's files, with their owners and modes, into an empty directory and flush them to the disk.
+
+        The copy must outlast the image. `sandbox_id` is that of a pod which needs it, for a runtime that can read an
+        image only in a container. Raise RuntimeDriverError or OSError; the agent then removes the directory.
+        """
+        ...

@@ -39,7 +39,7 @@ from windlass.plugin.interfaces.runtime import (
     HostCleaning,
     RuntimeDriver,
 )
-from windlass.plugin.interfaces.runtime_features import CdiChecking, FeatureReporting, Resizing
+from windlass.plugin.interfaces.runtime_features import CdiChecking, FeatureReporting, ImageUnpacking, Resizing
 from windlass.plugin.interfaces.volume import (
     NodeVolumeDriver,
     NodeVolumeExpander,
@@ -83,6 +83,7 @@ KINDS: Mapping[str, DriverKind] = {
             ImageInspecting,
             FeatureReporting,
             CdiChecking,
+            ImageUnpacking,
             Resizing,
             VolumeNaming,
             UserSwitching,

@@ -13,6 +13,7 @@ MAX_CHARACTERS = 16 << 20
 """Linux starts no program with more than 6 MiB of variables and arguments. Each `$(A)$(A)` doubles a value."""
 ENTRY_CHARACTERS = 32
 """What a variable costs besides its text."""
+FileKey = tuple[str, str, str]
 
 
 class EnvError(Exception):
@@ -44,6 +45,12 @@ class EnvContext:
     host_ips: Sequence[str] = ()
     allocatable: Mapping[str, str] = field(default_factory=dict)
     services: Mapping[str, str] = field(default_factory=dict)
+    files: Mapping[FileKey, str] = field(default_factory=dict)
+
+
+def file_key(reference: Obj) -> FileKey:
+    """Return the volume, the path and the key of a `fileKeyRef`."""
+    return reference["volumeName"], reference["path"], reference["key"]
 
 
 def _reference(entry: Obj, suffix: str) -> tuple[str, Obj]:
@@ -100,6 +107,8 @@ def _value_from(origin: Obj, container: Obj, context: EnvContext) -> str | None:
         return _field(origin["fieldRef"]["fieldPath"], context)
     if origin.get("resourceFieldRef"):
         return _resource(origin["resourceFieldRef"], container, context)
+    if origin.get("fileKeyRef"):
+        return context.files.get(file_key(origin["fileKeyRef"]))
     kind, ref = _reference(origin, "KeyRef")
     value = _data(kind, ref, context).get(ref["key"])
     if value is None and not ref.get("optional"):

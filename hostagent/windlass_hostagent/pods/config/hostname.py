@@ -29,12 +29,15 @@ class HostnameError(Exception):
 
 
 def short_name(pod: ObjView) -> str:
-    """Return `spec.hostname` or else the pod's name, truncated to the length of a DNS label."""
-    return str(pod["spec"].get("hostname") or pod["metadata"]["name"])[:LABEL_LENGTH].rstrip("-.")
+    """Return `hostnameOverride`, `hostname` or else the pod's name, truncated to the length of a DNS label."""
+    name = pod["spec"].get("hostnameOverride") or pod["spec"].get("hostname") or pod["metadata"]["name"]
+    return str(name)[:LABEL_LENGTH].rstrip("-.")
 
 
 def domain(pod: ObjView, cluster_domain: str) -> str:
-    """Return the pod's domain, or '' if it has no `subdomain`."""
+    """Return the pod's domain, or '' if it has no `subdomain` or overrides its host name."""
+    if pod["spec"].get("hostnameOverride"):
+        return ""
     subdomain = pod["spec"].get("subdomain")
     return f"{subdomain}.{pod['metadata']['namespace']}.svc.{cluster_domain}" if subdomain else ""
 

@@ -20,6 +20,8 @@ from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_CONTAINER, LABEL_GRACE, LABEL_HASH, LABEL_RECURSIVE
 from windlass_hostagent.pods.plan import ContainerStart, definition_hash
 from windlass_hostagent.pods.steps.devices import guarded_env, with_cdi_devices, without_cdi
+from windlass_hostagent.pods.steps.env_files import read_env_files
+from windlass_hostagent.pods.steps.image_volumes import ensure_image_volumes, image_mounts
 from windlass_hostagent.pods.steps.images import ensure_image
 from windlass_hostagent.pods.steps.node_files import node_files
 from windlass_hostagent.pods.steps.sandbox import pod_labels, runtime_handler_of
@@ -43,7 +45,8 @@ async def resolve_env(context: AgentContext, pod: Obj, container: Obj, ips: Sequ
         for kind, name in sources(container):
             objects[kind, name] = await context.fetch(kind, namespace, name)
         services = await service_variables(context, pod)
-        facts = EnvContext(pod, objects, ips, context.host_ips, context.allocatable, services)
+        files = await read_env_files(context, pod, container)
+        facts = EnvContext(pod, objects, ips, context.host_ips, context.allocatable, services, files)
         return build_env(container, facts)
     except (EnvError, ApiError) as error:
         raise RuntimeDriverError(str(error), reason=CONFIG_ERROR) from error
@@ -149,6 +152,7 @@ async def create_container(
     """Create one container and return its id. Raises RuntimeDriverError whose reason is shown as waiting."""
     name = start.spec["name"]
     image_name, image = await ensure_image(context, pod, start.spec, is_restart=start.attempt > 0)
+    image_directories = await ensure_image_volumes(context, pod, start.spec, sandbox_id)
     fail_point("agent.after_pull_image")
     if image and image.warning:
         context.event(pod, "Warning", "ImageWarning", f'Image "{start.spec["image"]}": {image.warning}', name)
@@ -160,7 +164,7 @@ async def create_container(
         message_log = prepare_message_log(context, pod, start.spec, start.attempt)
         files = node_files(context, pod, start.spec, ips)
         given = await context.devices.allocate(pod, start.spec)
-        mounts = [*files, *mounts, *message_log]
+        mounts = [*files, *image_mounts(start.spec, image_directories, env), *mounts, *message_log]
         mounts += [mount for mount in given.mounts if all(mount.container_path != own.container_path for own in mounts)]
         env = {**given.env, **env, **await guarded_env(context, pod, start.spec, given)}
         image_user = image.user if image else ""

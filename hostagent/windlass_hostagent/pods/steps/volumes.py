@@ -4,11 +4,12 @@ from collections.abc import Callable, Mapping, Sequence
 
 from windlass import Obj
 from windlass.plugin.interfaces.runtime import Device, Mount
+from windlass_hostagent.pod_fields import image_volumes
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.volumes.manager import Mounted
 
 READY, NOT_READY = Mounted(ready=True), Mounted(ready=False)
-LOCAL_SOURCES = ("configMap", "downwardAPI", "emptyDir", "hostPath", "projected", "secret")
+LOCAL_SOURCES = ("configMap", "downwardAPI", "emptyDir", "hostPath", "image", "projected", "secret")
 
 
 def may_wait(pod: Obj) -> bool:
@@ -44,3 +45,5 @@ async def unmount(context: AgentContext, pod: Obj) -> None:
     """Remove the pod's volumes, also when they were never mounted. Raises VolumeDriverError for what is still in use."""
     if context.volumes is not None:
         await context.volumes.unmount(pod["metadata"]["uid"])
+    if image_volumes(pod):
+        await context.image_copies.release(pod["metadata"]["uid"])

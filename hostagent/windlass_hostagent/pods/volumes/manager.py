@@ -20,7 +20,7 @@ from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, Publi
 from windlass_hostagent.claim_names import ClaimNames
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver, without_secret
 from windlass_hostagent.fetch import Key, ObjectFetcher
-from windlass_hostagent.pod_fields import is_lost_path, spare_volumes, used_volumes
+from windlass_hostagent.pod_fields import image_volumes, is_lost_path, spare_volumes, used_volumes
 from windlass_hostagent.pods.volumes.attachments import NodeAttachments
 from windlass_hostagent.pods.volumes.claims import ClaimError, check_claim, check_node, check_volume
 from windlass_hostagent.pods.volumes.exclusive import ExclusiveVolumes
@@ -157,7 +157,10 @@ class VolumeManager:
         published = {name: v.published for name, v in entry.volumes.items() if v.published is not None}
         for spare in self._spares(entry):
             published[spare.volume] = Published(str(await in_own_thread(spare.source)), readonly=True)
-        found, plan = [], plan_mounts(container, published, env)
+        images = image_volumes(pod)
+        wanted = [mount for mount in container.get("volumeMounts") or () if mount["name"] not in images]
+        plan = plan_mounts({**container, "volumeMounts": wanted}, published, env)
+        found = []
         await self._unpack(entry)
         for volume, path in nested_mount_points(pod, plan):
             await in_own_thread(self._create_mount_point, volume, path)  # its file server may be down

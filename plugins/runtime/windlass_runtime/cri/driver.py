@@ -290,10 +290,14 @@ class CriDriver:
         image = await self._images.status(config.image)
         return f"{(image and image.user) or 0}{config.user}"
 
-    async def _creation_request(self, sandbox_id: str, config: ContainerConfig) -> translate.Fields:
+    async def _sandbox_config(self, sandbox_id: str) -> SandboxConfig:
         sandbox = next(map(translate.sandbox_config, await self._inventory.listed_sandboxes(id=sandbox_id)), None)
         if sandbox is None:
             raise RuntimeDriverError(f"sandbox {sandbox_id[:12]} not found")
+        return sandbox
+
+    async def _creation_request(self, sandbox_id: str, config: ContainerConfig) -> translate.Fields:
+        sandbox = await self._sandbox_config(sandbox_id)
         await self._check_features(config, sandbox.runtime_handler)
         config = replace(
             config,
@@ -443,6 +447,15 @@ class CriDriver:
     async def inspect_image(self, image: str) -> Obj | None:
         """Return what a local image declares. CRI omits its health check, so this needs containerd."""
         return await self._images.inspect(image) if self._identity.name == "containerd" else None
+
+    async def unpack_image(self, image_id: str, directory: str, sandbox_id: str) -> None:
+        """Copy an image's files for image volumes."""
+        from windlass_runtime.cri.image_volumes import copy_image  # noqa: PLC0415 - loads the unpacker
+
+        sandbox = await self._sandbox_config(sandbox_id)
+        await copy_image(
+            self._client, sandbox_id, sandbox, image_id, Path(directory), state_dir=self._settings.state_dir
+        )
 
     async def list_images(self) -> Sequence[Image]:
         """List local images. Those that Windlass did not pull or import are pinned."""

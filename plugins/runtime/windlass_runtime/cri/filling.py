@@ -3,7 +3,8 @@
 import asyncio
 import os
 import platform
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -30,6 +31,15 @@ async def fill_volumes(
     empty = [mount for mount in wanted if await asyncio.to_thread(is_unfilled, mount.host_path)]
     if not empty:
         return
+    async with paused_container(client, sandbox_id, sandbox, config, state_dir) as (pid, container_id):
+        await in_own_thread(_copy, pid, container_id, tuple(empty))
+
+
+@asynccontextmanager
+async def paused_container(
+    client: CriClient, sandbox_id: str, sandbox: SandboxConfig, config: ContainerConfig, state_dir: Path
+) -> AsyncIterator[tuple[int, str]]:
+    """Run `pause` in a container's image for the block, and yield its PID and its container's ID."""
     program = await asyncio.to_thread(_write_program, state_dir)
     helper = ContainerConfig(f"{config.name}.{OWNER}", 0, config.image, [PROGRAM], user=pause.USER, working_dir="/")
     program_mount = Mount(str(program), PROGRAM, readonly=True, selinux_relabel="private")
@@ -38,7 +48,12 @@ async def fill_volumes(
     async with scratch_container(client, sandbox_id, sandbox, helper) as container_id:
         await client.call("StartContainer", CHANGE_SECONDS, id=container_id)
         status = await client.call("ContainerStatus", id=container_id, verbose=True)
-        await in_own_thread(_copy, translate.details_of(status).get("pid") or 0, container_id, tuple(empty))
+        yield translate.details_of(status).get("pid") or 0, container_id
+
+
+def shows_image(root: int, pid: int, container_id: str) -> bool:
+    """Return whether a process's root directory is that of a paused container. With gVisor and Kata it is not."""
+    return belongs_to(pid, container_id) and os.access(PROGRAM.lstrip("/"), os.F_OK, dir_fd=root)
 
 
 def _write_program(state_dir: Path) -> Path:
@@ -49,7 +64,7 @@ def _write_program(state_dir: Path) -> Path:
 
 def _copy(pid: int, container_id: str, mounts: Sequence[Mount]) -> None:
     with opened(f"/proc/{pid}/root", os.O_PATH | os.O_CLOEXEC) as root:
-        if not belongs_to(pid, container_id) or not os.access(PROGRAM.lstrip("/"), os.F_OK, dir_fd=root):
+        if not shows_image(root, pid, container_id):
             raise RuntimeDriverError("this runtime does not show an image's files to fill a volume; set `nocopy: true`")
         for mount in mounts:
             with opened(mount.host_path, os.O_PATH | os.O_CLOEXEC) as volume:

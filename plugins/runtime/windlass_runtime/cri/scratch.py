@@ -18,7 +18,8 @@ async def scratch_container(
     """Create a container for the block, in place of any that a killed agent left, and yield its ID."""
     own = {"pod_sandbox_id": sandbox_id, "label_selector": {translate.NODE: OWNER}}
     for left in (await client.call("ListContainers", filter=own)).containers:
-        await client.call_if_exists("RemoveContainer", CHANGE_SECONDS, id=left.id)
+        if left.metadata.name == config.name:  # the others may be in use for other containers of the pod
+            await client.call_if_exists("RemoveContainer", CHANGE_SECONDS, id=left.id)
     created = await client.call(
         "CreateContainer",
         CHANGE_SECONDS,

@@ -482,6 +482,12 @@ class DockerDriver(NamedVolumes):
         """Return what a local image declares."""
         return await self._images.inspect(image)
 
+    async def unpack_image(self, image_id: str, directory: str, sandbox_id: str) -> None:  # noqa: ARG002
+        """Copy an image's files for image volumes."""
+        from windlass_runtime.docker.image_volumes import export_image  # noqa: PLC0415 - loads the unpacker
+
+        await export_image(self._scratch, image_id, Path(directory))
+
     async def list_images(self) -> Sequence[Image]:
         """List local images. Those that Windlass did not pull or import are pinned."""
         return await self._images.list_all()

@@ -51,6 +51,7 @@ from windlass_runtime.process.events import EventHub, ProcessWatch
 from windlass_runtime.process.files import read_json
 from windlass_runtime.process.images.pull import Puller
 from windlass_runtime.process.images.store import MAX_IMAGE_BYTES, ImageStore
+from windlass_runtime.process.images.volumes import copy_image
 from windlass_runtime.process.launching import Launcher, MonitorLink, launch_lock
 from windlass_runtime.process.logfile import LineSelection, read_log
 from windlass_runtime.process.records import Records, alive
@@ -471,6 +472,10 @@ class ProcessDriver:
         """Return what a local image declares."""
         found = await asyncio.to_thread(self._images.find, image)
         return {"Config": found.config, "RepoDigests": [found.reference] if found.digest else []} if found else None
+
+    async def unpack_image(self, image_id: str, directory: str, sandbox_id: str) -> None:  # noqa: ARG002
+        """Copy an image's files for image volumes."""
+        await asyncio.to_thread(copy_image, self._images, image_id, Path(directory))
 
     async def list_images(self) -> Sequence[Image]:
         """List local images."""

@@ -40,3 +40,5 @@ def _references_on(repositories: Repositories, node_name: str) -> Iterator[Pushe
         for field in CONTAINERS:
             images = (container.get("image", "") for container in pod["spec"].get(field) or ())
             yield from filter(None, map(PushedReference.parse, images))
+        mounted = ((volume.get("image") or {}).get("reference", "") for volume in pod["spec"].get("volumes") or ())
+        yield from filter(None, map(PushedReference.parse, mounted))

@@ -12,7 +12,7 @@ import os
 import tempfile
 import threading
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -119,6 +119,20 @@ class Layers:
             self._commit(identifier, work / "upper", {"size": size, **used})
         finally:
             discard(work)
+
+    @contextlib.contextmanager
+    def merged(self, ids: Sequence[str]) -> Iterator[Path]:
+        """Mount layers for the block, and yield the root of their files. Raises OSError."""
+        work = Path(tempfile.mkdtemp(prefix=".", dir=self.directory))
+        self.hold(ids)
+        try:
+            for name in ("upper", "work", "merged"):
+                (work / name).mkdir()
+            _mount_overlay([self.directory / layer for layer in ids], work)
+            yield work / "merged"
+        finally:
+            discard(work)
+            self.release(ids)
 
     def _commit(self, identifier: str, unpacked: Path, record: Mapping[str, int]) -> None:
         with self._lock:

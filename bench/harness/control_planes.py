@@ -69,7 +69,10 @@ def windlass(store, *, expects_heartbeats=False, program=WINDLASS, manager_progr
 
 
 def find_program(name):
-    path = os.pathsep.join(filter(None, (os.environ.get("KUBE_BIN"), str(INSTALLED), os.environ["PATH"])))
+    folders = [os.environ.get("KUBE_BIN"), str(INSTALLED)]
+    if not shutil.which("kube-controller-manager", path=folders[0] or ""):
+        folders.reverse()  # $KUBE_BIN has only the newer API server of the comparisons
+    path = os.pathsep.join(filter(None, (*folders, os.environ["PATH"])))
     if found := shutil.which(name, path=path):
         return found
     raise SystemExit(f"{name} is not in $KUBE_BIN or on the PATH. `.ci/setup reference` installs it.")

@@ -1,4 +1,4 @@
-"""Generate `gotypes.json` from the Go type information in a kube-apiserver binary (Linux, 64-bit, Go 1.23 to 1.25).
+"""Generate `gotypes.json` from the Go type information in a kube-apiserver binary (Linux, 64-bit, Go 1.23 to 1.26).
 
     python -m tests.reference.go_types PATH/kube-apiserver           # rewrite the table
     python -m tests.reference.go_types PATH/kube-apiserver --check   # exit 1 if the table differs

@@ -2,7 +2,7 @@
 
 Two more differences are outside the comparison. A Node that is created with the condition Ready gets no `not-ready`
 taint, so that a cluster without the node lifecycle controller can schedule pods. A pod that a controller owns may keep
-`image` volumes, `clusterTrustBundle` projections and a `preemptionPolicy` other than its class's, so that stored
+`clusterTrustBundle` projections and a `preemptionPolicy` other than its class's, so that stored
 workloads keep running.
 """
 

@@ -21,6 +21,7 @@ from windlass.testing.cluster.identities import Identities
 from windlass.testing.cluster.parts import ClusterParts
 from windlass.testing.cluster.serving import listening_socket, served
 from windlass.testing.ports import free_ports
+from windlass.version import KUBERNETES_LEVEL, KUBERNETES_MINOR, KUBERNETES_RELEASE
 
 HOST = "127.0.0.1"
 START_SECONDS = 180
@@ -28,9 +29,10 @@ INSTALLED = Path(__file__).parents[2] / "build/reference/kubernetes/bin"
 
 
 @asynccontextmanager
-async def windlass():
-    """Yield a transport to an API server with no controllers, like the reference."""
-    options = ClusterOptions(nodes=0, controllers=(), scheduler=False)
+async def windlass(*, strict=True):
+    """Yield a transport to an API server with no controllers and with strict validation, like the reference."""
+    config = {"windlass-admission": {"strict_validation": strict}}
+    options = ClusterOptions(nodes=0, controllers=(), scheduler=False, config=config)
     with tempfile.TemporaryDirectory() as directory, closing(listening_socket(HOST)) as listener:
         parts = ClusterParts(Path(directory), options, ApiFaults(), listener)
         async with served(parts._app, listener, Identities(Path(directory)).pki):
@@ -38,13 +40,29 @@ async def windlass():
 
 
 def _program(name):
-    path = os.pathsep.join(filter(None, (os.environ.get("KUBE_BIN"), str(INSTALLED), os.environ["PATH"])))
+    """Return a program of a whole cluster. $KUBE_BIN may have only a newer API server, which is not mixed in."""
+    folders = [os.environ.get("KUBE_BIN"), str(INSTALLED)]
+    if not shutil.which("kube-controller-manager", path=folders[0] or ""):
+        folders.reverse()
+    path = os.pathsep.join(filter(None, (*folders, os.environ["PATH"])))
     if found := shutil.which(name, path=path):
         return found
     raise SystemExit(f"{name} is not in $KUBE_BIN or on the PATH. `make test-reference` installs it.")
 
 
-def _commands(directory, token, ports):
+def api_server():
+    """Return a kube-apiserver of the version that Windlass serves."""
+    program = shutil.which("kube-apiserver", path=os.environ.get("KUBE_BIN", "")) or _program("kube-apiserver")
+    version = subprocess.check_output([program, "--version"], text=True).strip()
+    if int(version.split(".")[1]) < KUBERNETES_MINOR:
+        raise SystemExit(
+            f"This comparison needs kube-apiserver {KUBERNETES_LEVEL}, but {program} is {version}. Put the one from "
+            f"the server binaries of Kubernetes {KUBERNETES_RELEASE} into a directory, and set KUBE_BIN to it."
+        )
+    return program
+
+
+def _commands(directory, token, ports, program):
     key = ec.generate_private_key(ec.SECP256R1()).private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()
     )
@@ -61,7 +79,7 @@ def _commands(directory, token, ports):
         "--service-cluster-ip-range=10.96.0.0/12 --service-account-key-file=key.pem --service-account-signing-key-file=key.pem "
         "--service-account-issuer=https://kubernetes.default.svc.cluster.local --enable-admission-plugins=NodeRestriction"
     )
-    return [_program("etcd"), *etcd.split()], [_program("kube-apiserver"), *apiserver.split()]
+    return [_program("etcd"), *etcd.split()], [program or api_server(), *apiserver.split()]
 
 
 async def _wait_ready(transport, processes, log):
@@ -76,8 +94,11 @@ async def _wait_ready(transport, processes, log):
 
 
 @asynccontextmanager
-async def reference(kubeconfig=None):
-    """Yield a transport to the server of a kubeconfig, or else to a new kube-apiserver on loopback."""
+async def reference(kubeconfig=None, *, program=None):
+    """Yield a transport to the server of a kubeconfig, or else to a new kube-apiserver on loopback.
+
+    Pass `program` if other programs of Kubernetes use the server, so that all have one version.
+    """
     with ExitStack() as stack:
         if kubeconfig:
             transport = load_kubeconfig(kubeconfig)
@@ -85,7 +106,7 @@ async def reference(kubeconfig=None):
             directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
             token, ports, processes = secrets.token_hex(16), free_ports(3), []
             log = stack.enter_context((directory / "log").open("w"))
-            for command in _commands(directory, token, ports):
+            for command in _commands(directory, token, ports, program):
                 processes.append(stack.enter_context(subprocess.Popen(command, cwd=directory, stdout=log, stderr=log)))
                 stack.callback(processes[-1].kill)
             context = ssl.create_default_context()

@@ -6,4 +6,4 @@ from tests.reference import go_types, servers
 
 
 def test_the_table_is_up_to_date():
-    assert go_types.generate(Path(servers._program("kube-apiserver"))) == go_types.TABLE.read_text()
+    assert go_types.generate(Path(servers.api_server())) == go_types.TABLE.read_text()

@@ -114,7 +114,7 @@ def validate_wildcard_dns1123_subdomain(text: str) -> list[str]:
 
 
 def validate_dns1035_label(text: str) -> list[str]:
-    """Check a DNS label by RFC 1035, as for Service names: it starts with a letter."""
+    """Check a DNS label by RFC 1035: it starts with a letter."""
     errors = [max_length_message(DNS1123_LABEL_MAX)] if len(text) > DNS1123_LABEL_MAX else []
     if not _LABEL_1035_RE.fullmatch(text):
         errors.append(regex_message(_LABEL_1035_MESSAGE, _LABEL_1035, "my-name", "abc-123"))

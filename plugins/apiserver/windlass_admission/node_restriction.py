@@ -21,7 +21,7 @@ NODE_LABELS = frozenset({
     "failure-domain.beta.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/region",
 })  # fmt: skip
 MIRROR = "kubernetes.io/config.mirror"
-MIRROR_VOLUMES = frozenset({"name", "emptyDir", "hostPath", "downwardAPI"})
+MIRROR_VOLUMES = frozenset({"name", "emptyDir", "hostPath", "downwardAPI", "image"})
 """The volume types that a static pod may use. None of them lets its node read an API object."""
 OF_ONE_NODE = {"csinodes": "CSINode", "leases": "Lease", "pluginreports": "PluginReport"}
 NOT_IN_STATUS = (

@@ -12,6 +12,8 @@ from windlass_admission.resource_claims import ResourceClaimAdminAccess
 from windlass_admission.runtime_class import RuntimeClass
 from windlass_admission.service_account import ServiceAccount
 from windlass_admission.storage import DefaultStorageClass, PersistentVolumeClaimResize, StorageObjectInUseProtection
+from windlass_admission.strict_validation import SETTING, StrictValidation
+from windlass_admission.topology_labels import TopologyLabels
 
 PLUGINS = (
     DriverRegistration(
@@ -49,5 +51,11 @@ PLUGINS = (
         ResourceClaimAdminAccess.name,
         lambda _: ResourceClaimAdminAccess(),
         "limits admin access to devices to labelled namespaces",
+    ),
+    DriverRegistration(TopologyLabels.name, lambda _: TopologyLabels(), "labels pods with their zone and region"),
+    DriverRegistration(
+        StrictValidation.name,
+        lambda context: StrictValidation(is_enabled=bool(context.get(SETTING))),
+        "rejects what only earlier releases accepted, if configured",
     ),
 )

@@ -1,18 +1,28 @@
 """Warnings about IP addresses and CIDRs that are valid, but that programs may read in different ways."""
 
 import ipaddress
-from collections.abc import Iterator, Sequence
 from typing import Any
+
+from windlass.apimachinery.field_errors import invalid
+from windlass_kinds.tolerated import tolerated, values_at
 
 
 def address_warnings(holder: Any, *fields: str, path: str = "") -> list[str]:
     """Return the warnings for the addresses at dotted `fields` below `holder`, whose path is `path`. Lists are entered."""
     return [
-        f"{place.removeprefix('.')}: {problem}"
+        _warning(place, text, problem)
         for field in fields
-        for place, text in _values(holder, field.split("."), path)
-        if (problem := ambiguity(text))
+        for place, text in values_at(holder, field.split("."), path)
+        if (problem := ambiguity(text.strip()))
     ]
+
+
+def _warning(path: str, address: str, problem: str) -> str:
+    parsed = ipaddress.ip_interface(address.strip())
+    text = f"{path}: {problem}"
+    if getattr(parsed.ip, "ipv4_mapped", None) or parsed.ip != parsed.network.network_address:
+        return tolerated(invalid(path, address, problem), value=address, text=text)
+    return text
 
 
 def ambiguity(text: str) -> str:
@@ -24,7 +34,7 @@ def ambiguity(text: str) -> str:
     except ValueError:
         return ""
     if mapped := getattr(parsed.ip, "ipv4_mapped", None):
-        return f'non-standard IP address "{text}" will be considered invalid in a future Kubernetes release: use "{mapped}"'
+        return f'non-standard IP address "{text}" is invalid in Kubernetes: use "{mapped}"'
     if parsed.ip != parsed.network.network_address:
         single = f"{parsed.ip}/{parsed.max_prefixlen}"
         return f'CIDR value "{text}" is ambiguous in this context (should be "{parsed.network}" or "{single}"?)'
@@ -32,13 +42,3 @@ def ambiguity(text: str) -> str:
     if ":" in text and text != str(canonical):
         return f'IPv6 {noun} "{text}" should be in RFC 5952 canonical format ("{canonical}")'
     return ""
-
-
-def _values(value: Any, steps: Sequence[str], path: str) -> Iterator[tuple[str, str]]:
-    if isinstance(value, list):
-        for index, item in enumerate(value):
-            yield from _values(item, steps, f"{path}[{index}]")
-    elif not steps:
-        yield path, value
-    elif value.get(steps[0]):
-        yield from _values(value[steps[0]], steps[1:], f"{path}.{steps[0]}")

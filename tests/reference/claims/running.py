@@ -27,7 +27,7 @@ WINDLASS_CONTROLLERS = ("resourceclaim", "garbagecollector")
 
 @asynccontextmanager
 async def kubernetes(*, with_controllers):
-    async with reference() as transport:
+    async with reference(program=_program("kube-apiserver")) as transport:
         with ExitStack() as stack:
             kubeconfig = Path(stack.enter_context(tempfile.TemporaryDirectory())) / "kubeconfig"
             config = {

@@ -54,6 +54,7 @@
   variants:
   - {status.images: [{names: [busybox], sizeBytes: 5}], status.volumesInUse: [a], status.volumesAttached: [{name: a, devicePath: /dev/a}]}
   - {status.runtimeHandlers: [{name: runc, features: {recursiveReadOnlyMounts: true}}]}
+  - {status.declaredFeatures: [First, Second/part]}
   - {status.nodeInfo.swap: {capacity: 1024}, status.features: {supplementalGroupsPolicy: true}}
   - {spec.configSource: {configMap: {name: a, namespace: b, kubeletConfigKey: c}}}
   - {status.config: {active: &config {configMap: {name: a, namespace: b, kubeletConfigKey: c, uid: d, resourceVersion: "1"}}, assigned: *config, lastKnownGood: *config}}
@@ -119,12 +120,20 @@
   - {status.observedGeneration: 1, status.conditions: [{type: PodResizePending, status: "True", observedGeneration: 1}]}
   - {status.containerStatuses.0.name: main, status.containerStatuses.0.resources: &sized {limits: {cpu: "2", memory: 2Gi}, requests: {cpu: "1", memory: 1Gi}}, status.containerStatuses.0.allocatedResources: {cpu: "1"}, status.containerStatuses.0.user: {linux: {uid: 1, gid: 1, supplementalGroups: [2]}}}
   - {spec.resourceClaims: [{name: gpu, resourceClaimTemplateName: gpu}], status.resourceClaimStatuses: [{name: gpu, resourceClaimName: gpu-1}]}
+  - {status.resources: *sized, status.allocatedResources: {cpu: "1"}}
+  - {spec.containers.0.resources.limits: {example.com/gpu: "1"}, status.containerStatuses.0.name: main, status.containerStatuses.0.allocatedResourcesStatus: [{name: example.com/gpu, resources: [{resourceID: a, health: Healthy, message: text}]}]}
+  - {spec.containers.0.resources.limits: {example.com/gpu: "1"}, status.extendedResourceClaimStatus: {resourceClaimName: gpu, requestMappings: [{containerName: main, resourceName: example.com/gpu, requestName: first}]}}
   examples:
   - {metadata.labels.tier: a, spec.topologySpreadConstraints: [&spread {maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule, labelSelector: {}, matchLabelKeys: [tier, other]}]}
   - {metadata.labels.tier: a, spec.topologySpreadConstraints: [{<<: *spread, labelSelector: {matchLabels: {tier: a}}}]}
   - {metadata.annotations: {container.apparmor.security.beta.kubernetes.io/main: runtime/default}}
   - {metadata.annotations: &mirror {kubernetes.io/config.mirror: a}, spec.nodeName: node1, spec.resourceClaims: [{name: gpu, resourceClaimName: gpu}]}
   updates:
+  - [{spec.nodeName: node1}, {status.nominatedNodeName: node2}]
+  - [{spec.resources: *sized}, {spec.resources.limits.cpu: "3"}, resize]
+  - [{spec.resources: *sized}, {spec.resources: null}, resize]
+  - [{spec.resources: *sized}, {spec.resources.limits.hugepages-2Mi: 2Mi}, resize]
+  - [{spec.containers.0.resources: *sized}, {spec.resources: *sized}, resize]
   - [{status.observedGeneration: 1, status.conditions: [{type: Ready, observedGeneration: 1}]}, {status: {conditions: [{type: Ready}, {type: Other}]}}]
   - [&burstable {spec.containers.0.resources: *sized}, &grown {spec.containers.0.resources.limits.cpu: "3"}]
   - [*burstable, *grown, resize]

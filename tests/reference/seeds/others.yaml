@@ -103,6 +103,10 @@
   - {value: 1000000001}
   - {metadata.name: system-other}
 - base: {apiVersion: storage.k8s.io/v1, kind: CSIDriver, spec: {attachRequired: false, podInfoOnMount: true, fsGroupPolicy: File, requiresRepublish: true, seLinuxMount: true, storageCapacity: true, volumeLifecycleModes: [Ephemeral], tokenRequests: [{audience: api, expirationSeconds: 3600}]}}
+  variants:
+  - {spec.nodeAllocatableUpdatePeriodSeconds: 60, spec.serviceAccountTokenInSecrets: true}
+  examples:
+  - {spec.serviceAccountTokenInSecrets: false, spec.tokenRequests: null}
 - base: {apiVersion: storage.k8s.io/v1, kind: CSINode, spec: {drivers: [{name: csi.example.com, nodeID: one, topologyKeys: [example.com/zone], allocatable: {count: 5}}]}}
   examples:
   - {spec.drivers.0.nodeID: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa}

@@ -48,6 +48,8 @@ container:
   variants:
   - {name: main2, image: "busybox:1", imagePullPolicy: Never, command: [sh], args: [-c], workingDir: /tmp, stdin: true, stdinOnce: true, tty: true, terminationMessagePath: /end, terminationMessagePolicy: File}
   - {env: [{name: A, value: b}]}
+  - {restartPolicy: Never, restartPolicyRules: [{action: RestartAllContainers, exitCodes: {operator: NotIn, values: [2]}}]}
+  - {/volumes: [{name: data}], env.0.name: A, env.0.valueFrom.fileKeyRef: {volumeName: data, path: a, key: a, optional: true}}
   - {env: [{name: A, valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.name}}}]}
   - {env.0.name: A, env.0.valueFrom.resourceFieldRef: {containerName: main, resource: limits.cpu, divisor: 1m}}
   - {env.0.name: A, env.0.valueFrom.configMapKeyRef: {name: settings, key: a, optional: true}}
@@ -162,6 +164,8 @@ pod:
   - {set: selector, at: topologySpreadConstraints.0.labelSelector, sample: 2, with: {topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule}]}}
   variants:
   - {initContainers: [{name: init, image: busybox, restartPolicy: Always}]}
+  - {hostnameOverride: host}
+  - {volumes.0.name: data, volumes.0.image: {reference: "busybox:1", pullPolicy: Never}}
   - {hostname: host, subdomain: sub, setHostnameAsFQDN: true, enableServiceLinks: false, schedulerName: mine, terminationGracePeriodSeconds: 40, shareProcessNamespace: true, nodeSelector: {zone: a}}
   - {hostNetwork: true, hostPID: true, hostIPC: true, nodeName: node1, dnsPolicy: ClusterFirstWithHostNet}
   - {serviceAccountName: other, serviceAccount: other, automountServiceAccountToken: true, imagePullSecrets: [{name: registry}]}
@@ -195,6 +199,12 @@ pod:
   - {os.name: windows, securityContext.seLinuxChangePolicy: Recursive}
   - {hostUsers: false, hostPID: true}
   - {hostnameOverride: a.example.com}
+  - {hostnameOverride: a, hostNetwork: true}
+  - {hostnameOverride: a, setHostnameAsFQDN: true}
+  - {schedulingGroup.podGroupName: a}
+  - {hostAliases: [{ip: "::ffff:10.0.0.1"}]}
+  - {initContainers: [{name: init, image: busybox, resizePolicy: [{resourceName: cpu, restartPolicy: RestartContainer}]}]}
+  - {volumes: [{name: data, image: {reference: busybox}}], containers.0.volumeMounts: [{name: data, mountPath: /a, subPath: bin}]}
   - {volumes: [{name: data, image: {reference: busybox}}]}
   - {dnsConfig.searches: [., _a.b_c.example.com.]}
   - {dnsConfig.searches: [a_.example.com]}

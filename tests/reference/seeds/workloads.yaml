@@ -40,6 +40,13 @@
   - {status: {active: 1, ready: 1, failed: 1, succeeded: 1, terminating: 1, startTime: "2020-01-01T00:00:00Z", uncountedTerminatedPods: {succeeded: [a], failed: [b]}}}
   - {spec.completionMode: Indexed, spec.completions: 5, spec.backoffLimitPerIndex: 1, status: {completedIndexes: "0-1", failedIndexes: "3"}}
   - {status: {startTime: &time "2020-01-01T00:00:00Z", completionTime: *time, succeeded: 1, conditions: [{type: SuccessCriteriaMet, status: "True"}, {type: Complete, status: "True"}]}}
+  updates:
+  - [{spec.suspend: true}, &resized {spec.template.spec.containers.0.resources.requests.cpu: "2"}]
+  - [{spec.suspend: true, status.startTime: *time}, *resized]
+  - [&stopped {spec.suspend: true, status.startTime: *time, status.conditions: [{type: Suspended, status: "True"}]}, *resized]
+  - [{<<: *stopped, status.active: 1}, *resized]
+  - [*stopped, {spec.template.spec.nodeSelector.zone: a}]
+  - [*stopped, {spec.template.spec.containers.0.image: other}]
 - base: {apiVersion: batch/v1, kind: CronJob, spec: {schedule: "0 * * * *", jobTemplate: {spec: {template: *job}}}, status: {active: [{kind: Job, name: a}], lastScheduleTime: *time}}
   include: [{set: template, at: spec.jobTemplate.spec.template, sample: 25}, {set: job, at: spec.jobTemplate.spec}]
   variants:

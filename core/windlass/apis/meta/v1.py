@@ -35,6 +35,12 @@ class TypeMeta(MetaSchema):
     kind = Str("Kind of the object in CamelCase, such as `Deployment`.")
 
 
+class ShardInfo(MetaSchema):
+    """The part of a collection that a list has."""
+
+    selector = Str("Selector of the shard.", required=True)
+
+
 class ListMeta(MetaSchema):
     """List metadata: the resource version and pagination state."""
 
@@ -42,6 +48,7 @@ class ListMeta(MetaSchema):
     remaining_item_count = Int("Number of objects after this page, if known.", bits=64)
     resource_version = Str("Resource version at which the list was read. Pass it to a watch to receive later changes.")
     self_link = Str("Deprecated and never set.")
+    shard_info = Nested("Never set, because lists are not sharded.", ShardInfo)
 
 
 class OwnerReference(MetaSchema):

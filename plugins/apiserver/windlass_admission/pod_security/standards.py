@@ -283,6 +283,11 @@ def _root_user(spec: Spec, _: Mapping[str, str]) -> str:
     return f"runAsUser=0 ({who} must not set runAsUser=0)" if who else ""
 
 
+def _with_host_users(check: Check, spec: Spec, annotations: Mapping[str, str]) -> str:
+    """Skip a check for a pod in a user namespace. A node that cannot provide one does not start the pod."""
+    return "" if spec.get("hostUsers") is False else check(spec, annotations)
+
+
 RULES = (
     Rule("appArmorProfile", "baseline", _apparmor),
     Rule("capabilities_baseline", "baseline", _capabilities_baseline),
@@ -293,6 +298,7 @@ RULES = (
     Rule("hostProbesAndHostLifecycle", "baseline", _probe_hosts, since=34),
     Rule("privileged", "baseline", _privileged),
     Rule("procMount", "baseline", _proc_mount),
+    Rule("procMount", "baseline", partial(_with_host_users, _proc_mount), since=35),
     Rule("seLinuxOptions", "baseline", partial(_selinux, SELINUX_TYPES)),
     Rule("seLinuxOptions", "baseline", partial(_selinux, SELINUX_TYPES | {"container_engine_t"}), since=31),
     Rule("seccompProfile_baseline", "baseline", _seccomp_annotations),
@@ -301,8 +307,11 @@ RULES = (
     Rule("windowsHostProcess", "baseline", _host_process),
     Rule("allowPrivilegeEscalation", "restricted", _escalation, since=8),
     Rule("capabilities_restricted", "restricted", _capabilities_restricted, "capabilities_baseline", since=22),
+    Rule("procMount_restricted", "restricted", _proc_mount, "procMount", since=35),
     Rule("restrictedVolumes", "restricted", _restricted_volumes, "hostPathVolumes"),
     Rule("runAsNonRoot", "restricted", _non_root),
+    Rule("runAsNonRoot", "restricted", partial(_with_host_users, _non_root), since=35),
     Rule("runAsUser", "restricted", _root_user, since=23),
+    Rule("runAsUser", "restricted", partial(_with_host_users, _root_user), since=35),
     Rule("seccompProfile_restricted", "restricted", _seccomp_restricted, "seccompProfile_baseline", since=19),
 )

@@ -4,7 +4,6 @@ from typing import Any
 
 from windlass.aio.fairness import offload
 from windlass.apimachinery.field_errors import invalid_each
-from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.names import validate_dns1123_subdomain
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
@@ -43,7 +42,9 @@ async def bind(backend: Backend, context: RequestContext, target: Target, body: 
         )
     if problems := validate_dns1123_subdomain(node["name"]):
         raise invalid(target.kind, target.name, list(invalid_each("target.name", node["name"], problems)))
-    metadata = binding.get("metadata") or {}
+    metadata = binding["metadata"] = binding.get("metadata") or {}
+    if metadata.get("labels"):
+        await offload(_checked, "labels", metadata["labels"], when=body.large)  # admission adds to them
 
     async def step(current: Current) -> Written:
         pod = _shallow_copy(current.obj)
@@ -53,7 +54,9 @@ async def bind(backend: Backend, context: RequestContext, target: Target, body: 
         await admit(backend, request)
         await validate(backend, request)
         await current.yield_to_loop()
-        await offload(_assign, backend, pod, node["name"], metadata, when=body.large)
+        await offload(
+            _assign, backend, pod, node["name"], (request.obj or binding).get("metadata") or {}, when=body.large
+        )
         stored = await commit_update(backend, context, target, current.stored.with_obj(pod), current)
         return Written(stored)
 
@@ -82,16 +85,17 @@ def _check_bindable(kind: KindDefinition, pod: Obj, metadata: dict[str, Any]) ->
         raise conflict(kind, name, f"pod {name} has non-empty .spec.schedulingGates")
 
 
-def _annotations(value: Any) -> Obj:
-    """Validate annotations: invalid ones would make every later write of the pod fail. Raises 400."""
-    return dict(decode_plain(ObjectMeta, {"annotations": value}, "Binding").get("annotations") or {})
+def _checked(field: str, value: Any) -> Obj:
+    """Validate labels or annotations: invalid ones would make every later write of the pod fail. Raises 400."""
+    return dict(decode_plain(ObjectMeta, {field: value}, "Binding").get(field) or {})
 
 
 def _assign(backend: Backend, pod: Obj, node: str, metadata: dict[str, Any]) -> None:
     pod["spec"]["nodeName"] = node
-    if metadata.get("annotations"):
-        added = _annotations(metadata["annotations"])
-        pod["metadata"]["annotations"] = _annotations({**annotations_of(pod), **added})
+    for field in ("annotations", "labels"):
+        if metadata.get(field):
+            added = _checked(field, metadata[field])
+            pod["metadata"][field] = _checked(field, {**(pod["metadata"].get(field) or {}), **added})
     status = pod.setdefault("status", {})
     status.pop("nominatedNodeName", None)  # KEP-5278
     others = [item for item in status.get("conditions") or () if item.get("type") != "PodScheduled"]

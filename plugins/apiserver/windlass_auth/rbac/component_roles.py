@@ -73,7 +73,7 @@ CLUSTER_ROLES: Mapping[str, Sequence[Obj]] = {
         rule(READ, "", "services pods configmaps secrets"),
         rule("create get list watch", "", "nodes"),
         rule("patch update", "", "nodes/status nodes pods/status"),
-        rule("create patch update", "", "events"),
+        EVENTS,
         rule("create delete", "", "pods"),
         rule("create", "", "pods/eviction serviceaccounts/token"),
         rule("get", "", "persistentvolumeclaims persistentvolumes endpoints serviceaccounts"),
@@ -108,13 +108,9 @@ ROLES: Mapping[tuple[str, str], Sequence[Obj]] = {
         EVENTS,
     ),
     (SYSTEM, "system::leader-locking-kube-controller-manager"): (
-        rule("watch", "", "configmaps"),
-        rule("get update", "", "configmaps", "kube-controller-manager"),
         rule("create get list update watch", "coordination.k8s.io", "leases leasecandidates"),
     ),
     (SYSTEM, "system::leader-locking-kube-scheduler"): (
-        rule("watch", "", "configmaps"),
-        rule("get update", "", "configmaps", "kube-scheduler"),
         rule("create get list update watch", "coordination.k8s.io", "leases leasecandidates"),
     ),
     (SYSTEM, "system:controller:bootstrap-signer"): (rule(READ, "", "secrets"),),

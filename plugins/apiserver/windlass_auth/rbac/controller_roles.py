@@ -50,6 +50,12 @@ CONTROLLER_ROLES: Mapping[str, Sequence[Obj]] = {
         rule("get list update watch", "", "pods"),
         EVENTS,
     ),
+    "device-taint-eviction-controller": (
+        rule("delete get list watch", "", "pods"),
+        rule("patch update", "", "pods/status"),
+        rule(READ, "resource.k8s.io", "deviceclasses resourceclaims resourceslices"),
+        EVENTS,
+    ),
     "disruption-controller": (
         rule(READ, "apps,extensions", "deployments replicasets"),
         rule(READ, "", "replicationcontrollers"),
@@ -89,7 +95,6 @@ CONTROLLER_ROLES: Mapping[str, Sequence[Obj]] = {
         rule("patch update", "", "persistentvolumeclaims/status"),
         rule(READ, "", "persistentvolumeclaims"),
         EVENTS,
-        rule("get", "", "services"),
     ),
     "generic-garbage-collector": (rule("delete get list patch update watch", "*", "*"), EVENTS),
     "horizontal-pod-autoscaler": (
@@ -132,11 +137,15 @@ CONTROLLER_ROLES: Mapping[str, Sequence[Obj]] = {
         rule("list watch", "", "nodes"),
         EVENTS,
         rule("watch", "", "events"),
-        rule("get", "", "services"),
     ),
     "pod-garbage-collector": (rule("delete list watch", "", "pods"), rule(READ, "", "nodes"), rule("patch", "", "pods/status")),
     "pv-protection-controller": (rule("get list update watch", "", "persistentvolumes"), EVENTS),
-    "pvc-protection-controller": (rule("get list update watch", "", "persistentvolumeclaims"), rule(READ, "", "pods"), EVENTS),
+    "pvc-protection-controller": (
+        rule("get list update watch", "", "persistentvolumeclaims"),
+        rule("update", "", "persistentvolumeclaims/status"),
+        rule(READ, "", "pods"),
+        EVENTS,
+    ),
     "replicaset-controller": (
         rule("get list update watch", "apps,extensions", "replicasets"),
         rule("update", "apps,extensions", "replicasets/status replicasets/finalizers"),

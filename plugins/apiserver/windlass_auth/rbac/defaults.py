@@ -50,6 +50,7 @@ VIEW = (
     rule(READ, "autoscaling", "horizontalpodautoscalers horizontalpodautoscalers/status"),
     rule(READ, "batch", "cronjobs cronjobs/status jobs jobs/status"),
     rule(READ, "discovery.k8s.io", "endpointslices"),
+    rule(READ, "events.k8s.io", "events"),
     rule(READ, "extensions", "daemonsets daemonsets/status deployments deployments/scale deployments/status ingresses "
          "ingresses/status networkpolicies replicasets replicasets/scale replicasets/status replicationcontrollers/scale"),
     rule(READ, "networking.k8s.io", "ingresses ingresses/status networkpolicies"),
@@ -67,6 +68,7 @@ EDIT = (
     rule(WRITE, "autoscaling", "horizontalpodautoscalers"),
     rule(WRITE, "batch", "cronjobs jobs"),
     rule(f"{READ} {WRITE}", "coordination.k8s.io", "leases"),
+    rule(WRITE, "events.k8s.io", "events"),
     rule(WRITE, "extensions", "daemonsets deployments deployments/rollback deployments/scale ingresses networkpolicies "
          "replicasets replicasets/scale replicationcontrollers/scale"),
     rule(WRITE, "networking.k8s.io", "ingresses networkpolicies"),
@@ -96,7 +98,7 @@ ROLES: Mapping[str, Sequence[Obj]] = {
     ),
     "system:discovery": (_paths("/api", "/api/*", "/apis", "/apis/*", "/openapi", "/openapi/*", *HEALTH, *VERSION),),
     "system:monitoring": (
-        _paths("/metrics", "/metrics/slis", *HEALTH, *(f"{path}/*" for path in HEALTH)),
+        _paths("/metrics", "/metrics/slis", "/flagz", "/statusz", *HEALTH, *(f"{path}/*" for path in HEALTH)),
         rule("get", "", "nodes/metrics"),
     ),
     "system:persistent-volume-provisioner": (

@@ -54,7 +54,7 @@ class RoleRef(RbacSchema):
 
     openapi_map_type = "atomic"
 
-    api_group = Str("API group of the role: `rbac.authorization.k8s.io`.", required=True, default=GROUP)
+    api_group = Str("API group of the role: `rbac.authorization.k8s.io`.", default=GROUP)
     kind = Str("Kind of the role: Role or ClusterRole.", required=True, default="")
     name = Str("Name of the role.", required=True, default="")
 

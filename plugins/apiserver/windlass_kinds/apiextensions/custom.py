@@ -28,7 +28,9 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.meta.v1 import ApiObject
 from windlass.errors import FieldError, MethodNotAllowedError
 from windlass_kinds.structural.defaults import Defaults, defaults_of
+from windlass_kinds.structural.number_ranges import range_errors
 from windlass_kinds.structural.validation import CompiledSchema
+from windlass_kinds.tolerated import tolerated
 
 if TYPE_CHECKING:
     from windlass_kinds.cel.rules import Ruled
@@ -191,6 +193,7 @@ class CustomStrategy(Strategy):
         self._terminating = terminating
         encoded = orjson.dumps(self._schema)
         self._has_rules, self._schema_bytes = b'"x-kubernetes-validations"' in encoded, len(encoded)
+        self._has_ranges = b'"int32"' in encoded or b'"float"' in encoded
         self._rules: Ruled | None = None
         self._compares = False
         self._fields = {
@@ -238,6 +241,16 @@ class CustomStrategy(Strategy):
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Evaluate the transition rules."""
         return self._rule_errors(new, old, changes=True) if self._has_rules else []
+
+    def warnings(self, obj: Obj) -> list[str]:
+        """Warn about numbers that do not fit their format."""
+        return [tolerated(error) for error in range_errors(self._schema, obj)] if self._has_ranges else []
+
+    def warnings_on_update(self, new: Obj, old: Obj) -> list[str]:
+        """Leave out the warnings about unchanged numbers."""
+        found = self.warnings(new)
+        known = set(self.warnings(old)) if found else set()
+        return [warning for warning in found if warning not in known]
 
     def _all_errors(self, obj: Obj, old: Obj) -> list[FieldError]:
         found = self._schema_errors(obj, old)

@@ -62,7 +62,7 @@ class HorizontalPodAutoscalerStatus(ObjectSchema):
 class HorizontalPodAutoscaler(ApiObject):
     """Scales a workload automatically, based on its CPU usage."""
 
-    spec = Nested("Scale target, replica range and CPU target.", HorizontalPodAutoscalerSpec)
+    spec = Nested("Scale target, replica range and CPU target.", HorizontalPodAutoscalerSpec, required=True)
     status = Nested("Observed state of the autoscaler.", HorizontalPodAutoscalerStatus)
 
 

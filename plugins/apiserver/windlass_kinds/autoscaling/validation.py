@@ -6,7 +6,7 @@ from typing import Any
 from windlass.apimachinery.checks import dns_label
 from windlass.apimachinery.field_errors import forbidden, invalid, invalid_each, not_supported, required
 from windlass.apimachinery.names import validate_path_segment
-from windlass.apimachinery.quantity import compare
+from windlass.apimachinery.quantity import compare, parse_quantity
 from windlass.errors import FieldError
 from windlass_kinds.core.v1.containers.resource_validation import validate_resource_name
 from windlass_kinds.rules.autoscaling import SOURCES
@@ -130,8 +130,15 @@ def _amount(kind: str, target: Part, path: str) -> list[FieldError]:
     return []
 
 
+def validate_tolerance(rules: Part, path: str) -> list[FieldError]:
+    """Check the tolerance of one direction."""
+    if parse_quantity(rules.get("tolerance", "0")) < 0:
+        return [invalid(f"{path}.tolerance", rules["tolerance"], "must be greater than or equal to 0")]
+    return []
+
+
 def _rules(rules: Part, path: str) -> list[FieldError]:
-    found: list[FieldError] = []
+    found = validate_tolerance(rules, path)
     window = rules.get("stabilizationWindowSeconds")
     if window is not None and window < 0:
         found.append(invalid(f"{path}.stabilizationWindowSeconds", window, "must be greater than or equal to zero"))

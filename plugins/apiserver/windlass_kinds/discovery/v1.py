@@ -96,7 +96,7 @@ class EndpointSlice(ApiObject):
     address_type = Str(
         "Type of all addresses in the slice: IPv4, IPv6 or FQDN.", required=True, enum=("IPv4", "IPv6", "FQDN")
     )
-    endpoints = ListOf("Endpoints in this slice.", Endpoint, required=True, default=[])
+    endpoints = ListOf("Endpoints in this slice.", Endpoint, default=[])
     ports = ListOf("Ports of every endpoint.", EndpointPort)
 
 

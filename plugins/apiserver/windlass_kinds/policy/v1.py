@@ -53,14 +53,14 @@ class PodDisruptionBudgetStatus(ObjectSchema):
     """Observed state of a PodDisruptionBudget. It can lag behind the pods."""
 
     conditions = MergedList("Status conditions, such as DisruptionAllowed.", Condition, "type")
-    current_healthy = Int("Number of pods that are ready and not being deleted.", required=True, default=0)
-    desired_healthy = Int("Minimum number of healthy pods.", required=True, default=0)
+    current_healthy = Int("Number of pods that are ready and not being deleted.", default=0)
+    desired_healthy = Int("Minimum number of healthy pods.", default=0)
     disrupted_pods = MapOf(
         "Pods whose eviction was accepted but whose deletion has not been observed yet, with the time of each eviction.",
         Time("When it was granted."),
     )
-    disruptions_allowed = Int("Number of pods that can be evicted now.", required=True, default=0)
-    expected_pods = Int("Total number of pods that the budget expects.", required=True, default=0)
+    disruptions_allowed = Int("Number of pods that can be evicted now.", default=0)
+    expected_pods = Int("Total number of pods that the budget expects.", default=0)
     observed_generation = Int("The latest `metadata.generation` that the controller has processed.", bits=64)
 
 

@@ -26,7 +26,7 @@ class PriorityClass(ApiObject):
         default=DEFAULT_PREEMPTION_POLICY,
         enum=("Never", DEFAULT_PREEMPTION_POLICY),
     )
-    value = Int("Priority value. Pods with higher values are scheduled first.", required=True, default=0)
+    value = Int("Priority value. Pods with higher values are scheduled first.", default=0)
 
 
 class PriorityClassStrategy(Strategy):

@@ -66,7 +66,7 @@ class CronJobStatus(ObjectSchema):
 class CronJob(ApiObject):
     """Creates Jobs on a cron schedule."""
 
-    spec = Nested("Desired state of the CronJob.", CronJobSpec)
+    spec = Nested("Desired state of the CronJob.", CronJobSpec, required=True)
     status = Nested("Observed state of the CronJob.", CronJobStatus)
 
 

@@ -18,7 +18,7 @@ class PodFailurePolicyOnExitCodesRequirement(ObjectSchema):
 class PodFailurePolicyOnPodConditionsPattern(ObjectSchema):
     """Matches a failed pod by one of its conditions."""
 
-    status = Str("Status that the condition must have.", required=True, default="True")
+    status = Str("Status that the condition must have.", default="True")
     type = Str("Condition type, such as DisruptionTarget.", required=True)
 
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import immutable, invalid, not_supported, required
-from windlass.apimachinery.meta import labels_of
+from windlass.apimachinery.meta import find_condition, labels_of
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.types import Obj
 from windlass.apis.meta.validation import validate_label_selector
@@ -130,20 +130,30 @@ def validate_job_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> list[
             found.append(invalid("spec.completions", after.get("completions"), detail))
     for name in ("selector", *FROZEN):
         found += immutable(f"spec.{name}", after.get(name), before.get(name))
-    unstarted = before.get("suspend") and not (old.get("status") or {}).get("startTime")
-    if _template(after, loose=bool(unstarted)) != _template(before, loose=bool(unstarted)):
+    is_idle = _is_idle(old)
+    if _template(after, loose=is_idle) != _template(before, loose=is_idle):
         found += immutable("spec.template", after.get("template"), before.get("template"))
     return found
 
 
+def _is_idle(job: Mapping[str, Any]) -> bool:
+    """Return whether a Job is suspended, and has either never started or stopped all of its pods."""
+    if not (job.get("spec") or {}).get("suspend"):
+        return False
+    status = job.get("status") or {}
+    suspended = find_condition(status.get("conditions"), "Suspended") or {}
+    return not status.get("active") and (not status.get("startTime") or suspended.get("status") == "True")
+
+
 def _template(spec: Mapping[str, Any], *, loose: bool) -> Obj:
-    """Return the template. For a suspended Job that never ran, omit the mutable scheduling directives."""
+    """Return the template. For an idle Job, omit what may change: scheduling directives and resources."""
     template = dict(spec.get("template") or {})
     if loose:
         pod_spec = template.get("spec") or {}
         template["spec"] = {key: value for key, value in pod_spec.items() if key not in SCHEDULING}
         affinity = pod_spec.get("affinity") or {}
         template["spec"]["affinity"] = {key: value for key, value in affinity.items() if key != "nodeAffinity"}
-        metadata = template.get("metadata") or {}
-        template["metadata"] = {k: v for k, v in metadata.items() if k not in {"labels", "annotations"}}
+        for group in ("containers", "initContainers"):
+            template["spec"][group] = [{**container, "resources": {}} for container in pod_spec.get(group) or ()]
+        template.pop("metadata", None)
     return template

@@ -236,7 +236,7 @@ def validate_backend(backend: Mapping[str, Any], path: str) -> list[FieldError]:
     if service is None:
         return [required(path, "port name or number is required")]
     name, port = service.get("name") or "", service.get("port") or {}
-    found = invalid_each(f"{path}.service.name", name, names.validate_dns1035_label(name)) if name else []
+    found = invalid_each(f"{path}.service.name", name, names.validate_dns1123_label(name)) if name else []
     if not name:
         found.append(required(f"{path}.service.name"))
     if port.get("name") and port.get("number"):

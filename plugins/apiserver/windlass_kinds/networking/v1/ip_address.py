@@ -41,7 +41,7 @@ class IPAddressSpec(ObjectSchema):
 class IPAddress(ApiObject):
     """An address that is in use, such as a Service's cluster IP. The object's name is the address."""
 
-    spec = Nested("The use of the address.", IPAddressSpec)
+    spec = Nested("The use of the address.", IPAddressSpec, required=True)
 
 
 def _parent(obj: Obj, _now: datetime) -> str:

@@ -12,7 +12,9 @@ from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CSIDRIVERS
 from windlass.errors import FieldError
 from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
+from windlass_kinds.tolerated import drop_invalid
 
+MIN_UPDATE_SECONDS = 10
 LIFECYCLES = ("Ephemeral", "Persistent")
 MIN_TOKEN_SECONDS, MAX_TOKEN_SECONDS = 600, 1 << 32
 
@@ -89,8 +91,12 @@ class CSIDriverStrategy(Strategy):
     )  # fmt: skip
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
-        """Drop the gated field."""
-        return drop_fields(new.get("spec") or {}, "spec", "preventPodSchedulingIfMissing")
+        """Drop the gated field, and invalid values of the fields that Windlass 0.4 dropped."""
+        spec = new.get("spec") or {}
+        warnings = drop_fields(spec, "spec", "preventPodSchedulingIfMissing")
+        for field, error in _unusable_fields(spec).items():
+            warnings += drop_invalid(spec, field, [error])
+        return warnings
 
     def is_new_generation(self, new: Obj, old: Obj) -> bool:
         """Count changes of the spec. As in Kubernetes, a new driver has no generation."""
@@ -111,7 +117,7 @@ class CSIDriverStrategy(Strategy):
             found += _validate_expiration(request.get("expirationSeconds"), f"{path}.expirationSeconds")
         if spec.get("attachRequired") is None:
             found.append(required("spec.attachedRequired"))
-        return found
+        return [*found, *_unusable_fields(spec).values()]
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Reject changes to `attachRequired` and the lifecycle modes."""
@@ -122,6 +128,15 @@ class CSIDriverStrategy(Strategy):
             *immutable("spec.volumeLifecycleModes", after.get("volumeLifecycleModes"),
                        before.get("volumeLifecycleModes")),
         ]  # fmt: skip
+
+
+def _unusable_fields(spec: Obj) -> dict[str, FieldError]:
+    problems = {}
+    if spec.get("nodeAllocatableUpdatePeriodSeconds", MIN_UPDATE_SECONDS) < MIN_UPDATE_SECONDS:
+        problems["nodeAllocatableUpdatePeriodSeconds"] = f"must be at least {MIN_UPDATE_SECONDS} seconds"
+    if "serviceAccountTokenInSecrets" in spec and not spec.get("tokenRequests"):
+        problems["serviceAccountTokenInSecrets"] = "requires `tokenRequests`"
+    return {field: invalid(f"spec.{field}", spec[field], problem) for field, problem in problems.items()}
 
 
 def _validate_expiration(seconds: int | None, path: str) -> list[FieldError]:

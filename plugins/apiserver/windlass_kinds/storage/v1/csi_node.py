@@ -79,14 +79,18 @@ class CSINodeStrategy(Strategy):
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Reject changes to a driver's entry. Drivers may be added and removed."""
-        before = {driver.get("name"): driver for driver in _drivers(old)}
+        """Reject changes to a driver's entry, except its volume limit. Drivers may be added and removed."""
+        before = {driver.get("name"): _without_limit(driver) for driver in _drivers(old)}
         return [
             error
             for driver in _drivers(new)
             if driver.get("name") in before
-            for error in immutable("CSINode.Spec.Drivers", driver, before[driver.get("name")])
+            for error in immutable("spec.drivers", _without_limit(driver), before[driver.get("name")])
         ]
+
+
+def _without_limit(driver: Obj) -> Obj:
+    return {field: value for field, value in driver.items() if field != "allocatable"}
 
 
 def _validate_node_id(node_id: str, path: str) -> list[FieldError]:

@@ -21,6 +21,7 @@ DEFAULT_ORDER = [
     "DefaultTolerationSeconds",
     "CertificateSubjectRestriction", "LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize",
     "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ResourceClaimAdminAccess",
+    "windlass-topology-labels", "windlass-strict-validation",
     *ADD_ONS, "MutatingAdmissionPolicy", "ValidatingAdmissionPolicy", "NodeEncryption", "PodSecurity",
 ]  # fmt: skip
 LAST = ["QueueAdmission", "WindlassMembers", "RunOutput", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]

@@ -12,6 +12,7 @@ from windlass_kinds.core.v1.containers.env_validation import validate_env, valid
 from windlass_kinds.core.v1.containers.mount_validation import validate_mounts
 from windlass_kinds.core.v1.containers.probe_validation import PORT_RANGE, PROBES, validate_lifecycle, validate_probes
 from windlass_kinds.core.v1.containers.resource_validation import validate_resize_policy, validate_resource_requirements
+from windlass_kinds.core.v1.containers.restart_validation import validate_restart
 from windlass_kinds.core.v1.containers.security_validation import validate_security_context
 
 INIT_ONLY_SIDECARS = ("lifecycle", *PROBES)
@@ -68,6 +69,7 @@ def _validate_container(container: Mapping[str, Any], facts: PodFacts, path: str
         *validate_env_files(container.get("env") or [], facts.volumes, f"{path}.env"),
         *validate_env_from(container.get("envFrom") or [], f"{path}.envFrom"),
         *validate_mounts(container, facts.volumes, path),
+        *validate_restart(container, path),
         *validate_probes(container, path),
         *validate_lifecycle(container.get("lifecycle"), facts.grace_seconds, f"{path}.lifecycle"),
         *validate_resource_requirements(container.get("resources"), facts.claims, f"{path}.resources"),

@@ -1,5 +1,6 @@
 """Nodes: the machines that pods run on."""
 
+import re
 from collections.abc import Callable, Mapping
 
 from windlass.apimachinery import names
@@ -21,12 +22,25 @@ from windlass_kinds.core.v1.nodes.spec import NodeSpec
 from windlass_kinds.core.v1.nodes.status import NodeStatus
 from windlass_kinds.core.v1.placement.validation import validate_taints
 
+FEATURE_NAME = re.compile("[A-Z][a-zA-Z0-9]*(/[a-zA-Z][a-zA-Z0-9]*)*")
+
 
 class Node(ApiObject):
     """A machine that runs pods."""
 
     spec = Nested("Desired state of the node.", NodeSpec, default={})
     status = Nested("Observed state of the node, reported by its host agent.", NodeStatus)
+
+
+def _validate_features(features: list[str]) -> list[FieldError]:
+    found = []
+    for index, name in enumerate(features):
+        path = f"status.declaredFeatures[{index}]"
+        if len(name) > names.DNS1123_SUBDOMAIN_MAX or not FEATURE_NAME.fullmatch(name):
+            found.append(invalid(path, name, "must be a name such as `Feature` or `Feature/part`"))
+        if index and name <= features[index - 1]:
+            found.append(invalid(path, name, "the list must be sorted, and have no duplicates"))
+    return found
 
 
 class NodeStrategy(Strategy):
@@ -71,7 +85,7 @@ class NodeStrategy(Strategy):
         for field in ("capacity", "allocatable"):
             for name, value in (status.get(field) or {}).items():
                 found += validate_quantity(name, value, f"status.{field}[{name}]")
-        return found
+        return found + _validate_features(status.get("declaredFeatures") or [])
 
     def validate_status(self, obj: Obj) -> list[FieldError]:
         """Also reject duplicate addresses."""

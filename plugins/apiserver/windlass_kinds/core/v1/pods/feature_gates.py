@@ -13,6 +13,9 @@ from windlass.apimachinery.quantity import round_amounts, round_to_millis
 from windlass.apimachinery.types import Obj
 from windlass_kinds.core.v1.gated_fields import dropped_warning
 from windlass_kinds.core.v1.pods.defaults import all_containers, containers_with_paths
+from windlass_kinds.core.v1.pods.formerly_dropped import (
+    drop_invalid_fields,
+)
 from windlass_kinds.core.v1.pods.status_validation import STATUS_FIELDS
 
 FORMERLY_STORED = frozenset({"clusterTrustBundle"})
@@ -30,10 +33,12 @@ def drop_gated_pod_fields(spec: Obj, stored: Obj, path: str, *, is_copy: bool = 
 
     `stored` is empty on create. `is_copy` means that the spec comes from a stored template.
     """
-    if spec == stored or _has_nothing_to_drop(spec):
+    if spec == stored:
         return []
+    warnings = [] if is_copy else drop_invalid_fields(spec, path)
+    if _has_nothing_to_drop(spec):
+        return warnings
     in_use = FORMERLY_STORED if is_copy else {field for _, _, field in _gated(stored, path)}
-    warnings = []
     for place, holder, field in list(_gated(spec, path)):
         if field in in_use:
             continue

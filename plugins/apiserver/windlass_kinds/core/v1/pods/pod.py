@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 
-from windlass.apimachinery.field_errors import forbidden, immutable, invalid, invalid_each
+from windlass.apimachinery.field_errors import forbidden, immutable, invalid, invalid_each, required
 from windlass.apimachinery.meta import annotations_of, deep_copy_json
 from windlass.apimachinery.names import validate_dns1123_subdomain
 from windlass.apimachinery.schema import Nested
@@ -20,6 +20,10 @@ from windlass_kinds.core.v1.pods.defaults import (
     merge_label_keys,
 )
 from windlass_kinds.core.v1.pods.feature_gates import drop_gated_pod_fields, drop_gated_status_fields, is_from_template
+from windlass_kinds.core.v1.pods.formerly_dropped import (
+    drop_added_fields,
+    drop_volumes_without_image,
+)
 from windlass_kinds.core.v1.pods.portability.annotations import (
     copy_apparmor_annotations,
     validate_annotations_update,
@@ -71,9 +75,16 @@ class PodStrategy(Strategy):
     )
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:
-        """Drop the gated fields of the spec."""
-        spec, stored = new.get("spec") or {}, (old or {}).get("spec") or {}
-        return drop_gated_pod_fields(spec, stored, "spec", is_copy=old is None and is_from_template(new))
+        """Drop the gated fields of the spec, and those that cannot take effect."""
+        spec = new.get("spec") or {}
+        stored = (old or {}).get("spec") or {}
+        is_copy = old is None and is_from_template(new)
+        warnings = drop_gated_pod_fields(spec, stored, "spec", is_copy=is_copy)
+        if old is not None:
+            warnings += drop_added_fields(spec, stored, "spec")
+        elif not is_copy:
+            warnings += drop_volumes_without_image(spec, "spec")
+        return warnings
 
     def prepare_for_create(self, obj: Obj) -> None:
         """Reset the status, and copy into the spec what the labels and annotations imply."""
@@ -198,6 +209,9 @@ def _validate_pod_only(pod: Obj) -> Iterator[FieldError]:
         if (image := container.get("image") or "") != image.strip():
             yield invalid(f"{path}.image", image, "must not have leading or trailing whitespace")
     volumes = spec.get("volumes") or ()
+    for index, volume in enumerate(volumes):
+        if "image" in volume and not volume["image"].get("reference"):
+            yield required(f"spec.volumes[{index}].image.reference")
     generated = {f"{name}-{volume.get('name')}" for volume in volumes if name and "ephemeral" in volume}
     for claim_name in sorted(generated):
         yield from invalid_each("spec.volumes", claim_name, validate_dns1123_subdomain(claim_name))

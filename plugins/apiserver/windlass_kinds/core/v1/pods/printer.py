@@ -95,6 +95,7 @@ def _terminated_reason(terminated: Mapping[str, Any]) -> str:
 
 def _sum_main(status: Mapping[str, Any], reason: str, ready: int, count: _Count) -> tuple[str, int]:
     running = False
+    failure = ""
     # From the last to the first: the first container's reason is the one that is shown.
     for container in reversed(status.get("containerStatuses") or []):
         count.add(container)
@@ -104,12 +105,16 @@ def _sum_main(status: Mapping[str, Any], reason: str, ready: int, count: _Count)
             reason = waiting["reason"]
         elif terminated is not None:
             reason = _terminated_reason(terminated)
+            if terminated.get("exitCode"):
+                failure = reason
         elif container.get("ready") and state.get("running") is not None:
             running = True
             ready += 1
-    if reason == "Completed" and running:
-        reason = "Running" if _condition(status, "Ready").get("status") == "True" else "NotReady"
-    return reason, ready
+    if reason != "Completed":
+        return reason, ready
+    if running and _condition(status, "Ready").get("status") == "True":
+        return "Running", ready
+    return failure or ("NotReady" if running else reason), ready
 
 
 def _with_deletion(pod: Obj, status: Mapping[str, Any], reason: str) -> str:

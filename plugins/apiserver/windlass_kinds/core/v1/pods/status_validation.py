@@ -9,6 +9,8 @@ from windlass.apimachinery.types import Obj
 from windlass.errors import FieldError
 from windlass_kinds.core.v1.containers.security_validation import MAX_ID
 from windlass_kinds.core.v1.pods.defaults import all_containers
+from windlass_kinds.core.v1.pods.device_status_validation import validate_device_health, validate_extended_claim
+from windlass_kinds.rules.restart_rules import can_restart_all, policy_after
 
 Pod = Mapping[str, Any]
 STATUS_FIELDS = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
@@ -29,6 +31,10 @@ def validate_pod_status(pod: Pod) -> Iterator[FieldError]:
         for index, one in enumerate(status.get(field) or ()):
             if "user" in one:
                 yield from _validate_user(one["user"].get("linux") or {}, f"status.{field}[{index}].user.linux")
+            if "allocatedResourcesStatus" in one:
+                yield from validate_device_health(one, pod["spec"], f"status.{field}[{index}]")
+    if extended := status.get("extendedResourceClaimStatus"):
+        yield from validate_extended_claim(extended, pod["spec"], "status.extendedResourceClaimStatus")
     if claims := status.get("resourceClaimStatuses"):
         yield from _validate_claims(claims, pod["spec"].get("resourceClaims") or (), "status.resourceClaimStatuses")
 
@@ -73,21 +79,9 @@ def validate_state_transitions(new: Pod, old: Pod) -> Iterator[FieldError]:
 
 
 def _may_restart(spec: Pod, name: str, exit_code: int) -> bool:
-    policy = spec.get("restartPolicy")
-    for container in all_containers(spec):
-        rules = container.get("restartPolicyRules") or ()
-        if any(rule.get("action") == "RestartAllContainers" for rule in rules):
-            return True
-        if container.get("name") == name:
-            if any(_matches(rule.get("exitCodes") or {}, exit_code) for rule in rules):
-                return True
-            policy = container.get("restartPolicy") or policy
-    return policy == "Always" or (policy == "OnFailure" and exit_code != 0)
-
-
-def _matches(codes: Obj, exit_code: int) -> bool:
-    is_listed = exit_code in (codes.get("values") or ())
-    return is_listed if codes.get("operator") == "In" else not is_listed
+    container: Obj = next((one for one in all_containers(spec) if one.get("name") == name), {})
+    policy = policy_after(spec, container, exit_code)
+    return policy == "Always" or (policy == "OnFailure" and exit_code != 0) or can_restart_all(spec)
 
 
 def _terminated(container: Mapping[str, Any], field: str) -> Any:

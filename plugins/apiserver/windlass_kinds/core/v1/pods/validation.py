@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery import names
-from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, required, too_many
+from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, required, too_long, too_many
 from windlass.apis.meta.validation import validate_annotations, validate_labels
 from windlass.errors import FieldError
 from windlass_kinds.core.v1.containers.resource_validation import validate_quantity, validate_resource_name
@@ -19,6 +19,7 @@ from windlass_kinds.core.v1.pods.shared_resources import validate_shared_resourc
 from windlass_kinds.core.v1.volumes.validation import validate_volumes
 
 MAX_SECONDS = 2147483647
+MAX_HOSTNAME = 64
 # glibc's resolver uses at most three name servers. All three limits are those of Kubernetes.
 MAX_NAMESERVERS = 3
 MAX_SEARCHES = 32
@@ -59,6 +60,7 @@ def validate_pod_spec(spec: Mapping[str, Any], path: str) -> tuple[FieldError, .
         *validate_containers(spec, facts, path),
         *validate_shared_resources(spec, path),
         *_validate_names(spec, path),
+        *validate_hostname_override(spec, path),
         *_validate_deadline(spec.get("activeDeadlineSeconds"), f"{path}.activeDeadlineSeconds"),
         *_validate_dns(spec, path),
         *_validate_host_aliases(spec.get("hostAliases") or [], f"{path}.hostAliases"),
@@ -81,6 +83,21 @@ def _validate_names(spec: Mapping[str, Any], path: str) -> list[FieldError]:
         value = spec.get(field)
         if value:
             found += invalid_each(f"{path}.{field}", value, names.validate_dns1123_label(value))
+    return found
+
+
+def validate_hostname_override(spec: Mapping[str, Any], path: str) -> list[FieldError]:
+    """Check `hostnameOverride`; `path` is the spec's."""
+    name = spec.get("hostnameOverride")
+    if name is None:
+        return []
+    place = f"{path}.hostnameOverride"
+    found = invalid_each(place, name, names.validate_dns1123_subdomain(name))
+    if len(name) > MAX_HOSTNAME:
+        found.append(too_long(place, MAX_HOSTNAME))
+    for field in ("setHostnameAsFQDN", "hostNetwork"):
+        if spec.get(field):
+            found.append(forbidden(place, f"may not be specified when {field} is true"))
     return found
 
 

@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass.apimachinery.field_errors import immutable, invalid, required
 from windlass.apimachinery.meta import annotations_of
-from windlass.apimachinery.quantity import round_amounts
+from windlass.apimachinery.quantity import compare, round_amounts
 from windlass.apimachinery.schema import ListOf, MapOf, Nested, ObjectSchema, Quantity, Str
 from windlass.apimachinery.scheme import ALL_STATUS_METADATA, Column, Strategy
 from windlass.apimachinery.table import AGE
@@ -169,6 +169,16 @@ class ResourceQuotaStrategy(Strategy):
             new["metadata"].setdefault("annotations", {})[PENDING] = kept
         else:
             (new["metadata"].get("annotations") or {}).pop(PENDING, None)
+
+    def warnings(self, obj: Obj) -> list[str]:
+        """Warn if more may be requested of a resource than the quota allows as limits."""
+        hard = (obj.get("spec") or {}).get("hard") or {}
+        found = []
+        for name, amount in hard.items():
+            limit = f"limits.{name.removeprefix('requests.')}"
+            if limit in hard and compare(amount, hard[limit]) > 0:
+                found.append(f"spec.hard: {name} ({amount}) should not exceed {limit} ({hard[limit]})")
+        return found
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check names, amounts and scopes."""

@@ -214,8 +214,8 @@ class ServiceStrategy(Strategy):
     unchecked_paths = ("status.conditions", "status.loadBalancer.ingress.ports")
 
     def check_name(self, name: str) -> list[str]:
-        """Require a DNS label that starts with a letter."""
-        return names.validate_dns1035_label(name)
+        """Require a DNS label."""
+        return names.validate_dns1123_label(name)
 
     def default(self, obj: Obj) -> None:
         """Default the target ports and the fields that depend on the type."""
@@ -257,8 +257,12 @@ class ServiceStrategy(Strategy):
 
     def warnings(self, obj: Obj) -> list[str]:
         """Warn about ambiguous addresses, and about fields that this type of Service ignores."""
-        addresses = ("externalIPs", "loadBalancerIP", "loadBalancerSourceRanges")
-        return [*_ignored_fields(_spec(obj)), *address_warnings(_spec(obj), *addresses, path="spec")]
+        spec = _spec(obj)
+        found = [*_ignored_fields(spec), *address_warnings(obj, "spec.externalIPs", "spec.loadBalancerSourceRanges")]
+        found += map(str, address_warnings(obj, "spec.loadBalancerIP"))  # plain text: Kubernetes accepts any value
+        if spec.get("trafficDistribution") == "PreferClose":
+            found.append('spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"')
+        return found
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:
         """Select by address and type."""

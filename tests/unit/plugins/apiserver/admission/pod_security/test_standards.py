@@ -181,3 +181,15 @@ def sysctl(name):
 def test_a_version_selects_its_own_rules(spec, level, allowed_in, forbidden_in):
     assert violations(spec, {}, level, allowed_in) == []
     assert len(violations(spec, {}, level, forbidden_in)) == 1
+
+
+def test_a_user_namespace_relaxes_rules_since_1_35():
+    context = {"runAsUser": 0, "procMount": "Unmasked"}
+    spec = {"hostUsers": False, "containers": [{"name": "a", "securityContext": context}]}
+
+    def broken(level, minor):
+        return {text.split()[0] for text in violations(spec, {}, level, minor)}
+
+    assert broken("baseline", 34) == {"procMount"}
+    assert broken("baseline", 35) == set()
+    assert broken("restricted", 34) - broken("restricted", 35) == {"runAsNonRoot", "runAsUser=0"}

@@ -18,8 +18,8 @@ CONTAINER_RULES = [
     ),
     ({"name": ""}, "spec.containers[0].name: Required value"),
     (
-        {"restartPolicy": "Always"},
-        "spec.containers[0].restartPolicy: Forbidden: may not be set for non-init containers",
+        {"restartPolicyRules": [{"action": "Restart", "exitCodes": {"operator": "In"}}]},
+        "spec.containers[0].restartPolicy: Required value: must specify restartPolicy when restart rules are used",
     ),
     ({"ports": [{"containerPort": 0}]}, "spec.containers[0].ports[0].containerPort: Required value"),
     ({"ports": [{"containerPort": 70000}]}, f"spec.containers[0].ports[0].containerPort: Invalid value: 70000: {PORT}"),
@@ -41,7 +41,7 @@ CONTAINER_RULES = [
         (
             'spec.containers[0].env[0].valueFrom: Invalid value: "": must specify one of: `fieldRef`, '
             "`resourceFieldRef`, "
-            "`configMapKeyRef` or `secretKeyRef`"
+            "`configMapKeyRef`, `secretKeyRef` or `fileKeyRef`"
         ),
     ),
     (
@@ -166,8 +166,8 @@ POD_RULES = [
         ),
     ),
     (
-        {"initContainers": [{"name": "a", "image": "b", "restartPolicy": "Never"}]},
-        'spec.initContainers[0].restartPolicy: Unsupported value: "Never": supported values: "Always"',
+        {"initContainers": [{"name": "a", "image": "b", "restartPolicy": "No"}]},
+        'spec.initContainers[0].restartPolicy: Unsupported value: "No": supported values: "Always", "Never", "OnFailure"',
     ),
     (
         {"volumes": [{"name": "a", "emptyDir": {}}, {"name": "a", "emptyDir": {}}]},

@@ -112,9 +112,10 @@ def test_rules(services, spec, expected):
     assert services.problems(spec=spec) == expected
 
 
-def test_a_service_name_is_a_dns_1035_label(services):
-    (found,) = services.problems(metadata={"name": "1a"}, spec={"ports": [PORT]})
-    assert found.startswith('metadata.name: Invalid value: "1a": a DNS-1035 label must consist of')
+def test_a_service_name_is_a_dns_label(services):
+    assert not services.problems(metadata={"name": "2a"}, spec={"ports": [PORT]})
+    (found,) = services.problems(metadata={"name": "a_b"}, spec={"ports": [PORT]})
+    assert found.startswith('metadata.name: Invalid value: "a_b": a lowercase RFC 1123 label must consist of')
 
 
 def test_defaults(services):

@@ -68,7 +68,7 @@ PersistentVolumeClaim:
 - {from: {}, reject: {status.allocatedResources.cpu: "1"}}
 - {from: {}, reject: {status.allocatedResourceStatuses.storage: Growing}}
 Service:
-- reject: {metadata.name: 1a}
+- accept: {metadata.name: 1a}
 - reject: {spec.ports.0.appProtocol: "a b"}
 - reject: {spec.type: ExternalName, spec.externalName: Example.com}
 - accept: {spec.type: ExternalName, spec.externalName: example.com., spec.ports.0.nodePort: 30007}

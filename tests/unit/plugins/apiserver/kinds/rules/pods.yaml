@@ -73,7 +73,7 @@ Pod:
 - accept: {spec.initContainers: [{name: a, image: a, ports: &port [{containerPort: 80, hostPort: 80}]}, {name: b, image: a, ports: *port}]}
 - reject: {spec.C.ports: *port, spec.containers.1: {name: b, image: a, ports: *port}}
 - reject: {spec.C.lifecycle.preStop.sleep.seconds: 31}
-- {accept: {spec.C.restartPolicy: Never}, has: {spec.C.restartPolicy: null}}
+- {accept: {spec.C.restartPolicy: Never}, has: {spec.C.restartPolicy: Never}}
 - reject: {spec.volumes: [{name: a}], spec.C.volumeMounts: [{name: a, mountPath: /a, readOnly: true, recursiveReadOnly: Enabled, mountPropagation: HostToContainer}]}
 - reject: {spec.volumes: [{name: a, persistentVolumeClaim: {claimName: a}}], spec.C.volumeDevices: [{name: a, devicePath: /a}, {name: a, devicePath: /b}]}
 # feature gates that are off
@@ -83,8 +83,8 @@ Pod:
 - reject: {spec.C.resizePolicy: [{resourceName: disk}]}
 - reject: {spec.securityContext.seLinuxChangePolicy: MountOption}
 - {accept: {spec.volumes: [{name: a, projected: {sources: [{clusterTrustBundle: {path: a}}]}}]}, has: {spec.volumes.0.projected.sources: [{}]}}
-- {from: {}, accept: {spec.hostnameOverride: a}, has: {spec.hostnameOverride: null}}
-- {accept: {spec.volumes: [{name: a, image: {reference: a}}], spec.C.volumeMounts: [{name: a, mountPath: /a}]}, has: {spec.volumes: null, spec.C.volumeMounts: null}}
+- {from: {}, reject: {spec.hostnameOverride: a}}
+- {accept: {spec.volumes: [{name: a, image: {reference: a}}], spec.C.volumeMounts: [{name: a, mountPath: /a}]}, has: {spec.volumes.0.image.pullPolicy: Always}}
 # volumes
 - reject: {spec.volumes: [{name: a, projected: {sources: [{secret: &item {name: a, items: [{key: a, path: a}]}}, {configMap: *item}]}}]}
 - accept: {spec.volumes: [{name: a, ephemeral: {volumeClaimTemplate: {spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1}}, dataSource: {kind: PersistentVolumeClaim, name: a}}}}}]}
@@ -132,10 +132,14 @@ Pod:
 - {from: {}, accept: {status.qosClass: null}, has: {status.qosClass: BestEffort}}
 - {from: {}, reject: {status.conditions: [{type: "a b", status: "True"}]}}
 - {from: {}, reject: {status.containerStatuses: [{name: main, user: {linux: {uid: -1}}}]}}
-- {from: {}, accept: {status.containerStatuses: [{name: main, allocatedResourcesStatus: [{name: cpu}]}]}, has: {status.containerStatuses.0.allocatedResourcesStatus: null}}
+- {from: {}, reject: {status.containerStatuses: [{name: main, allocatedResourcesStatus: [{name: cpu}]}]}}
 - {from: {}, reject: {status.nominatedNodeName: A_b}}
 - {from: {spec.restartPolicy: Never, status.containerStatuses: &failed [{name: main, state: {terminated: {exitCode: 1}}}]}, reject: &running {status.containerStatuses.0.state: {running: {}}}}
 - {from: {spec.restartPolicy: OnFailure, status.containerStatuses: *failed}, accept: *running}
+- {from: {spec.C.restartPolicy: Never, status.containerStatuses: *failed}, reject: *running}
+- {from: {spec.C.restartPolicy: Never, spec.C.restartPolicyRules: [{action: Restart, exitCodes: {operator: In, values: [1]}}], status.containerStatuses: *failed}, accept: *running}
+- {from: {spec.C.restartPolicy: Never, spec.C.restartPolicyRules: [{action: Restart, exitCodes: {operator: NotIn, values: [1]}}], status.containerStatuses: *failed}, reject: *running}
+- {from: {spec.C.restartPolicy: Never, spec.C.restartPolicyRules: [{action: RestartAllContainers, exitCodes: {operator: In, values: [2]}}], status.containerStatuses: *failed}, accept: *running}
 - {from: {spec.restartPolicy: OnFailure, status.containerStatuses: [{name: main, state: {terminated: {exitCode: 0}}}]}, reject: *running}
 PodTemplate:
 - {accept: {template.spec.C.image: " busybox"}, has: {metadata.generation: 1}}

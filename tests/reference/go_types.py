@@ -18,7 +18,7 @@ from pathlib import Path
 from windlass.apimachinery.decoding import gotypes
 
 TABLE = Path(gotypes.__file__).with_suffix(".json")
-VERSIONS = re.compile(r"(?!audit)\w+\.v1|autoscaling\.v2|policy\.v1beta1")
+VERSIONS = re.compile(r"(?!audit|testapigroup)\w+\.v1|autoscaling\.v2|policy\.v1beta1")
 BOOL, INT32, INT64, UINT8, FLOAT64, MAP, POINTER, SLICE, STRING, STRUCT = 1, 5, 6, 8, 14, 21, 22, 23, 24, 25
 SCALARS = {BOOL: "bool", INT32: "int", INT64: "int", FLOAT64: "float", STRING: "string"}
 HEADER_BYTES, STRUCT_BYTES, FIELD_BYTES = 48, 80, 24

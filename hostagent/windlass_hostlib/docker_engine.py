@@ -1,7 +1,7 @@
 """An asyncio client for the Docker Engine API. Every call has a deadline, and every failure is a RuntimeDriverError.
 
-The Docker SDK's client is not used: a thread that is blocked in `recv` cannot be cancelled, its pulls have no socket
-timeout, and it takes proxies from the environment. Here a call that hangs costs one socket until its deadline.
+It serves the calls that can last long, such as pulls, events and logs: with the Docker SDK's client, each would hold a
+thread that cannot be cancelled. The Docker runtime adds the SDK's short calls in a subclass.
 """
 
 import asyncio
@@ -73,13 +73,19 @@ class DockerEngine:
 
     async def url(self, path: str) -> str:
         """Return the URL of a path in the daemon's own API version."""
-        host = "http://docker" if self.endpoint.startswith("unix://") else self.endpoint.replace("tcp://", "http://")
+        version = await self._negotiate_version()
+        return f"{self._origin()}/v{version}{path}"
+
+    def _origin(self) -> str:
+        return "http://docker" if self.endpoint.startswith("unix://") else self.endpoint.replace("tcp://", "http://")
+
+    async def _negotiate_version(self) -> str:
         if not self._api_version:
-            found = await self._request("GET", f"{host}/version", self._seconds)
+            found = await self._request("GET", f"{self._origin()}/version", self._seconds)
             if not isinstance(found, dict) or "ApiVersion" not in found:
                 raise RuntimeDriverError(f"{self.endpoint} is not a Docker daemon", reason=UNAVAILABLE)
             self._api_version = str(found["ApiVersion"])
-        return f"{host}/v{self._api_version}{path}"
+        return self._api_version
 
     async def request(
         self,

@@ -16,14 +16,14 @@ from typing import IO
 
 from windlass import RuntimeDriverError
 from windlass.plugin.hostfs.files import staging_directory
-from windlass_runtime.docker.engine import DockerEngine
+from windlass_runtime.docker.sdk import SdkEngine
 
 CHUNK_BYTES = 1 << 20
 
 
-async def read_archive(engine: DockerEngine, container_id: str, path: str) -> AsyncIterator[bytes]:
+async def read_archive(engine: SdkEngine, container_id: str, path: str) -> AsyncIterator[bytes]:
     """Yield a tar archive of a path. Raises RuntimeDriverError and OSError."""
-    mounts = (await engine.request("GET", f"/containers/{container_id}/json")).get("Mounts") or ()
+    mounts = (await engine.inspect_container(container_id)).get("Mounts") or ()
     sources = [Path(mount["Source"]) for mount in mounts]
     if await asyncio.to_thread(all, map(Path.exists, sources)):
         async with aclosing(engine.stream(f"/containers/{container_id}/archive", {"path": path})) as chunks:

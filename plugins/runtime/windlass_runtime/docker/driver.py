@@ -39,7 +39,7 @@ from windlass_hostlib.workers import LogFiles, PodUsage
 from windlass_runtime import pod_cgroups
 from windlass_runtime.docker import cdi, mount_check, selinux, signals, translate
 from windlass_runtime.docker.container_files import read_archive
-from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, DockerApiError, DockerEngine, NotFound
+from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, DockerApiError, NotFound
 from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
 from windlass_runtime.docker.inventory import LISTING_SECONDS, Inventory
@@ -54,6 +54,7 @@ from windlass_runtime.docker.presence.listing import Listing
 from windlass_runtime.docker.presence.names import sync_names
 from windlass_runtime.docker.processes import Processes
 from windlass_runtime.docker.scratch import Scratch
+from windlass_runtime.docker.sdk import SdkEngine
 from windlass_runtime.docker.stats import StatsReader
 from windlass_runtime.docker.users import Users
 from windlass_runtime.docker.volumes import fill_volumes, mount_as_volumes
@@ -80,7 +81,7 @@ class DockerDriver(NamedVolumes):
     """Runs pods on a Docker daemon. `state_dir` is a directory on the file system of the pods' volumes."""
 
     def __init__(
-        self, engine: DockerEngine, images: Images, *, place: translate.Place, clock: Clock, state_dir: Path | None
+        self, engine: SdkEngine, images: Images, *, place: translate.Place, clock: Clock, state_dir: Path | None
     ) -> None:
         self._engine = engine
         self._images = images
@@ -190,9 +191,7 @@ class DockerDriver(NamedVolumes):
     async def _create(self, name: str, body: dict[str, Any], reason: str) -> str:
         """Create a container, or return the one of that name that an earlier call created."""
         try:
-            created = await self._engine.request(
-                "POST", "/containers/create", params={"name": name}, body=body, fresh=True
-            )
+            return await self._engine.create_container(body, name)
         except NotFound as error:
             raise RuntimeDriverError(
                 error.explanation, reason="ErrImageNeverPull" if "image" in str(error) else reason
@@ -201,7 +200,6 @@ class DockerDriver(NamedVolumes):
             if error.status_code != 409:
                 raise RuntimeDriverError(error.explanation, reason=reason) from error
             return await self._find_same(name, body, error)
-        return str(created["Id"])
 
     async def _find_same(self, name: str, body: dict[str, Any], conflict: DockerApiError) -> str:
         """Return the id of the container that has the name, if this node created it."""
@@ -216,7 +214,7 @@ class DockerDriver(NamedVolumes):
     async def _start(self, container_id: str, reason: str) -> None:
         try:
             with self._inventory.starting(container_id):
-                await self._engine.request("POST", f"/containers/{container_id}/start", fresh=True)
+                await self._engine.start_container(container_id)
         except DockerApiError as error:
             raise RuntimeDriverError(error.explanation, reason=reason) from error
 
@@ -372,7 +370,7 @@ class DockerDriver(NamedVolumes):
         self._inventory.touch(container_id)
         try:
             async with self._lock_of(container_id):
-                await self._engine.request("DELETE", f"/containers/{container_id}", params={"v": "1", "force": "1"})
+                await self._engine.remove_container(container_id)
         except NotFound:
             log.debug("container_already_removed", container=container_id)
         except DockerApiError as error:
@@ -545,7 +543,7 @@ def build(values: Mapping[str, Any]) -> DockerDriver:
     """Build the driver from its context."""
     context = NodeContext.of(values)
     config = context.config
-    engine = DockerEngine(
+    engine = SdkEngine(
         str(config.get("endpoint") or os.environ.get("DOCKER_HOST") or DEFAULT_ENDPOINT),
         call_seconds=float(config.get("call_seconds") or 30.0),
     )

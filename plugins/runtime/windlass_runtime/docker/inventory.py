@@ -17,7 +17,8 @@ from typing import Any
 from windlass import RuntimeDriverError
 from windlass.logs import get_logger
 from windlass_runtime.docker import signals, translate
-from windlass_runtime.docker.engine import UNAVAILABLE, DockerApiError, DockerEngine, NotFound
+from windlass_runtime.docker.engine import UNAVAILABLE, DockerApiError, NotFound
+from windlass_runtime.docker.sdk import SdkEngine
 from windlass_runtime.slots import Slots
 
 Attrs = Mapping[str, Any]
@@ -49,7 +50,7 @@ def _trimmed(attrs: Attrs) -> Attrs:
 class Inventory:
     """Inspect results by id, and which containers belong to which sandbox."""
 
-    def __init__(self, engine: DockerEngine, node_name: str) -> None:
+    def __init__(self, engine: SdkEngine, node_name: str) -> None:
         self._engine = engine
         self._node_name = node_name
         self._attrs: dict[str, Attrs] = {}
@@ -134,7 +135,7 @@ class Inventory:
             return known
         version, changes = self._versions[container_id], self._changes
         try:
-            attrs = _trimmed(await self._engine.request("GET", f"/containers/{container_id}/json", seconds=seconds))
+            attrs = _trimmed(await self._engine.inspect_container(container_id, seconds=seconds))
         except NotFound:
             self._drop(container_id)
             return None

@@ -3,34 +3,33 @@
 import json
 from collections.abc import Mapping, Sequence
 from http import HTTPStatus
-from urllib.parse import quote
 
 from windlass import Obj
 from windlass.plugin.interfaces.named_volumes import NamedVolume
-from windlass_runtime.docker.engine import DockerApiError, DockerEngine, NotFound
+from windlass_runtime.docker.engine import DockerApiError, NotFound
+from windlass_runtime.docker.sdk import SdkEngine
 
 
 class NamedVolumes:
     """The part of the driver that implements `VolumeNaming`."""
 
-    _engine: DockerEngine
+    _engine: SdkEngine
 
     async def find_named_volume(self, name: str) -> NamedVolume | None:
         """Return a volume, or None."""
         try:
-            return _volume(await self._engine.request("GET", f"/volumes/{quote(name, safe='')}"))
+            return _volume(await self._engine.inspect_volume(name))
         except NotFound:
             return None
 
     async def create_named_volume(self, name: str, labels: Mapping[str, str]) -> NamedVolume:
         """Create a volume, unless it exists."""
-        body = {"Name": name, "Labels": dict(labels)}
-        return _volume(await self._engine.request("POST", "/volumes/create", body=body))
+        return _volume(await self._engine.create_volume(name, labels))
 
     async def remove_named_volume(self, name: str) -> bool:
         """Remove a volume, unless a container has it."""
         try:
-            await self._engine.request("DELETE", f"/volumes/{quote(name, safe='')}")
+            await self._engine.remove_volume(name)
         except NotFound:
             return True
         except DockerApiError as error:

@@ -8,7 +8,7 @@ from typing import Any
 from windlass import RuntimeDriverError
 from windlass.logs import get_logger
 from windlass_runtime import pause
-from windlass_runtime.docker.engine import DockerEngine
+from windlass_runtime.docker.sdk import SdkEngine
 
 LABEL = "windlass.dev/scratch"
 """Its value is the node's name."""
@@ -18,7 +18,7 @@ log = get_logger(__name__)
 class Scratch:
     """The scratch containers of one node."""
 
-    def __init__(self, engine: DockerEngine, node_name: str) -> None:
+    def __init__(self, engine: SdkEngine, node_name: str) -> None:
         self.engine = engine
         self._node_name = node_name
 
@@ -31,7 +31,7 @@ class Scratch:
             "Labels": {LABEL: self._node_name},
             "HostConfig": {"Mounts": mounts, "NetworkMode": "none"},
         }
-        container_id = (await self.engine.request("POST", "/containers/create", body=body))["Id"]
+        container_id = await self.engine.create_container(body)
         try:
             yield container_id
         finally:
@@ -45,6 +45,6 @@ class Scratch:
 
     async def _remove(self, container_id: str) -> None:
         try:
-            await self.engine.request("DELETE", f"/containers/{container_id}", params={"v": "1", "force": "1"})
+            await self.engine.remove_container(container_id)
         except RuntimeDriverError as error:
             log.warning("scratch_container_kept", container=container_id, error=str(error))

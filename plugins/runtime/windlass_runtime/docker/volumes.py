@@ -5,13 +5,13 @@ import os
 from contextlib import suppress
 from pathlib import Path, PurePath
 from typing import Any
-from urllib.parse import quote
 
 from windlass import RuntimeDriverError
 from windlass.plugin.hostfs.mounts import mount_points
 from windlass.plugin.interfaces.runtime import ContainerConfig, Mount
-from windlass_runtime.docker.engine import DockerEngine, NotFound
+from windlass_runtime.docker.engine import NotFound
 from windlass_runtime.docker.scratch import Scratch
+from windlass_runtime.docker.sdk import SdkEngine
 from windlass_runtime.linux.filling import is_unfilled
 
 
@@ -33,7 +33,7 @@ def _as_volume(mount: Mount) -> dict[str, Any]:
     return {"Type": "volume", "Target": mount.container_path, "VolumeOptions": {"DriverConfig": driver}}
 
 
-async def mount_as_volumes(engine: DockerEngine, mounts: list[dict[str, Any]]) -> None:
+async def mount_as_volumes(engine: SdkEngine, mounts: list[dict[str, Any]]) -> None:
     """Change, in place, each bind mount of a whole Docker volume into a mount of that volume. Raises RuntimeDriverError.
 
     Docker would otherwise count the volume as unused, and `docker volume prune` would delete its files.
@@ -46,7 +46,7 @@ async def mount_as_volumes(engine: DockerEngine, mounts: list[dict[str, Any]]) -
         if not name or mount["BindOptions"].keys() - {"ReadOnlyNonRecursive"}:
             continue
         with suppress(NotFound, OSError):
-            volume = await engine.request("GET", f"/volumes/{quote(name)}")
+            volume = await engine.inspect_volume(name)
             if await asyncio.to_thread(Path(mount["Source"]).samefile, volume["Mountpoint"]):
                 del mount["BindOptions"]
                 mount.update(Type="volume", Source=name, VolumeOptions={"NoCopy": True})

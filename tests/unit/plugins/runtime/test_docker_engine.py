@@ -1,4 +1,4 @@
-"""Calls without threads against a server on a socket."""
+"""Asynchronous calls and the SDK's calls against a server on a socket."""
 
 import asyncio
 
@@ -9,23 +9,29 @@ from windlass.clock import SystemClock
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import SandboxConfig
 from windlass_runtime.docker.driver import DockerDriver
-from windlass_runtime.docker.engine import DockerEngine, NotFound
+from windlass_runtime.docker.engine import NotFound
+from windlass_runtime.docker.sdk import SdkEngine
 from windlass_runtime.docker.translate import Place
 
 
 @pytest.fixture
-async def engine(tmp_path, monkeypatch):
-    """An engine whose server answers by a table; its version is not asked for."""
+async def engine(tmp_path):
+    """An engine whose server responds according to the end of the path."""
     calls = []
     released = asyncio.Event()
 
     async def handle(request):
+        if request.path == "/version":
+            return web.json_response({"ApiVersion": "1.41"})
         calls.append((request.method, request.path, dict(request.query), await request.text()))
         if request.path.endswith("/missing"):
             return web.json_response({"message": "No such thing"}, status=404)
         if request.path.endswith("/empty"):
             return web.Response(status=204)
-        if request.path.endswith("/hangs"):
+        if request.path.endswith("/garbled"):
+            return web.Response(text="{")
+        if "/hangs" in request.path:
+            engine.hanging.release()
             await released.wait()
         if request.path.endswith("/drops") and len(calls) == 1:
             request.transport.abort()
@@ -37,13 +43,10 @@ async def engine(tmp_path, monkeypatch):
     await runner.setup()
     path = tmp_path / "docker.sock"
     await web.UnixSite(runner, str(path)).start()
-    engine = DockerEngine(f"unix://{path}", call_seconds=30)
+    engine = SdkEngine(f"unix://{path}", call_seconds=30)
     engine.calls = calls
+    engine.hanging = asyncio.Semaphore(0)
 
-    async def url(path):
-        return f"http://docker/v1.41{path}"
-
-    monkeypatch.setattr(engine, "url", url)
     yield engine
     released.set()
     await engine.close()
@@ -87,4 +90,31 @@ async def test_nothing_is_created_or_started_by_a_daemon_that_is_shutting_down(e
         await driver.start_container("x")
     with pytest.raises(RuntimeDriverError, match="cannot be reached"):
         await driver.run_pod_sandbox(SandboxConfig(name="web", namespace="default", uid="uid", attempt=0))
+    assert engine.calls == []
+
+
+async def test_the_sdks_errors_are_the_drivers(engine):
+    with pytest.raises(NotFound, match=r"^No such thing$"):
+        await engine.inspect_volume("missing")
+    with pytest.raises(RuntimeDriverError, match="invalid JSON"):
+        await engine.inspect_volume("garbled")
+    with pytest.raises(RuntimeDriverError, match=r"did not respond within 0\.05 s"):
+        await engine.inspect_container("hangs", seconds=0.05)
+
+
+async def test_hung_sdk_calls_delay_no_other_and_can_be_cancelled(engine):
+    async with asyncio.TaskGroup() as tasks:
+        hung = [tasks.create_task(engine.start_container("hangs")) for _ in range(33)]  # more than asyncio's threads
+        for _ in hung:
+            await engine.hanging.acquire()
+        assert await engine.create_container({"Image": "i"}, "web") == "x"
+        for task in hung:
+            task.cancel()
+    assert all(task.cancelled() for task in hung)
+    assert engine.calls[-1] == ("POST", "/v1.41/containers/create", {"name": "web"}, '{"Image": "i"}')
+
+
+async def test_a_volumes_name_addresses_no_other_object(engine):
+    with pytest.raises(NotFound):
+        await engine.remove_volume("../containers/x")
     assert engine.calls == []

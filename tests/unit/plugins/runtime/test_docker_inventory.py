@@ -31,7 +31,10 @@ class Engine:
             rows = [{"Id": name, "State": state, "Labels": LABELS} for name, state in self.states.items()]
             self.meanwhile()
             return [row for row in rows if row["Id"] in json.loads(params["filters"]).get("id", [row["Id"]])]
-        name = path.split("/")[2]
+        raise AssertionError(path)
+
+    async def inspect_container(self, name, **_options):
+        self.asked[f"/containers/{name}/json"] += 1
         if name in self.locked:
             raise RuntimeDriverError("Docker did not respond")
         if name not in self.states:
@@ -166,14 +169,14 @@ async def test_the_event_of_our_own_start_costs_no_second_inspect(engine, invent
     inventory.set_live(live=True)
     with inventory.starting("one") if is_own else nullcontext():
         pass
-    request = engine.request
+    inspect = engine.inspect_container
 
     async def with_event(*arguments, **options):
-        engine.request = request
+        engine.inspect_container = inspect
         inventory.changed("one", "start")
-        return await request(*arguments, **options)
+        return await inspect(*arguments, **options)
 
-    engine.request = with_event
+    engine.inspect_container = with_event
     assert await inventory.inspect("one") == await inventory.inspect("one")
     assert engine.asked["/containers/one/json"] == inspects
 

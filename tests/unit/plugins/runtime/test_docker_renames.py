@@ -22,7 +22,7 @@ async def test_a_rename_waits_for_the_removal(monkeypatch):
         return None
 
     monkeypatch.setattr(names, "plan_renames", lambda *_: ([({"Id": "1"}, "name")], []))
-    engine = SimpleNamespace(request=request)
+    engine = SimpleNamespace(request=request, remove_container=lambda name: request("DELETE", name))
     driver = DockerDriver(engine, None, place=Place(node_name="n"), clock=SystemClock(), state_dir=None)
     await asyncio.gather(driver.remove_container("1"), driver.sync_presence([]))
     assert calls == ["DELETE", "POST"]

@@ -5,9 +5,10 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress
 
 from windlass_runtime.docker import translate
-from windlass_runtime.docker.engine import DockerEngine, NotFound
+from windlass_runtime.docker.engine import NotFound
 from windlass_runtime.docker.presence.listing import POD_UID
 from windlass_runtime.docker.presence.neighbours import GATEWAY
+from windlass_runtime.docker.sdk import SdkEngine
 
 FILTERS = {
     "type": ["container", "network"],
@@ -15,7 +16,7 @@ FILTERS = {
 }
 
 
-async def changes(engine: DockerEngine, node_name: str) -> AsyncGenerator[str]:
+async def changes(engine: SdkEngine, node_name: str) -> AsyncGenerator[str]:
     """Yield as `PresenceProviding.presence_changes`. A sync's own steps are left out, or a failing one would never rest."""
     async with aclosing(engine.messages("/events", {"filters": json.dumps(FILTERS)})) as messages:
         async for message in messages:
@@ -31,9 +32,9 @@ async def changes(engine: DockerEngine, node_name: str) -> AsyncGenerator[str]:
                 yield ""
 
 
-async def _is_running(engine: DockerEngine, container_id: str) -> bool:
+async def _is_running(engine: SdkEngine, container_id: str) -> bool:
     """Inspect a container. That also waits for its lock, after which the daemon's list shows the change."""
     with suppress(NotFound):
-        attrs = await engine.request("GET", f"/containers/{container_id}/json")
+        attrs = await engine.inspect_container(container_id)
         return bool(attrs["State"]["Running"])
     return False

@@ -20,10 +20,11 @@ from windlass.aio import every
 from windlass_hostlib.presence import Connection, Outcome, Presence, Problem
 from windlass_runtime import pause
 from windlass_runtime.docker import translate
-from windlass_runtime.docker.engine import DockerEngine, NotFound
+from windlass_runtime.docker.engine import NotFound
 from windlass_runtime.docker.presence import links
 from windlass_runtime.docker.presence.listing import Listing, digits_of, name_of
 from windlass_runtime.docker.presence.neighbours import GATEWAY, Neighbours, endpoints_of
+from windlass_runtime.docker.sdk import SdkEngine
 
 SERVES = "windlass.dev/gateway-for"
 """On a gateway's container: the Service that it connects to Docker's networks."""
@@ -42,7 +43,7 @@ class _Gateway:
 class Gateways:
     """The gateways of one node. The name of each is a hash of all that it was created from."""
 
-    def __init__(self, engine: DockerEngine, place: translate.Place) -> None:
+    def __init__(self, engine: SdkEngine, place: translate.Place) -> None:
         self._engine = engine
         self._place = place
         self._neighbours = Neighbours(engine)
@@ -127,12 +128,12 @@ class Gateways:
                 **translate.DAEMON_OVERRIDES,
             },
         }
-        created = await self._engine.request("POST", "/containers/create", params={"name": name}, body=body, fresh=True)
+        container_id = await self._engine.create_container(body, name)
         for other in others:  # before Docker 25, a container is created with only one network
-            joining = {"Container": created["Id"], "EndpointConfig": {"Aliases": presence.networks[other]}}
+            joining = {"Container": container_id, "EndpointConfig": {"Aliases": presence.networks[other]}}
             await self._engine.request("POST", f"/networks/{other}/connect", body=joining)
-        await self._engine.request("POST", f"/containers/{created['Id']}/start", fresh=True)
-        return str(created["Id"])
+        await self._engine.start_container(container_id)
+        return container_id
 
     async def _connect(
         self, gateway: _Gateway, presence: Presence, networks: Mapping[str, Obj], listing: Listing
@@ -162,14 +163,14 @@ class Gateways:
     async def _end(self, container_id: str) -> links.End | None:
         """Return a container with its present process, or None if it has stopped."""
         with suppress(NotFound):
-            attrs = await self._engine.request("GET", f"/containers/{container_id}/json")
+            attrs = await self._engine.inspect_container(container_id)
             if attrs["State"]["Pid"]:
                 return links.End(container_id, attrs["State"]["Pid"])
         return None
 
     async def _remove(self, container_id: str) -> None:
         with suppress(NotFound):
-            await self._engine.request("DELETE", f"/containers/{container_id}", params={"force": "1"})
+            await self._engine.remove_container(container_id)
 
 
 def _sandboxes(presence: Presence, listing: Listing) -> dict[str, str]:

@@ -4,8 +4,9 @@ import re
 from collections.abc import Collection
 
 from windlass import Obj
-from windlass_runtime.docker.engine import DockerEngine, NotFound
+from windlass_runtime.docker.engine import NotFound
 from windlass_runtime.docker.presence.listing import Listing, name_of
+from windlass_runtime.docker.sdk import SdkEngine
 
 GATEWAY = "windlass.dev/gateway"
 """Its value is the node's name. A gateway is no neighbour, since pods reach each other through the cluster."""
@@ -20,7 +21,7 @@ def endpoints_of(container: Obj) -> dict[str, Obj]:
 class Neighbours:
     """Docker's list lacks the aliases, so each endpoint is inspected once."""
 
-    def __init__(self, engine: DockerEngine) -> None:
+    def __init__(self, engine: SdkEngine) -> None:
         self._engine = engine
         self._aliases: dict[str, list[str]] = {}
 
@@ -41,7 +42,7 @@ class Neighbours:
 
     async def _inspect(self, container_id: str, network: str) -> list[str]:
         try:
-            attrs = await self._engine.request("GET", f"/containers/{container_id}/json")
+            attrs = await self._engine.inspect_container(container_id)
         except NotFound:
             return []
         return [attrs["Config"]["Hostname"], *(endpoints_of(attrs).get(network, {}).get("Aliases") or ())]

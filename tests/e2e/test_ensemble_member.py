@@ -14,9 +14,9 @@ from tests.support.operators_shell import Machine, OperatorsShell
 from windlass.auth.pki import CertificateAuthority
 from windlass.certificates import write_private
 from windlass.cli.local.datadir import DataDir
+from windlass.store.zookeeper.reconfiguration import query_mode
 from windlass.testing.ports import free_port
 from windlass_cluster.zookeeper.member_dir import MemberDir
-from windlass_cluster.zookeeper.reconfiguration import query_mode
 
 pytestmark = [pytest.mark.zookeeper, pytest.mark.long]
 GUARD_SECONDS = 60

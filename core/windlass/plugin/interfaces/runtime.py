@@ -136,13 +136,15 @@ class ContainerConfig:
     - `log_path`: the log file, in CRI format.
     - `user`: `user[:group]`, by name or number. Empty uses the image's.
     - `add_capabilities`, `drop_capabilities`: applied in the order add ALL, drop ALL, add by name, drop by name.
-    - `seccomp_profile`, `apparmor_profile`: `runtime/default`, `unconfined`, `localhost/<absolute path>`, or '' for AppArmor's default.
+    - `seccomp_profile`: `runtime/default`, `unconfined` or `localhost/<absolute path of a profile>`.
+    - `apparmor_profile`: the same forms. If it is empty, the runtime chooses.
     - `target_container_id`: for an ephemeral container, the container whose PID namespace it shares.
     - `unmasked_proc`: `procMount: Unmasked`.
     - `stdin_once`: close stdin when the first attached client disconnects.
     - `runs_to_completion`: an init container that must exit before the next container starts.
     - `strict_groups`: do not add the groups that the image's /etc/group lists for the user.
     - `stop_signal`: a name or number that replaces the image's stop signal.
+    - `ulimits`: soft and hard limits by names such as `nofile`. -1 is unlimited.
     - `annotations`: the pod's. `device_annotations` are those of device drivers, for the OCI runtime.
     - `oom_group`: set `memory.oom.group`, so that an OOM kill stops all processes. It is true only on cgroup v2.
     - `allows_readonly_submounts`: a runtime that makes all read-only mounts recursive by default, as Docker does, may do so.

@@ -27,8 +27,7 @@ class RuntimeFeatures:
     - `cdi`: `ContainerConfig.cdi`. The runtime applies all of it, or raises RuntimeDriverError with the reason.
     - `freezing`: `ContainerStatus.pid` is in a cgroup that has the container's ID in its name and all of its processes.
       The agent may freeze that cgroup for seconds, during which the container is still reported as running.
-    - `ulimits`: `ContainerConfig.ulimits`, the soft and hard limits by names such as `nofile`. -1 is unlimited. Without
-      this feature, a pod starts with a warning.
+    - `ulimits`: `ContainerConfig.ulimits`. Without it, a pod starts with a warning.
     - `cdi_tmpfs`: `CdiEdits.tmpfs`.
     - `oci_runtimes`: the names or programs of the installed OCI runtimes by handler, if they are known.
     - `selinux`: `selinux_options` and `Mount.selinux_relabel`. Without this feature, a pod that has such options starts

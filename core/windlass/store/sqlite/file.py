@@ -92,6 +92,16 @@ def check_writable(path: Path, inode: int) -> None:
         raise StoreUnavailableError(f"the disk of {path} is full ({free} bytes free); free some space")
 
 
+def move_aside(path: Path, label: str) -> Path:
+    """Rename a database that no process has open, with its log, and return its new path."""
+    path = path.resolve()
+    target = path.with_name(f"{path.name}.{label}")
+    for suffix in SUFFIXES:
+        if (part := Path(f"{path}{suffix}")).exists():
+            part.rename(f"{target}{suffix}")
+    return target
+
+
 def _create_unless_present(path: Path) -> None:
     """Creation is atomic, so an empty file is always damaged. SQLite would treat it as new and delete the log."""
     if path.exists():

@@ -26,12 +26,13 @@ from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass.store.backup import transfer
 from windlass.store.identity import IDENTITY
 from windlass.store.interface import Store, value_limit
+from windlass.store.sqlite.file import move_aside
 from windlass.store.zookeeper.url import ENVIRONMENT
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.zookeeper import start_member
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.sockets import hold_sockets
-from windlass_cluster.store.access import StoreAccess, move_aside
+from windlass_cluster.store.access import StoreAccess
 
 SYSTEM_NAMESPACE = "core/namespaces/_/kube-system"
 """Its UID identifies a cluster, also in a copy."""

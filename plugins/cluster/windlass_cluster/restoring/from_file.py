@@ -15,6 +15,7 @@ from windlass.errors import BackupError, CorruptStoreError, WindlassError
 from windlass.plugin.interfaces.restore import Restore
 from windlass.store.backup import transfer
 from windlass.store.interface import Store
+from windlass.store.sqlite.file import move_aside
 from windlass.store.zookeeper.url import CREDENTIALS_FILE
 from windlass_api.services.server_leases import forget_servers
 from windlass_cluster.cluster import Cluster
@@ -27,7 +28,7 @@ from windlass_cluster.restoring.preview import preview_directory, using_plugins_
 from windlass_cluster.restoring.rules import Rules, load_plugins
 from windlass_cluster.restoring.wording import describe_plan
 from windlass_cluster.rollouts.restoring import preview_plugins, restore_plugins
-from windlass_cluster.store.access import StoreAccess, move_aside
+from windlass_cluster.store.access import StoreAccess
 from windlass_cluster.store.keys import check_names, install_keys, set_keys_aside
 from windlass_cluster.zookeeper.member_dir import MemberDir
 

@@ -20,7 +20,6 @@ from windlass.serving.api_servers import MEMORY, remembered_servers
 from windlass.store.interface import Store
 from windlass.store.managed import MANAGED
 from windlass.store.marker import StoreMarker
-from windlass.store.sqlite.file import SUFFIXES
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.zookeeper import running_member
 from windlass_cluster.processes import ProcessTable
@@ -105,16 +104,6 @@ class StoreAccess:
 
         with running_member(self.data_dir) if self.url == MANAGED else nullcontext():
             return asyncio.run(opened())
-
-
-def move_aside(path: Path, label: str) -> Path:
-    """Rename a database that no process has open, with its log, and return its new path."""
-    path = path.resolve()
-    target = path.with_name(f"{path.name}.{label}")
-    for suffix in SUFFIXES:
-        if (part := Path(f"{path}{suffix}")).exists():
-            part.rename(f"{target}{suffix}")
-    return target
 
 
 def check_stopped(data_dir: DataDir) -> None:

@@ -20,7 +20,7 @@ from windlass_cluster.zookeeper.plan import Mode, View, majority, next_roles, ne
 from windlass_cluster.zookeeper.roster import Member, Role, State
 
 if TYPE_CHECKING:
-    from windlass_cluster.zookeeper.reconfiguration import Administrator
+    from windlass.store.zookeeper.reconfiguration import Administrator
 
 T = TypeVar("T")
 FIRST_PORT, PORTS_PER_MEMBER = 6481, 3

@@ -14,7 +14,7 @@ from windlass_cluster.zookeeper.plan import SERVING, Mode, View
 from windlass_cluster.zookeeper.roster import Member, Roster, parse_roles, parse_version
 
 if TYPE_CHECKING:
-    from windlass_cluster.zookeeper.reconfiguration import Administrator
+    from windlass.store.zookeeper.reconfiguration import Administrator
 
 PROBE_SECONDS, SESSION_SECONDS = 10.0, 15.0
 """A JVM that has just started on a busy machine needs several seconds for a TLS handshake."""
@@ -31,7 +31,7 @@ class NoQuorumError(StoreUnavailableError):
 
 def probe(member_dir: MemberDir, members: Sequence[Member]) -> dict[int, Mode]:
     """Return the mode of each member. They are probed at the same time."""
-    from windlass_cluster.zookeeper.reconfiguration import query_mode  # noqa: PLC0415 - other stores need no kazoo
+    from windlass.store.zookeeper.reconfiguration import query_mode  # noqa: PLC0415 - other stores need no kazoo
 
     tls = member_dir.files.tls
     context = client_context(ca_file=tls["ca"])
@@ -52,8 +52,8 @@ def probe(member_dir: MemberDir, members: Sequence[Member]) -> dict[int, Mode]:
 @contextmanager
 def connected(member_dir: MemberDir, members: Sequence[Member]) -> Iterator[tuple["Administrator", dict[int, Mode]]]:
     """Yield a session with one of the members that serve, and the modes of all. Raises StoreUnavailableError."""
+    from windlass.store.zookeeper.reconfiguration import administer  # noqa: PLC0415
     from windlass.store.zookeeper.settings import ZooKeeperSettings  # noqa: PLC0415
-    from windlass_cluster.zookeeper.reconfiguration import administer  # noqa: PLC0415
 
     modes, tls = probe(member_dir, members), member_dir.files.tls
     servers = [member.server for member in members if modes[member.id] in SERVING]

@@ -12,11 +12,8 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from windlass_hostlib.reachability.probes import Target
+from windlass.tcp_probes import SILENT_ROUNDS, Target
 
-ROUND_SECONDS = 0.8
-SILENT_ROUNDS = 3
-"""With the round in which the peer dies, a verdict takes 2.4 to 3.2 seconds."""
 RECOVERY_ROUNDS = 6
 """How long a peer must respond if its endpoints do not. A machine that has rebooted responds before its pods do."""
 ROUTINE_PEERS, URGENT_PEERS = 64, 32

@@ -4,8 +4,8 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from windlass.apimachinery.names import validate_ip_address
 from windlass.apimachinery.types import ObjView
+from windlass.tcp_probes import Target
 from windlass_hostlib.reachability.detector import DISCARD_PORT
-from windlass_hostlib.reachability.probes import Target
 
 PROBED_ENDPOINTS = 2
 """Per peer and round. The second one covers for a pod that has just been deleted."""

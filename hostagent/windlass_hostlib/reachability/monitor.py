@@ -11,9 +11,9 @@ from prometheus_client import Gauge
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.clock import Clock
 from windlass.logs import get_logger
-from windlass_hostlib.reachability.detector import ROUND_SECONDS, Detector, Peer, State
+from windlass.tcp_probes import ROUND_SECONDS, Probes
+from windlass_hostlib.reachability.detector import Detector, Peer, State
 from windlass_hostlib.reachability.endpoints import without_unreachable
-from windlass_hostlib.reachability.probes import Probes
 from windlass_hostlib.reachability.topology import Topology, probe_addresses
 from windlass_hostlib.reachability.unanswered import unanswered_addresses
 from windlass_hostlib.reachability.verdicts import Verdicts, read_verdicts, write_verdicts

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from windlass.apimachinery.names import validate_ip_address
 from windlass.apimachinery.types import ObjView
+from windlass.tcp_probes import Target
 from windlass_hostlib.reachability.endpoints import addresses_of, endpoint_targets, locations_at, locations_of
-from windlass_hostlib.reachability.probes import Target
 
 if TYPE_CHECKING:
     from windlass.client import Informer

@@ -6,8 +6,7 @@ from contextlib import closing
 
 from windlass.clock import Clock
 from windlass.logs import get_logger
-from windlass_hostlib.reachability.detector import ROUND_SECONDS, SILENT_ROUNDS
-from windlass_hostlib.reachability.probes import Probes, Target
+from windlass.tcp_probes import ROUND_SECONDS, SILENT_ROUNDS, Probes, Target
 
 log = get_logger(__name__)
 

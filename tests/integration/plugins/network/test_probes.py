@@ -7,8 +7,8 @@ from contextlib import ExitStack, closing
 import pytest
 
 from tests.support.waiting import wait_until
+from windlass.tcp_probes import OPEN_ROUNDS, Probes, Target
 from windlass.testing.netns import private_network
-from windlass_hostlib.reachability.probes import OPEN_ROUNDS, Probes, Target
 from windlass_hostlib.reachability.unanswered import unanswered_addresses
 
 pytestmark = pytest.mark.root

@@ -16,8 +16,9 @@ from tests.support.reachability import (
     pod_ip,
     pod_on,
 )
+from windlass.tcp_probes import ROUND_SECONDS
 from windlass.testing.clock import FakeClock
-from windlass_hostlib.reachability.detector import ROUND_SECONDS, ROUTINE_PEERS, URGENT_PEERS, State
+from windlass_hostlib.reachability.detector import ROUTINE_PEERS, URGENT_PEERS, State
 from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 from windlass_hostlib.reachability.verdicts import FILE, read_verdicts
 

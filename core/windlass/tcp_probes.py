@@ -7,6 +7,9 @@ from collections import deque
 from collections.abc import Iterable
 from typing import NamedTuple
 
+ROUND_SECONDS = 0.8
+SILENT_ROUNDS = 3
+"""A peer has failed after this many. With the round in which it dies, that takes 2.4 to 3.2 seconds."""
 OPEN_ROUNDS = 3
 """A response counts for this many rounds after its probe, so a slow link is not mistaken for a dead one."""
 RESET_ON_CLOSE = struct.pack("ii", 1, 0)

@@ -125,6 +125,11 @@ def data(stream_id: int, payload: bytes, *, fin: bool = False) -> bytes:
     return struct.pack(">II", stream_id, (FLAG_FIN if fin else 0) << 24 | len(payload)) + payload
 
 
+def syn_stream(stream_id: int, block: bytes, *, fin: bool = False) -> bytes:
+    """Return the frame that opens a stream, of highest priority."""
+    return control(FrameType.SYN_STREAM, struct.pack(">IIH", stream_id, 0, 0) + block, FLAG_FIN if fin else 0)
+
+
 def syn_reply(stream_id: int, block: bytes) -> bytes:
     """Return the frame that accepts a stream."""
     return control(FrameType.SYN_REPLY, struct.pack(">I", stream_id) + block)

@@ -5,10 +5,9 @@ import json
 
 import pytest
 
-from tests.support.spdy import syn_stream
 from windlass.apimachinery.channels import OLD, V4, exit_status
 from windlass.serving.spdy import frames
-from windlass.serving.spdy.frames import FrameReader, FrameType
+from windlass.serving.spdy.frames import FrameReader, FrameType, syn_stream
 from windlass.serving.spdy.headers import HeaderWriter
 from windlass_api.connections import spdy_channels
 from windlass_api.connections.spdy_channels import V2, V3, SpdyChannels

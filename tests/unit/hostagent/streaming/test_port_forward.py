@@ -5,12 +5,11 @@ import struct
 
 import pytest
 
-from tests.support.spdy import syn_stream
 from windlass.apimachinery.channels import SPDY_TUNNEL, V4, Codec
 from windlass.errors import BadRequestError, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass.serving.spdy import frames
-from windlass.serving.spdy.frames import FrameReader, FrameType, ResetCode
+from windlass.serving.spdy.frames import FrameReader, FrameType, ResetCode, syn_stream
 from windlass.serving.spdy.headers import HeaderWriter
 from windlass_hostagent.server import dial
 from windlass_hostagent.server.port_forward import ChannelForward, SpdyForward, parse_ports

@@ -7,9 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.support.spdy import syn_stream
 from windlass.serving.spdy import frames
-from windlass.serving.spdy.frames import FrameError, FrameReader, FrameType, ResetCode
+from windlass.serving.spdy.frames import FrameError, FrameReader, FrameType, ResetCode, syn_stream
 from windlass.serving.spdy.headers import DICTIONARY, HeaderBlockError, HeaderReader, HeaderWriter
 from windlass.serving.spdy.session import DataReceived, GoAwayReceived, SpdySession, StreamOpened, StreamReset
 

@@ -41,7 +41,6 @@ from windlass_hostagent.eviction.manager import EvictionPolicy
 from windlass_hostagent.eviction.thresholds import DEFAULT_HARD, parse_soft_thresholds, parse_thresholds
 from windlass_hostagent.extensions import Extension, build_extension, build_extensions
 from windlass_hostagent.failpoints import arm_from_environment
-from windlass_hostagent.footprint import reduce_footprint
 from windlass_hostagent.inherited import reset_process
 from windlass_hostagent.node.certificate import NodeCertificate
 from windlass_hostagent.node.lease import DURATION_SECONDS
@@ -395,6 +394,5 @@ def run_agent(config: AgentConfig) -> None:
     """Run the agent in this process until a signal. Raises ConfigError when it cannot start."""
     reset_process()
     use_one_heap()
-    reduce_footprint()
     arm_from_environment()
     asyncio.run(run_until_signal(config))

@@ -1,7 +1,6 @@
 """The injected clock, and Kubernetes timestamps. Use a `Clock` instead of the system's time, so that tests can control it."""
 
 import math
-import sys
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime
@@ -42,11 +41,10 @@ class SystemClock:
         return time.monotonic()
 
     async def sleep(self, seconds: float) -> None:
-        """Wait that many seconds. It blocks a coroutine that runs without an event loop, as those of most commands do."""
-        if (asyncio := sys.modules.get("asyncio")) and asyncio._get_running_loop():  # noqa: SLF001 - is in its `__all__`
-            await asyncio.sleep(seconds)
-        else:
-            time.sleep(seconds)  # noqa: ASYNC251
+        """Wait that many seconds."""
+        import asyncio  # noqa: PLC0415 - commands that only format times import this module too
+
+        await asyncio.sleep(seconds)
 
 
 def housekeeping(clock: Clock) -> Clock:

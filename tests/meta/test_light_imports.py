@@ -68,9 +68,9 @@ def test_nothing_heavy_is_imported(name):
     assert done.stdout == "[]\n", done.stderr
 
 
-def test_get_pods_imports_no_event_loop_hook_or_yaml_parser(tmp_path):
+def test_get_pods_imports_no_event_loop_or_hook(tmp_path):
     """It runs up to its first request, for which the port is closed."""
-    heavy = f"{HEAVY} asyncio logging pluggy yaml tomllib ctypes decimal marshmallow importlib.metadata subprocess"
+    heavy = f"{HEAVY} asyncio logging pluggy tomllib ctypes decimal marshmallow importlib.metadata subprocess"
     report = f"import atexit, sys; atexit.register(lambda: print(sys.modules.keys() & {heavy.split()}))"
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
@@ -151,8 +151,8 @@ def server():
         "top pods",
     ],
 )
-def test_an_everyday_command_runs_without_an_event_loop_or_schemas(server, tmp_path, arguments):
-    heavy = f"{HEAVY} asyncio logging pluggy yaml marshmallow subprocess windlass_kinds windlass.objects"
+def test_an_everyday_command_runs_without_aiohttp_or_schemas(server, tmp_path, arguments):
+    heavy = f"{HEAVY} pluggy marshmallow windlass_kinds windlass.objects"
     report = f"import atexit, sys; atexit.register(lambda: print(sys.modules.keys() & {heavy.split()}))"
     (tmp_path / "kubeconfig").write_text(KUBECONFIG.format(server=server))
     (tmp_path / "pod.json").write_text(json.dumps(POD))

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from http import HTTPStatus
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 import orjson
@@ -46,19 +46,23 @@ class Connection:
             finally:
                 await client.close()
 
-        return asyncio.run(with_client())
+        return _outside_event_loop(lambda: asyncio.run(with_client()))
 
     def run_blocking(self, work: "Callable[[Client], Awaitable[T]]") -> T:
-        """Like `run`, in half the time, for work that awaits nothing but one request at a time and the `SystemClock`."""
-        from windlass.client.client import Client  # noqa: PLC0415 - `get` needs none
+        """Like `run`, but starts faster, because it does not import aiohttp. Each request blocks all of `work`."""
+        import asyncio  # noqa: PLC0415 - as in `run`
+
+        from windlass.client.client import Client  # noqa: PLC0415
 
         if self.kubeconfig.options.proxy_url:
             return self.run(work)
-        try:
-            next(work(Client(self.kubeconfig.reader)).__await__())
-        except StopIteration as finished:
-            return cast("T", finished.value)
-        raise RuntimeError("this work needs an event loop; use `run`")
+
+        def run_in_new_loop() -> T:
+            # `asyncio.run` would turn Ctrl-C into a cancellation, which a blocked request does not notice.
+            with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:
+                return runner.get_loop().run_until_complete(work(Client(self.kubeconfig.reader)))
+
+        return _outside_event_loop(run_in_new_loop)
 
     def get(
         self,
@@ -86,7 +90,6 @@ class Connection:
 
     def _get_through_proxy(self, request: HttpRequest, timeout_seconds: float) -> HttpResponse:
         import asyncio  # noqa: PLC0415 - as in `run`
-        from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415
 
         async def send(client: "Client") -> HttpResponse:
             try:
@@ -94,8 +97,27 @@ class Connection:
             except TimeoutError as error:
                 raise lost(error) from error
 
-        with ThreadPoolExecutor(1) as thread:  # the caller may be running an event loop already
-            return thread.submit(lambda: self.run(send)).result()
+        return self.run(send)
+
+
+def _outside_event_loop(function: Callable[[], T]) -> T:
+    """Call a function that starts an event loop. Loops cannot be nested, so inside one this takes a thread."""
+    if not _is_in_event_loop():
+        return function()
+    from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415 - `get` needs none
+
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(function).result()
+
+
+def _is_in_event_loop() -> bool:
+    import asyncio  # noqa: PLC0415 - as in `Connection.run`
+
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
 
 
 class Seconds(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # generic in newer versions only

@@ -18,7 +18,6 @@ from windlass.client.access import fields
 from windlass.client.access.blocking import BlockingReader, first_ready
 from windlass.client.access.exec_plugin import ExecPlugin
 from windlass.client.access.options import AccessOptions
-from windlass.client.access.plain_yaml import read_plain_mapping
 from windlass.config.text import read_text
 from windlass.errors import ApiError, ConfigError
 from windlass.serving.api_servers import SERVER_NAME, SERVERS_EXTENSION
@@ -224,7 +223,7 @@ def cluster_authority(path: str | os.PathLike[str]) -> str:
 
 def parse_kubeconfig(text: str, file: Path) -> Obj:
     """Parse a kubeconfig and check its structure. An empty file is an empty kubeconfig. Raises ConfigError."""
-    config = read_plain_mapping(text) or _parse_yaml(text, file)
+    config = _parse_yaml(text, file)
     for section, key in SECTIONS.items():
         entries = config.get(section) or []
         if not isinstance(entries, list) or not all(

@@ -1,4 +1,4 @@
-"""Blocking requests, for commands that take less time than importing asyncio and aiohttp."""
+"""Blocking requests, for commands that take less time than importing aiohttp."""
 
 import http.client
 import ssl
@@ -37,7 +37,7 @@ def first_ready(names: Mapping[str, str | None], tls: ssl.SSLContext) -> str:
 
 
 class BlockingReader:
-    """A `Transport` for one request at a time. It blocks and never suspends, so it needs no event loop."""
+    """A `Transport` for one request at a time. Its methods block, and `get` needs no event loop."""
 
     def __init__(self, server: str, tls: Reloader[ssl.SSLContext] | None, token: str, options: AccessOptions) -> None:
         self._server, self._prefix = server, urlsplit(server).path

@@ -1,5 +1,7 @@
 """Commands run their coroutines without an event loop, on a transport that blocks."""
 
+import asyncio
+import signal
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
@@ -61,8 +63,25 @@ def test_a_rejection_is_read_although_the_body_could_not_be_sent(responding):
         connection.run_blocking(lambda client: client.raw("POST", "/", body=bytes(2**25)))
 
 
-def test_the_system_clock_blocks_without_an_event_loop(responding, monkeypatch):
-    slept = []
-    monkeypatch.setattr(clock.time, "sleep", slept.append)
-    responding(b"").run_blocking(lambda _client: clock.SystemClock().sleep(7))
-    assert 7 in slept
+@pytest.mark.parametrize("inner", ["run", "run_blocking"])
+def test_blocking_work_may_sleep_and_start_other_work(responding, inner):
+    connection = responding(b"")
+
+    async def work(_client):
+        await clock.SystemClock().sleep(0)
+        return getattr(connection, inner)(lambda _client: asyncio.sleep(0, "done"))
+
+    assert connection.run_blocking(work) == "done"
+
+
+def test_the_first_ctrl_c_interrupts_blocking_work(responding):
+    async def work(_client):
+        signal.raise_signal(signal.SIGINT)
+        pytest.fail("a blocked request would go on waiting")
+
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            responding(b"").run_blocking(work)
+    finally:
+        signal.signal(signal.SIGINT, previous)

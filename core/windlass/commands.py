@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from windlass import lazy_names
+from windlass.cli.alignment import align_rows
 from windlass.cli.connection import Connection, Seconds, connect, connection_of, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
@@ -36,6 +37,7 @@ __all__ = [
     "ScopedCommand",
     "Seconds",
     "Target",
+    "align_rows",
     "all_namespaces_option",
     "complete_targets",
     "config_option",

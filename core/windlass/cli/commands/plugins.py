@@ -11,6 +11,7 @@ from typing import Any
 import click
 
 from windlass.cli import cluster_plugins, installing, running_plugins
+from windlass.cli.alignment import align_rows
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
 from windlass.cli.options import DIRECTORY, FILE, config_option, data_dir_option
@@ -48,9 +49,8 @@ def _loaded(config_path: Path | None) -> PluginManager:
 
 def _show(rows: Sequence[Sequence[str]]) -> None:
     """Print columns; the last one is not padded."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        click.echo("  ".join([*(cell.ljust(width) for cell, width in zip(row[:-1], widths, strict=False)), row[-1]]))
+    for line in align_rows(rows, gap=2):
+        click.echo(line)
 
 
 @plugins.command("list")

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import zip_longest
 from typing import Any
 
 from windlass import Obj
+from windlass.cli.alignment import align_rows, column_widths
 
 AS_TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 NONE = "<none>"
@@ -21,9 +21,8 @@ class Columns:
     def align(self, rows: Iterable[Sequence[Any]]) -> list[str]:
         """Return a line for each row."""
         texts = [[cell_text(cell) for cell in row] for row in rows]
-        needed = [max(map(len, column)) + PADDING for column in zip_longest(*texts, fillvalue="")]
-        self._widths = [max(MIN_WIDTH, *pair) for pair in zip_longest(self._widths, needed, fillvalue=0)]
-        return ["".join([*map(str.ljust, row[:-1], self._widths), *row[-1:]]) for row in texts]
+        self._widths = [max(width, MIN_WIDTH - PADDING) for width in column_widths(texts, self._widths)]
+        return align_rows(texts, gap=PADDING, min_widths=self._widths)
 
 
 def cell_text(cell: Any) -> str:

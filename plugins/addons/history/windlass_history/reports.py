@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from windlass import Obj
 from windlass.clock import parse_rfc3339
+from windlass.commands import align_rows
 
 Rows = list[list[object]]
 NONE = "-"
@@ -102,8 +103,7 @@ def _values(items: Sequence[Obj], fields: Sequence[str]) -> Rows:
 def as_table(rows: Rows) -> str:
     """Align rows in columns."""
     cells = [[NONE if cell in (None, "") else " ".join(str(cell).split()) for cell in row] for row in rows]
-    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    return "\n".join("   ".join(map(str.ljust, row, widths)).rstrip() for row in cells)
+    return "\n".join(line.rstrip() for line in align_rows(cells))
 
 
 def as_csv(rows: Rows) -> str:

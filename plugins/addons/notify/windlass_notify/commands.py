@@ -13,7 +13,7 @@ import click
 from windlass import AlreadyExistsError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import NAMESPACES, SECRETS
 from windlass.client import Client
-from windlass.commands import echo_styled, is_interactive, plugin_options, prompt_secret
+from windlass.commands import align_rows, echo_styled, is_interactive, plugin_options, prompt_secret
 from windlass_notify.messages import count_of
 from windlass_notify.names import PLUGIN, SECRET_NAMESPACE, TARGETS, namespaces_of, secret_name
 
@@ -140,9 +140,8 @@ async def list_targets(client: Client) -> None:
             kind = f"jobs:{','.join(namespaces_of(target))}"
         counts = str(len(status.get("incidents", ()))), str(count_of(status.get("outbox", ())))
         rows.append((target["metadata"]["name"], kind, *counts, status.get("error") or "ok"))
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        echo_styled("   ".join(map(str.ljust, row, widths)).rstrip())  # only built-in commands have the output filter
+    for line in align_rows(rows):
+        echo_styled(line.rstrip())  # only built-in commands have the output filter
 
 
 @notify.command()

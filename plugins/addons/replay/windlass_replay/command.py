@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from windlass import Obj
-from windlass.commands import PluginManager, plugin_options, unfiltered_output
+from windlass.commands import PluginManager, align_rows, plugin_options, unfiltered_output
 from windlass_replay.traces.record import PLUGIN, record
 
 BAR_WIDTH = 40
@@ -123,8 +123,7 @@ def as_text(result: Obj) -> list[str]:
 
 
 def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return ["   ".join([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:])]) for row in rows]
+    return align_rows(rows, right_aligned=range(1, len(rows[0])))
 
 
 def _cell(policy: Obj, name: str, seeds: int) -> str:

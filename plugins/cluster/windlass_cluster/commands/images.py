@@ -11,6 +11,7 @@ from urllib.parse import quote
 
 import click
 
+from windlass.cli.alignment import align_rows
 from windlass.cli.connection import Connection, connect, kubeconfig_options
 from windlass.cli.local.api import admin_context, fetch
 from windlass.cli.local.datadir import DataDir
@@ -172,6 +173,5 @@ def _list_pushed(connection: Connection, namespace: str) -> None:
 
 
 def _print_rows(rows: Sequence[Sequence[str]]) -> None:
-    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]) - 1)]
-    for row in rows:
-        click.echo("  ".join([*map(str.ljust, row, widths), row[-1]]))
+    for line in align_rows(rows, gap=2):
+        click.echo(line)

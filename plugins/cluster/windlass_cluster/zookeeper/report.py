@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
+from windlass.cli.alignment import align_rows
 from windlass_cluster.zookeeper.plan import View, majority
 from windlass_cluster.zookeeper.roster import Member, Role, State
 
@@ -47,8 +48,7 @@ def _counted(count: int, noun: str) -> str:
 def member_lines(view: View) -> list[str]:
     """Return a table of the members."""
     rows = [(member.name, member.server, _role(view, member), view.modes[member.id]) for member in view.roster.members]
-    name_width, server_width = (max(len(row[column]) for row in rows) for column in (0, 1))
-    return [f"{name:<{name_width}}  {server:<{server_width}}  {role:<8}  {mode}" for name, server, role, mode in rows]
+    return align_rows(rows, gap=2, min_widths=(0, 0, len("observer")))
 
 
 def problems(view: View) -> Iterator[tuple[str, str]]:

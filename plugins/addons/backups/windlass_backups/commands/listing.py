@@ -9,7 +9,7 @@ from windlass import Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.client import Client
 from windlass.clock import is_future
-from windlass.commands import Connection
+from windlass.commands import Connection, align_rows
 from windlass_backups.commands import session
 from windlass_backups.lookups import items
 from windlass_backups.names import BACKUPS, TEMPORARY, phase_of
@@ -58,6 +58,5 @@ def _row(backup: Obj, now: datetime) -> tuple[str, ...]:
 
 
 def _print_table(rows: Sequence[Sequence[str]]) -> None:
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        click.echo("   ".join(map(str.ljust, row, widths)).rstrip())
+    for line in align_rows(rows):
+        click.echo(line.rstrip())

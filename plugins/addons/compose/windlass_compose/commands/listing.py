@@ -10,7 +10,7 @@ import click
 
 from windlass import ForbiddenError, Obj, WindlassError, __version__
 from windlass.apis.resources import PODS
-from windlass.commands import Scope
+from windlass.commands import Scope, align_rows
 from windlass.documents import to_yaml
 from windlass.objects import labels_of
 from windlass_compose.commands.deployment import with_dependencies
@@ -152,8 +152,7 @@ def _print_rows(rows: Sequence[Obj], form: str, columns: Sequence[str]) -> None:
         _print_lines(map(filled, rows))
         return
     table = [filled(row).split("\t") for row in ({name: name.upper() for name in fields}, *rows)]
-    widths = [max(map(len, column)) for column in zip(*table, strict=False)]
-    _print_lines("   ".join(map(str.ljust, cells, widths)).rstrip() for cells in table)
+    _print_lines(line.rstrip() for line in align_rows(table))
 
 
 @click.command("port")

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 import click
 
 from windlass import Obj, WindlassError
+from windlass.commands import align_rows
 from windlass.plugin.interfaces.exec_extras import PROCESSES_COMMAND
 from windlass_cli.public import run_in_container
 from windlass_compose.commands.options import services_argument
@@ -30,9 +31,8 @@ def top_command(target: Target, names: Sequence[str]) -> None:
                 rows += [[service.name, str(number), *_cells(process)] for process in _processes(target, container)]
     if not rows:
         return
-    widths = [max(map(len, column)) for column in zip(COLUMNS, *rows, strict=True)]
-    for row in (COLUMNS, *rows):
-        click.echo("  ".join(map(str.ljust, row, widths)).rstrip())
+    for line in align_rows([COLUMNS, *rows], gap=2):
+        click.echo(line.rstrip())
 
 
 def _processes(target: Target, container: Container) -> list[Obj]:

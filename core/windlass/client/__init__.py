@@ -9,6 +9,7 @@ from windlass import lazy_names
 
 if TYPE_CHECKING:
     from windlass.client.asgi import InProcessTransport
+    from windlass.client.channels import Channels, open_channels, receive_output
     from windlass.client.client import Client, Fence, WatchEvent, error_of, list_pages
     from windlass.client.discovery import DiscoveredResource, ServedResources, discover
     from windlass.client.failover import Failover
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from windlass.client.workqueue import WorkQueue
 
 __all__ = [
+    "Channels",
     "Client",
     "DiscoveredResource",
     "EventRecorder",
@@ -43,13 +45,16 @@ __all__ = [
     "error_of",
     "list_pages",
     "load_kubeconfig",
+    "open_channels",
     "own_key",
+    "receive_output",
     "reconcile_loop",
     "response_of",
     "split_key",
 ]
 _MODULES = {
     "asgi": "InProcessTransport",
+    "channels": "Channels open_channels receive_output",
     "client": "Client Fence WatchEvent list_pages",
     "discovery": "DiscoveredResource ServedResources discover",
     "failover": "Failover",

@@ -18,10 +18,10 @@ import orjson
 from windlass import Obj, WindlassError
 from windlass.apis.resources import PODS
 from windlass.cli.toolkit.kinds import path_of
-from windlass.client import Client, HttpResponse, error_of
+from windlass.client import Client, HttpResponse, error_of, receive_output
+from windlass.client.channels import Channels, open_channels
 from windlass.commands import Scope, unfiltered_output
 from windlass.plugin.interfaces.exec_extras import AS_USER_COMMAND
-from windlass_cli.toolkit.channels import Channels, open_channels
 
 STDIN, STDOUT, STDERR, STATUS, RESIZE = range(5)
 """The channels of a session. The first three are also the local file descriptors."""
@@ -90,14 +90,12 @@ async def _session(channels: Channels, stdin: int | None, stdout: IO[bytes], *, 
 
 
 async def _receive_output(channels: Channels, stdout: IO[bytes], *, until_accepted: bool = False) -> Obj:
-    async for channel, data in channels:
-        if channel == STATUS and data:
-            return dict(orjson.loads(data))
-        if channel in (STDOUT, STDERR):
-            _write_all(stdout if channel == STDOUT else sys.stderr.buffer, data)
-        if until_accepted:
-            break
-    return {}
+    return await receive_output(
+        channels,
+        lambda data: _write_all(stdout, data),
+        lambda data: _write_all(sys.stderr.buffer, data),
+        until_accepted=until_accepted,
+    )
 
 
 def _write_all(stream: IO[bytes] | io.FileIO, data: bytes) -> None:

@@ -1,13 +1,12 @@
 """Takes the VolumeSnapshot of a backup, between the commands of the claim's pods."""
 
 import asyncio
-import json
 from collections.abc import Sequence
 
 from windlass import ApiError, Obj
 from windlass.aio import every, within
 from windlass.apis.resources import VOLUMESNAPSHOTS
-from windlass.client import HttpRequest, HttpTransport
+from windlass.client import HttpTransport, open_channels, receive_output
 from windlass.logs import get_logger
 from windlass_backups.controllers import temporaries
 from windlass_backups.controllers.cluster import Cluster, status_of
@@ -17,8 +16,6 @@ from windlass_backups.pod_commands import MAX_OUTPUT_BYTES, TIMEOUT_SECONDS, Pod
 
 CUT_SECONDS = 60.0
 """How long an application waits for the snapshot between its two commands."""
-EXEC_PROTOCOL = "v4.channel.k8s.io"
-STDERR, RESULT = b"\x02", b"\x03"
 log = get_logger(__name__)
 
 Commands = Sequence[tuple[Obj, PodCommands]]
@@ -84,22 +81,22 @@ async def _run(cluster: Cluster, pod: Obj, container: str, command: Sequence[str
 
 async def execute(cluster: Cluster, pod: Obj, container: str, command: Sequence[str]) -> str:
     """Run a command in a container, and return why it failed, or ''. Raises ApiError."""
-    transport = cluster.client.transport
-    if not isinstance(transport, HttpTransport):
+    if not isinstance(cluster.client.transport, HttpTransport):
         return "this manager cannot open a WebSocket"
     path = f"/api/v1/namespaces/{pod['metadata']['namespace']}/pods/{pod['metadata']['name']}/exec"
     parameters = [("container", container), ("stderr", "true"), *(("command", word) for word in command)]
-    errors = b""
-    async with transport.websocket(HttpRequest("GET", path, parameters, {}), (EXEC_PROTOCOL,)) as socket:
-        async for message in socket:
-            data = message.data if isinstance(message.data, bytes) else b""
-            if data.startswith(STDERR):
-                errors = (errors + data[1:])[-MAX_OUTPUT_BYTES:]
-            elif data.startswith(RESULT) and data != RESULT:
-                result = json.loads(data[1:])
-                if result.get("status") == "Success":
-                    return ""
-                name = f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
-                log.warning("backup_command_failed", pod=name, output=repr(errors.decode(errors="replace").strip()))
-                return f"{result.get('message')}. {hidden_output('the manager')}"
-    return "the connection closed before the command had finished"
+    errors = bytearray()
+
+    def keep_last_errors(data: bytes) -> None:
+        errors.extend(data)
+        del errors[:-MAX_OUTPUT_BYTES]
+
+    async with open_channels(cluster.client, path, parameters) as channels:
+        result = await receive_output(channels, stdout=lambda _data: None, stderr=keep_last_errors)
+    if not result:
+        return "the connection closed before the command had finished"
+    if result.get("status") == "Success":
+        return ""
+    name = f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
+    log.warning("backup_command_failed", pod=name, output=repr(errors.decode(errors="replace").strip()))
+    return f"{result.get('message')}. {hidden_output('the manager')}"

@@ -1,5 +1,6 @@
 """Each step of a VolumeBackup, from a given state of the caches."""
 
+from contextlib import aclosing
 from types import SimpleNamespace
 
 import pytest
@@ -285,23 +286,14 @@ async def test_failed_command_prevents_the_snapshot(caches, loop):
     ("result", "problem"), [(b'{"status": "Success"}', ""), (b'{"message": "exit 1"}', "exit 1. Its output may")]
 )
 async def test_output_of_a_command_stays_out_of_the_status(caches, monkeypatch, result, problem):
-    class Transport:
-        def websocket(self, *_):
-            return self
+    async def messages():
+        yield 2, b"password"
+        yield 3, b""
+        yield 3, result
 
-        async def __aenter__(self):
-            for_client = (b"\x02password", b"\x03", b"\x03" + result)
-            return stream(SimpleNamespace(data=data) for data in for_client)
-
-        async def __aexit__(self, *_):
-            return None
-
-    async def stream(messages):
-        for message in messages:
-            yield message
-
-    monkeypatch.setattr(snapshots, "HttpTransport", Transport)
-    caches.client.transport = Transport()
+    monkeypatch.setattr(snapshots, "HttpTransport", SimpleNamespace)
+    caches.client.transport = SimpleNamespace()
+    monkeypatch.setattr(snapshots, "open_channels", lambda *_: aclosing(messages()))
     found = await snapshots.execute(caches.cluster, with_commands(caches), "app", ["freeze"])
     assert (found[: len(problem) or None], "password" in found) == (problem, False)
 

@@ -8,9 +8,9 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from aiohttp import WSMessage, WSMsgType
 
+from windlass.client.channels import Channels
 from windlass_cli.commands import port_forward
 from windlass_cli.toolkit import sessions
-from windlass_cli.toolkit.channels import Channels
 
 
 def channels_of(*messages):

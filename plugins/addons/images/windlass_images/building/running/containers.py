@@ -17,7 +17,7 @@ from typing import IO
 
 from windlass import ApiError, Obj
 from windlass.apis.resources import PODS
-from windlass.client import Client, HttpRequest, HttpTransport
+from windlass.client import Client, HttpTransport, open_channels, receive_output
 from windlass_images import local_docker
 from windlass_images.building.errors import NoContainerError, Report
 from windlass_images.building.layers import Generated, write_layer
@@ -47,8 +47,7 @@ ROOT = {"runAsUser": 0, "runAsGroup": 0}
 UNDER_QUOTA = {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
 """A quota rejects a pod that does not state its resources."""
 MAX_REASON_CHARACTERS = 250
-EXEC_PROTOCOL = "v4.channel.k8s.io"
-STDIN, STDOUT, STDERR, RESULT = b"\0", b"\1", b"\2", b"\3"
+STDIN_CHANNEL = 0
 CONTROLS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 ADVICE = "start Docker, or build in a namespace where you may run that pod"
 PLACES = {"cluster": "in the cluster", "docker": "in Docker"}
@@ -154,7 +153,7 @@ class Containers:
             pod["spec"]["nodeSelector"] = {"kubernetes.io/arch": architecture}
             await client.create(PODS, pod, self.namespace)
             await _wait_until_running(client, self.namespace, run.name)
-            await self._execute(client.transport, run, _command(stack))
+            await self._execute(client, run, _command(stack))
         except ApiError as error:
             raise NoContainerError(error.message) from error
         finally:
@@ -180,23 +179,15 @@ class Containers:
                 return fields
         raise errors[-1]
 
-    async def _execute(self, transport: HttpTransport, run: _Run, command: Sequence[str]) -> None:
+    async def _execute(self, client: Client, run: _Run, command: Sequence[str]) -> None:
         streams = [(name, "true") for name in ("stdin", "stdout", "stderr")]
         parameters = [("container", "step"), *streams, *(("command", word) for word in command)]
-        request = HttpRequest("GET", f"/api/v1/namespaces/{self.namespace}/pods/{run.name}/exec", parameters, {})
-        result = {"message": "the connection was lost"}
-        async with transport.websocket(request, (EXEC_PROTOCOL,)) as socket:
-            await socket.send_bytes(STDIN + run.request)
-            async for message in socket:
-                channel, data = (message.data[:1], message.data[1:]) if isinstance(message.data, bytes) else (b"", b"")
-                if channel == STDOUT:
-                    run.output.write(data)
-                elif channel == STDERR:
-                    run.log.write(data)
-                elif channel == RESULT and data:
-                    result = json.loads(data)
+        path = f"/api/v1/namespaces/{self.namespace}/pods/{run.name}/exec"
+        async with open_channels(client, path, parameters) as channels:
+            await channels.send(STDIN_CHANNEL, run.request)
+            result = await receive_output(channels, stdout=run.output.write, stderr=run.log.write)
         if result.get("status") != "Success":
-            raise _interrupted(run, str(result.get("message")))
+            raise _interrupted(run, result.get("message", "the connection was lost"))
 
 
 def _interrupted(run: _Run, reason: str) -> NoContainerError:

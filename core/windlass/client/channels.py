@@ -1,16 +1,18 @@
 """The WebSockets of `exec` and `port-forward`. Importing this module imports aiohttp."""
 
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 
 import aiohttp
+import orjson
 
-from windlass import ApiError
-from windlass.client import Client, HttpRequest, HttpTransport
+from windlass.apimachinery.channels import CLOSE, ERROR, STDERR, STDOUT, V4, V5
+from windlass.apimachinery.types import Obj
+from windlass.client.client import Client
+from windlass.client.messages import HttpRequest
+from windlass.client.transport import HttpTransport
+from windlass.errors import ApiError
 
-V5, V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"
-"""Subprotocols in which the first byte of a message is a channel. Exec uses version 5, and port-forward version 4."""
-CLOSE = 255
 NO_UPGRADE = "Upgrade request required"
 """How the API server rejects a plain request for a stream, after authorization and admission have allowed it."""
 
@@ -61,8 +63,31 @@ async def open_channels(client: Client, path: str, params: Sequence[tuple[str, s
     """Open a WebSocket to a subresource of a pod. Raises ApiError."""
     assert isinstance(client.transport, HttpTransport)
     request = HttpRequest("GET", path, params, {"User-Agent": client.user_agent})
-    async with client.transport.websocket(request, (V5, V4)) as socket:
+    async with client.transport.websocket(request, (V5, V4)) as socket:  # port-forward has no version 5
         yield Channels(socket)
+
+
+async def receive_output(
+    channels: Channels,
+    stdout: Callable[[bytes], object],
+    stderr: Callable[[bytes], object],
+    *,
+    until_accepted: bool = False,
+) -> Obj:
+    """Pass a command's output to two functions, and return its Status, or {} if the connection closes first.
+
+    With `until_accepted`, return after the node's first message, which is a Status only if it rejects the command.
+    """
+    async for channel, data in channels:
+        if channel == ERROR and data:
+            return dict(orjson.loads(data))
+        if channel == STDOUT:
+            stdout(data)
+        elif channel == STDERR:
+            stderr(data)
+        if until_accepted:
+            break
+    return {}
 
 
 async def check_channels(client: Client, path: str, params: Mapping[str, str]) -> None:

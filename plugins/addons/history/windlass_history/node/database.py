@@ -5,12 +5,12 @@ any number without an index in memory. A commit survives a killed agent. A power
 """
 
 import sqlite3
-import threading
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 
 from windlass.logs import get_logger
+from windlass_history.sqlite_file import SqliteFile, is_corruption
 
 VERSION = 1
 PAGE_BYTES = 4096
@@ -44,41 +44,34 @@ INSERT INTO sqlite_sequence SELECT name, abs(random() >> 20) FROM sqlite_master 
 log = get_logger(__name__)
 
 
-class Database:
-    """One connection for all threads. The file is created at the first use. The log is reused after `wal_bytes`."""
+class Database(SqliteFile):
+    """A node's archive. Its write-ahead log is reused after `wal_bytes`."""
 
     def __init__(self, directory: Path, wal_bytes: int) -> None:
-        self.path = directory / "archive.db"
+        super().__init__(directory / "archive.db")
         self.failure = ""
         """Why a use has failed. Its reader clears it."""
         self._wal_bytes = wal_bytes
-        self._lock = threading.RLock()
-        self._connection: sqlite3.Connection | None = None
 
     @contextmanager
     def use(self) -> Iterator[sqlite3.Connection]:
         """Yield the connection, and commit afterwards. Blocks. Raises OSError. A corrupt file is discarded."""
         with self._lock:
             try:
-                self._connection = self._connection or self._open()
-                with self._connection as connection:
+                with self._connected() as connection:
                     yield connection
             except OSError as error:
                 self.failure = str(error)
                 raise
             except sqlite3.Error as error:
                 self.failure = f"{self.path}: {error}"
-                if getattr(error, "sqlite_errorcode", 0) & 0xFF in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB):
+                if is_corruption(error):
                     self.discard(str(error))
                 raise OSError(f"{self.path}: {error}") from error
 
     def _open(self) -> sqlite3.Connection:
         self.path.parent.mkdir(0o700, parents=True, exist_ok=True)
-        if not self.path.exists():
-            self.path.touch(0o600)
-        connection = sqlite3.connect(self.path, check_same_thread=False, cached_statements=32)
-        with ExitStack() as on_failure:
-            on_failure.callback(connection.close)
+        with self._opening(cached_statements=32) as connection:
             connection.row_factory = sqlite3.Row
             connection.execute("PRAGMA locking_mode = EXCLUSIVE")
             version = connection.execute("PRAGMA user_version").fetchone()[0]
@@ -92,15 +85,7 @@ class Database:
                 PRAGMA journal_size_limit = {self._wal_bytes}""")
             if version == 0:
                 connection.executescript(f"BEGIN; {SCHEMA} PRAGMA user_version = {VERSION}; COMMIT")
-            on_failure.pop_all()
         return connection
-
-    def close(self) -> None:
-        """Close the connection until the next use."""
-        with self._lock:
-            if self._connection is not None:
-                self._connection.close()
-            self._connection = None
 
     def discard(self, why: str) -> None:
         """Delete the file."""

@@ -2,15 +2,15 @@
 
 import asyncio
 import sqlite3
-import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Concatenate, ParamSpec, TypeVar
 
 from windlass import UnavailableError
 from windlass_history.server.tables import Tables
+from windlass_history.sqlite_file import SqliteFile, is_corruption
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -49,14 +49,12 @@ PRAGMA journal_size_limit = 524288;
 """
 
 
-class Database:
+class Database(SqliteFile):
     """Runs transactions in a thread. The first one creates the file."""
 
     def __init__(self, path: Path, max_bytes: int) -> None:
-        self.path = path
+        super().__init__(path)
         self._max_bytes = max_bytes
-        self._connection: sqlite3.Connection | None = None
-        self._lock = threading.Lock()
         self._turn = asyncio.Lock()
         """Keeps callers that wait for a slow disk out of the server's thread pool."""
         self._failure = ""
@@ -85,13 +83,6 @@ class Database:
         async with self._turn:
             await asyncio.to_thread(self._checkpoint)
 
-    def close(self) -> None:
-        """Close the file, until the next transaction."""
-        with self._lock:
-            if self._connection is not None:
-                self._connection.close()
-            self._connection = None
-
     def _checkpoint(self) -> None:
         with self._opened() as connection:
             connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
@@ -112,10 +103,10 @@ class Database:
             with self._lock:
                 self._busy_since = time.monotonic()
                 try:
-                    self._connection = self._connection or self._connect()
-                    changes = self._connection.total_changes
-                    yield self._connection
-                    if self._connection.total_changes != changes:
+                    connection = self._connected()
+                    changes = connection.total_changes
+                    yield connection
+                    if connection.total_changes != changes:
                         self._failure = ""
                 finally:
                     self._busy_since = None
@@ -123,7 +114,7 @@ class Database:
             self._failure = error.message
             raise
         except (sqlite3.Error, OSError) as error:
-            is_damaged = getattr(error, "sqlite_errorname", "") in ("SQLITE_CORRUPT", "SQLITE_NOTADB")
+            is_damaged = is_corruption(error)
             if is_damaged:  # on a full disk it stays open, because opening needs space and reading does not
                 self.close()
             fix = "move its directory away to start a new one" if is_damaged else "check the control plane's disk"
@@ -131,16 +122,11 @@ class Database:
             self._failure = message
             raise UnavailableError(message) from error
 
-    def _connect(self) -> sqlite3.Connection:
+    def _open(self) -> sqlite3.Connection:
         self.path.parent.mkdir(mode=0o700, exist_ok=True)
-        if not self.path.exists():  # closing any descriptor of it would release the locks of this process
-            self.path.touch(0o600)
-        connection = sqlite3.connect(self.path, isolation_level=None, check_same_thread=False)
-        with ExitStack() as on_error:
-            on_error.callback(connection.close)
+        with self._opening(isolation_level=None) as connection:
             (version,) = connection.execute("PRAGMA user_version").fetchone()
             if version > FORMAT:
                 raise UnavailableError(f"the history in {self.path} has the format {version}; upgrade Windlass")
             connection.executescript(SETTINGS if version else SETTINGS + SCHEMA)
-            on_error.pop_all()
         return connection

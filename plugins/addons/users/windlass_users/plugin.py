@@ -10,16 +10,19 @@ from windlass.plugin.interfaces.restore import RestoreRules
 from windlass_users.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
-TOKENS, NAME = "windlass_users.tokens:Tokens", "user-tokens"
+NAME = "user-tokens"
+TOKENS = "windlass_users.tokens:Tokens"
+ISSUING_GUARD = "windlass_users.issuing:IssuingGuard"
+OPEN_REQUESTS = "windlass_users.open_requests:OpenRequests"
 
 
-def _server_hook(description: str) -> Callable[[], object]:
-    return hookimpl(lambda: [ServerRegistration(NAME, lambda server: server.shared(resolve_name(TOKENS)), description)])
+def _server_hook(target: str, description: str) -> Callable[[], object]:
+    return hookimpl(lambda: [ServerRegistration(NAME, lambda server: server.shared(resolve_name(target)), description)])
 
 
-register_commit_wrappers = _server_hook("requires `impersonate` to issue a user's token")
-register_middleware = _server_hook("tracks the users' open requests")
-register_server_controllers = _server_hook("ends the open requests of a revoked token")
+register_commit_wrappers = _server_hook(ISSUING_GUARD, "requires `impersonate` to issue a user's token")
+register_middleware = _server_hook(OPEN_REQUESTS, "tracks the users' open requests")
+register_server_controllers = _server_hook(OPEN_REQUESTS, "ends the open requests of a revoked token")
 
 
 @hookimpl

@@ -143,6 +143,7 @@ def _reason(finding: Finding) -> str:
 
 def _entry(problem: Problem) -> Obj:
     """Return a problem as JSON. Its text may come from logs and events, so it gets a limit and no control characters."""
+    details = {one_line(name): one_line(value) for name, value in problem.details.items()}
     is_final = problem.severity == "error" and problem.grace_seconds is not None
     return {
         "severity": problem.severity,
@@ -152,4 +153,5 @@ def _entry(problem: Problem) -> Obj:
         "fix": one_line(problem.fix),
         **({"graceSeconds": float(problem.grace_seconds or 0)} if is_final else {}),
         **({} if problem.restarts is None else {"restarts": int(problem.restarts)}),
+        **({"details": details} if details else {}),
     }

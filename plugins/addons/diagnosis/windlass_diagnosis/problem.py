@@ -1,7 +1,7 @@
 """What a check reports."""
 
-from collections.abc import Sequence
-from dataclasses import KW_ONLY, dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field
 from typing import Literal
 
 Severity = Literal["error", "warning", "note"]
@@ -39,6 +39,8 @@ class Problem:
     """The restart count of a crash loop. `apply --wait` gives up when it grows."""
     extends: bool = False
     """Only add `evidence` and `fix` to the object's problem with this `reason`, if another check reports one."""
+    details: Mapping[str, str] = field(default_factory=dict, hash=False)
+    """Facts for programs, which must not depend on the wording of `cause`."""
 
     def __post_init__(self) -> None:
         if self.severity not in ("error", "warning", "note"):

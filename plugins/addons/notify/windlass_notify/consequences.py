@@ -31,10 +31,7 @@ class Consequences:
     def __init__(self, diagnosis: ObjView, pods: Informer) -> None:
         self._pods = pods
         self._lost = lost_nodes(diagnosis)
-        self._is_repository_down = any(
-            problem["reason"] == "BackupRepositoryFailed" and "cannot be used" in problem["cause"]
-            for problem in diagnosis["problems"]
-        )
+        self._is_repository_down = any(_is_unusable_repository(problem) for problem in diagnosis["problems"])
         # An evicted pod stays bound to its lost node, so this also covers the time in which its replacement is pending.
         self._stranded: set[tuple[str, str, str]] = set()
         for pod in pods.list() if self._lost else ():
@@ -55,8 +52,23 @@ class Consequences:
             return True
         if key.kind == "PersistentVolumeClaim" and key.topic == "backup":
             return self._is_repository_down
-        is_pressure = reason == "UntoleratedTaint" and "-pressure" in problem["cause"]
-        return is_pressure or (reason == "NoReadyNode" and bool(self._lost))
+        return _is_due_to_pressure(problem) or (reason == "NoReadyNode" and bool(self._lost))
+
+
+def _is_unusable_repository(problem: ObjView) -> bool:
+    if problem["reason"] != "BackupRepositoryFailed":
+        return False
+    if "details" not in problem:  # during an upgrade, an API server of release 0.4.0 may respond
+        return "cannot be used" in problem["cause"]
+    return bool(problem["details"].get("condition") == "Ready")
+
+
+def _is_due_to_pressure(problem: ObjView) -> bool:
+    if problem["reason"] != "UntoleratedTaint":
+        return False
+    if "details" not in problem:  # as above
+        return "-pressure" in problem["cause"]
+    return bool(problem["details"].get("nodePressure") == "true")
 
 
 def _object_of(problem: ObjView) -> tuple[str, str, str]:

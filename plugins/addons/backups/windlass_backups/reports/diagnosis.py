@@ -177,7 +177,9 @@ def examine_repository(repository: Obj, cluster: Any) -> Iterator[Problem]:
             fix = "Fix that, or delete the image. The cluster's next backup tries again."
         elif condition["type"] == "ClusterBackupComplete":
             fix = "Fix that on the control plane. The cluster's next backup tries again."
-        yield Problem("BackupRepositoryFailed", cause, fix, grace_seconds=None)
+        yield Problem(
+            "BackupRepositoryFailed", cause, fix, grace_seconds=None, details={"condition": condition["type"]}
+        )
     checked = parse_rfc3339(status["lastCheckTime"]) if status.get("lastCheckTime") else _created(repository)
     if is_future(checked, cluster.now):
         cause = f"The repository was last checked {age_text(cluster.now, checked)} in the future."

@@ -138,9 +138,10 @@ def _rejected(pod: Obj, message: str, evidence: Sequence[str]) -> Problem:
             if is_pressure
             else "Add it to the pod's `tolerations`, or remove it from a node."
         )
-        return Problem(
-            "UntoleratedTaint", f"The pod does not tolerate the nodes' taint {listed(taints)}.", fix, evidence
-        )
+        cause = f"The pod does not tolerate the nodes' taint {listed(taints)}."
+        has_pressure = any(taint.endswith("-pressure") for taint in taints)
+        details = {"nodePressure": "true" if has_pressure else "false"}
+        return Problem("UntoleratedTaint", cause, fix, evidence, details=details)
     if "match pod anti-affinity" in message:
         cause = "Every suitable node already has a pod that an anti-affinity rule keeps apart from this one."
         fix = "Add a node, or run fewer replicas. Or make the rule in `podAntiAffinity` preferred instead of required."

@@ -184,6 +184,7 @@ def test_nodes_that_reject_every_pod(case, spec, reason):
         case.apply(workload())
         case.cluster.advance(8)
         assert case.reasons() == [("Deployment", reason)]
+        assert only(case).get("details") == ({"nodePressure": "false"} if "taints" in spec else None)
         assert case.reasons(kind="Node", name="node1") == []
     finally:
         case.cluster.patch("nodes", "node1", {"spec": {"taints": None, "unschedulable": None}})

@@ -159,6 +159,14 @@ async def test_a_repository_that_is_down_is_one_message(world):
     assert await world.after(45, down, failed) == ["backuprepository/main: BackupRepositoryFailed"]
 
 
+@pytest.mark.parametrize(("condition", "pressure", "count"), [("Ready", "true", 1), ("Pruned", "false", 3)])
+async def test_details_decide_what_is_a_consequence(world, condition, pressure, count):
+    down = problem("BackupRepositoryFailed", "BackupRepository", "main", "") | {"details": {"condition": condition}}
+    failed = problem("BackupFailed", "PersistentVolumeClaim", severity="warning")
+    tainted = problem("UntoleratedTaint") | {"details": {"nodePressure": pressure}}
+    assert len(await world.after(45, down, failed, tainted)) == count
+
+
 async def test_a_sent_message_is_not_repeated_while_the_api_is_down(world):
     world.failing = {"send"}
     await world.after(45, problem())

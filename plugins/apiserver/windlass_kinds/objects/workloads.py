@@ -12,4 +12,5 @@ from windlass.objects.schedules import Schedule, ScheduleError
 from windlass_kinds.rules.autoscaling import FASTEST as DEFAULT_SCALING_BEHAVIOR
 from windlass_kinds.rules.autoscaling import SOURCES as METRIC_SOURCE_FIELDS
 from windlass_kinds.rules.disruption_budgets import DISRUPTION_ALLOWED, SYNC_FAILED, covers, disruption_condition
+from windlass_kinds.rules.pod_records import pod_record, recorded_pods
 from windlass_kinds.rules.pod_templates import comparable_template

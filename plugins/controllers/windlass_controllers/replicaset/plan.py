@@ -29,6 +29,7 @@ from windlass_controllers.pods import (
 )
 from windlass_controllers.replicaset.single_runs import find_single_runs, record_single_runs
 from windlass_kinds.objects.pods import COMPLETED, RUNS_ONCE, has_completed
+from windlass_kinds.objects.workloads import pod_record, recorded_pods
 
 BURST = 500  # kube-controller-manager's limit per sync
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
@@ -63,8 +64,7 @@ def completed_pods(replica_set: Mapping[str, Any], owned: Sequence[Obj]) -> list
 
     Scaling down forgets them, so their work is done again when the ReplicaSet is scaled up.
     """
-    condition = find_condition((replica_set.get("status") or {}).get("conditions"), COMPLETED) or {}
-    names = [*condition.get("message", "").split(), *(pod["metadata"]["name"] for pod in owned if _is_result(pod))]
+    names = [*recorded_pods(replica_set, COMPLETED), *(pod["metadata"]["name"] for pod in owned if _is_result(pod))]
     return list(dict.fromkeys(names))[: wanted_replicas(replica_set)]
 
 
@@ -160,7 +160,7 @@ def plan_status(
         conditions = set_condition(before.get("conditions"), condition, rfc3339(now))
     if completed:
         is_all = len(completed) == wanted_replicas(replica_set)
-        record = {"type": COMPLETED, "status": str(is_all), "reason": "PodsCompleted", "message": " ".join(completed)}
+        record = pod_record(COMPLETED, "PodsCompleted", completed, is_true=is_all)
         conditions = set_condition(conditions, record, rfc3339(now))
     else:
         conditions = remove_condition(conditions, COMPLETED)

@@ -8,9 +8,10 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from windlass import Obj, ObjView
-from windlass.objects import annotations_of, find_condition, is_being_deleted, remove_condition, set_condition
+from windlass.objects import annotations_of, is_being_deleted, remove_condition, set_condition
 from windlass_controllers.pods import is_active, may_have_run, wanted_replicas
 from windlass_kinds.objects.pods import PODS_LOST, RUNS_ONCE, runs_once
+from windlass_kinds.objects.workloads import pod_record, recorded_pods
 
 PODS_STARTED = "PodsStarted"
 
@@ -27,9 +28,8 @@ def find_single_runs(replica_set: ObjView, owned: Sequence[Obj], completed: Sequ
     """Compare the recorded starts with the pods."""
     if RUNS_ONCE not in annotations_of(replica_set):
         return SingleRuns()
-    record = find_condition((replica_set.get("status") or {}).get("conditions"), PODS_STARTED) or {}
     present = {_name(pod): pod for pod in owned if runs_once(pod) and may_have_run(pod) and not is_being_deleted(pod)}
-    started = dict.fromkeys([*record.get("message", "").split(), *present])
+    started = dict.fromkeys([*recorded_pods(replica_set, PODS_STARTED), *present])
     active = {_name(pod) for pod in owned if is_active(pod)}
     ended = [name for name in started if name not in active and name not in completed]
     wanted = wanted_replicas(replica_set)
@@ -45,7 +45,7 @@ def record_single_runs(conditions: list[Obj], runs: SingleRuns, now: str) -> lis
     """Return the conditions with the started and the lost pods."""
     for kind, names in ((PODS_STARTED, [*runs.active, *runs.lost]), (PODS_LOST, runs.lost)):
         if names:
-            record = {"type": kind, "status": "True", "reason": "RunsOnce", "message": " ".join(names)}
+            record = pod_record(kind, "RunsOnce", names)
             conditions = set_condition(conditions, record, now)
         else:
             conditions = remove_condition(conditions, kind)

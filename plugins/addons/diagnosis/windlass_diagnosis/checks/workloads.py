@@ -10,7 +10,8 @@ from windlass_diagnosis.owners import is_freeing_capacity, is_observed, pods_of,
 from windlass_diagnosis.problem import Finding, Pending, Problem
 from windlass_diagnosis.reader import ClusterReader, time_of
 from windlass_diagnosis.wording import command, duration
-from windlass_kinds.objects.workloads import is_gated
+from windlass_kinds.objects.pods import PODS_LOST
+from windlass_kinds.objects.workloads import is_gated, recorded_pods
 
 ROLLOUT_STUCK = "RolloutStuck"
 """Reported only for a Deployment that has no error, which would be the cause."""
@@ -33,11 +34,11 @@ async def examine(workload: Obj, cluster: ClusterReader) -> AsyncIterator[Findin
         return  # a Deployment repeats the condition of its ReplicaSet
     if workload["kind"] in ("Deployment", "DaemonSet", "Job") and is_gated(workload):
         return  # the check of gates gives the reason
-    lost = find_condition(workload.get("status", {}).get("conditions"), "PodsLost")
+    lost = find_condition(workload.get("status", {}).get("conditions"), PODS_LOST)
     if lost and is_observed(workload):
         cause = "It runs only once, and a failure, a reboot, an eviction or a deletion has ended it."
         fix = "Check what it has left undone. It is not restarted until it is deployed again."
-        yield Problem("PodsLost", cause, fix, [f"pod {name}" for name in lost.get("message", "").split()])
+        yield Problem("PodsLost", cause, fix, [f"pod {name}" for name in recorded_pods(workload, PODS_LOST)])
         return
     existing, wanted = workload.get("status", {}).get("replicas", 0), workload["spec"].get("replicas", 0)
     if existing < wanted:

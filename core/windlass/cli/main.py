@@ -11,6 +11,7 @@ import click
 
 from windlass.cli import overview
 from windlass.cli.commands.version import version
+from windlass.cli.hints import directory_hint
 from windlass.cli.kubectl.spelling import split_leading_options
 from windlass.cli.own_commands import FALLBACK_COMMANDS, OWN_COMMANDS, Command, resolve
 from windlass.cli.terminal import filtered_output, report, unfiltered_output
@@ -57,7 +58,7 @@ class WindlassGroup(click.Group):
             return super().invoke(ctx)
         except click.UsageError as error:
             _, rest = split_leading_options(ctx.meta[ARGUMENTS])
-            if error.ctx is not ctx and (advice := overview.compose_advice(rest[0])):
+            if error.ctx is not ctx and (advice := directory_hint(rest[0])):
                 raise click.UsageError(f"{error.format_message()}\nhint: {advice}", error.ctx) from None
             raise self._with_pointer(ctx, error, rest[:1]) from None
 

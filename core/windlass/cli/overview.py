@@ -1,13 +1,13 @@
 """The list of commands in `windlass --help`, and the advice for a name that is not in it. No command is imported."""
 
 import inspect
-import os
 from collections.abc import Collection, Mapping
 from difflib import get_close_matches
 from typing import get_args
 
 import click
 
+from windlass.cli.hints import unknown_command_hints
 from windlass.cli.own_commands import Command
 from windlass.plugin.registration import CommandGroup, CommandRegistration
 from windlass.version import is_core_alone, needs_whole
@@ -41,7 +41,6 @@ SYNONYMS = {
     "help": "--help",
 }
 """What users of other tools type, which no comparison of spellings would find."""
-COMPOSE_COMMANDS = "build cp down exec kill logs ls ps pull restart rm run start stop up"
 
 
 def summary(command: Command) -> str:
@@ -66,8 +65,7 @@ def unknown_command(name: str, known: Collection[str]) -> str:
     if name in WHOLE_COMMANDS.split() and is_core_alone():
         return needs_whole(f"`windlass {name}`")
     error = f"No such command {name!r}."
-    is_of_compose = name in COMPOSE_COMMANDS.split() and "compose" in known
-    advice = f" For a Compose project, run `windlass compose {name}`." if is_of_compose else ""
+    advice = "".join(f" {sentence}" for sentence in unknown_command_hints(name, known))
     if name in ("start", "stop"):
         return f"{error}{advice} `windlass {SYNONYMS[name]}` {name}s the whole cluster on this machine."
     if name in KUBECTL_COMMANDS.split() and name not in SYNONYMS:
@@ -76,20 +74,6 @@ def unknown_command(name: str, known: Collection[str]) -> str:
     close = [SYNONYMS[name]] if name in SYNONYMS else swapped or get_close_matches(name.lower(), known, n=2, cutoff=0.7)
     guess = f" Did you mean {' or '.join(f'`windlass {candidate}`' for candidate in close)}?" if close else ""
     return error + guess + advice
-
-
-def compose_advice(name: str) -> str:
-    """Return a pointer to `windlass compose` if it has this command and there is a Compose file in or above here, or ''."""
-    if name not in COMPOSE_COMMANDS.split() or is_core_alone():
-        return ""
-    files = [
-        f"{'../' * depth}{kind}compose.{end}"
-        for depth in range(8)
-        for kind in ("", "docker-")
-        for end in ("yaml", "yml")
-    ]
-    has_file = any(map(os.path.isfile, files))
-    return f"for the Compose project in this directory, run `windlass compose {name}`" if has_file else ""
 
 
 def _group(command: Command) -> str:

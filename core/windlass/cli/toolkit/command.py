@@ -11,10 +11,10 @@ import click
 
 from windlass import NotFoundError, WindlassError
 from windlass.cli.connection import connection_of, kubeconfig_options
+from windlass.cli.hints import directory_hint
 from windlass.cli.kubectl.spelling import KubectlCommand
 from windlass.cli.manifest_files import path_options
 from windlass.cli.options import data_dir_option
-from windlass.cli.overview import compose_advice
 from windlass.cli.submission import submission_options
 from windlass.cli.toolkit.completion import complete_namespaces
 from windlass.cli.toolkit.scope import Scope
@@ -50,7 +50,7 @@ class ScopedCommand(KubectlCommand):
             ctx.exit(KILLED_BY + signal.SIGPIPE)
         except WindlassError as error:
             report(error)
-            if isinstance(error, NotFoundError) and (advice := compose_advice(str(self.name))):
+            if isinstance(error, NotFoundError) and (advice := directory_hint(str(self.name))):
                 click.echo(f"hint: {advice}", err=True)
             ctx.exit(self.error_exit_code)
 

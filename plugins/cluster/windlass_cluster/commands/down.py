@@ -5,12 +5,12 @@ from contextlib import suppress
 
 import click
 
+from windlass.cli.hints import directory_hint
 from windlass.cli.local.control_plane import GRACE_SECONDS, recover_records
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import warn
 from windlass.cli.local.purge import purge_data_dir
 from windlass.cli.options import data_dir_option
-from windlass.cli.overview import compose_advice
 from windlass.cli.questions import confirm, is_interactive
 from windlass.cli.terminal import is_terminal
 from windlass.errors import ConfigError, WindlassError
@@ -88,7 +88,7 @@ def down(  # noqa: PLR0913 - one per option
     cluster = Cluster.load(data_dir)
     if purge and cluster is not None:
         _announce_loss(data_dir, yes=yes)
-    elif cluster is not None and not (keep_pods or yes) and (advice := compose_advice("down")):
+    elif cluster is not None and not (keep_pods or yes) and (advice := directory_hint("down")):
         warn(f"this stops every project on the machine; {advice}")
         # No data is lost, so a script that captures the output is not held up.
         if is_interactive() and is_terminal(sys.stderr):

@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from windlass.cli.connection import connect, kubeconfig_options
+from windlass.cli.hints import directory_hint
 from windlass.cli.local.cluster import changed_options
 from windlass.cli.local.command_lines import Options, arguments
 from windlass.cli.local.datadir import DataDir
@@ -15,7 +16,6 @@ from windlass.cli.local.processes.environment import inherit_settings
 from windlass.cli.local.processes.location import check_not_live_copy, check_not_moved_live
 from windlass.cli.local.processes.records import ZOOKEEPER
 from windlass.cli.options import FILE, config_option, data_dir_option
-from windlass.cli.overview import compose_advice
 from windlass.errors import ConfigError
 from windlass_cluster.api_address.announced import extend_addresses
 from windlass_cluster.cluster import Cluster, issue_identities
@@ -88,7 +88,7 @@ def restart(  # noqa: PLR0913 - one per option
 def _application_advice(name: str) -> str:
     target = shlex.quote(name if "/" in name else f"deployment/{name}")
     return "; ".join(
-        filter(None, [f"to restart an application, run `windlass rollout restart {target}`", compose_advice("restart")])
+        filter(None, [f"to restart an application, run `windlass rollout restart {target}`", directory_hint("restart")])
     )
 
 

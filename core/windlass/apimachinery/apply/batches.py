@@ -1,14 +1,16 @@
 """The rules for applying the objects of manifest files. The manifests endpoint and the `windlass` command share them."""
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from windlass.apimachinery.parsing.manifests import Manifest
+from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
 from windlass.errors import ApiError
 
 NAMESPACE = ("v1", "Namespace")
 CRD = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
+FIELD_MANAGER = "windlass-apply"
 ESTABLISH_SECONDS = 20.0
 POLL_SECONDS = 0.05
 BEING_DELETED = "the object is being deleted; apply it again once the deletion has finished"
@@ -27,6 +29,16 @@ _MISSING = {
 def rank(manifest: Manifest) -> int:
     """Return the sort key that puts Namespaces first, then CRDs, then the objects that may need them."""
     return {NAMESPACE: 0, CRD: 1}.get((manifest.api_version, manifest.kind), 2)
+
+
+def resources_by_kind(api_version: str, entries: Iterable[Obj]) -> dict[str, Resource]:
+    """Return the resources among the discovery entries of an API version, without subresources."""
+    group, _, version = api_version.rpartition("/")
+    return {
+        entry["kind"]: Resource(group, version, entry["name"], entry["namespaced"])
+        for entry in entries
+        if "/" not in entry["name"]
+    }
 
 
 def defined_types(obj: Obj) -> list[tuple[str, str]]:

@@ -4,7 +4,6 @@ The cluster manager's commands replace these. Both use the same data directory, 
 """
 
 import json
-import shlex
 import sys
 import time
 from collections.abc import Collection, Mapping
@@ -41,7 +40,7 @@ from windlass.cli.local.processes.location import check_not_moved_live
 from windlass.cli.local.processes.records import check_python
 from windlass.cli.local.processes.table import ProcessTable
 from windlass.cli.local.purge import purge_data_dir
-from windlass.cli.local.ready import LeaseRenewal, wait_for_apiserver, wait_until
+from windlass.cli.local.ready import LeaseRenewal, export_line, ready_line, wait_for_apiserver, wait_until
 from windlass.cli.local.recall import plugins_dirs_now, recall_plugins
 from windlass.cli.local.rollout_default import note_new_machine
 from windlass.cli.local.status_report import StatusReport, add_advice, add_api, add_processes
@@ -104,9 +103,8 @@ def up(context: click.Context, /, data_dir: DataDir, **_options: Any) -> None:
         _stop(data_dir, processes, ROLLBACK_GRACE_SECONDS, keep=running)
         raise
     processes.keep_running()
-    seconds, store = time.monotonic() - began, cluster.store.partition("://")[0]
-    click.echo(f"Windlass is ready after {seconds:.1f} s: {cluster.server}, no host agent, store {store}")
-    click.echo(f"export KUBECONFIG={shlex.quote(str(data_dir.kubeconfig('admin')))}")
+    click.echo(ready_line(began, cluster.server, cluster.store))
+    click.echo(export_line(data_dir))
 
 
 @click.command()

@@ -1,5 +1,6 @@
 """Wait for a local cluster's processes to be ready."""
 
+import shlex
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime
@@ -7,6 +8,7 @@ from datetime import UTC, datetime
 import orjson
 
 from windlass.cli.local.api import ApiConnection
+from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import progress
 from windlass.cli.local.processes.table import ProcessTable
 from windlass.clock import parse_rfc3339
@@ -114,3 +116,15 @@ def _is_repeated_in(line: str, last: str) -> bool:
         return bool(reason) and last.startswith("windlass: ") and reason in last
     except (ValueError, KeyError, TypeError):
         return False
+
+
+def ready_line(began: float, server: str, store: str, nodes: str = "") -> str:
+    """Return the line with which `up` reports success. `began` is a monotonic time, and `nodes` describes the Nodes."""
+    seconds = time.monotonic() - began
+    scheme = store.partition("://")[0]
+    return f"Windlass is ready after {seconds:.1f} s: {server}, {nodes or 'no host agent'}, store {scheme}"
+
+
+def export_line(data_dir: DataDir) -> str:
+    """Return the last line of `up`, which points a shell to the cluster."""
+    return f"export KUBECONFIG={shlex.quote(str(data_dir.kubeconfig('admin')))}"

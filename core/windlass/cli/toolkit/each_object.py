@@ -20,7 +20,6 @@ from windlass.clock import SystemClock
 from windlass.errors import ApiError, BadRequestError, ConflictError, NotFoundError
 from windlass.version import missing_kind_hint
 
-FIELD_MANAGER = "windlass-apply"
 Step = Callable[[Manifest, ObjectResult], Awaitable[ObjectResult]]
 
 
@@ -48,7 +47,7 @@ class EachObject:
         self, manifests: Sequence[Manifest], *, dry_run: bool, force: bool, field_manager: str
     ) -> list[ObjectResult]:
         """Apply Namespaces, then CRDs, then the other objects. A dry run can check those fully only after the first."""
-        self._params = {"fieldManager": field_manager or FIELD_MANAGER, "force": str(force).lower()}
+        self._params = {"fieldManager": field_manager or batches.FIELD_MANAGER, "force": str(force).lower()}
         stages = [list(stage) for _, stage in groupby(sorted(manifests, key=batches.rank), batches.rank)]
         return await self._run(stages, self._apply, dry_run=dry_run)
 
@@ -68,8 +67,7 @@ class EachObject:
             response = await self._client.raw("GET", f"/apis/{api_version}" if group else f"/api/{version}")
         except NotFoundError:
             return {}
-        entries = (entry for entry in orjson.loads(response.body)["resources"] if "/" not in entry["name"])
-        return {entry["kind"]: Resource(group, version, entry["name"], entry["namespaced"]) for entry in entries}
+        return batches.resources_by_kind(api_version, orjson.loads(response.body)["resources"])
 
     async def _run(self, stages: Sequence[Sequence[Manifest]], step: Step, *, dry_run: bool) -> list[ObjectResult]:
         results: list[ObjectResult] = []

@@ -19,6 +19,7 @@ from windlass.apimachinery.apply.batches import (
     partial_check_warning,
     placed_object,
     rank,
+    resources_by_kind,
     warnings_in,
 )
 from windlass.apimachinery.parsing.manifests import Manifest
@@ -351,11 +352,7 @@ class Batch:
         return resource
 
     async def _discover(self, api_version: str) -> dict[str, Resource]:
-        group, _, version = api_version.rpartition("/")
-        return {
-            entry["kind"]: Resource(group, version, entry["name"], entry["namespaced"])
-            for entry in await self._subrequests.discover(api_version)
-        }
+        return resources_by_kind(api_version, await self._subrequests.discover(api_version))
 
     def _note_definition(self, manifest: Manifest, obj: Obj) -> None:
         self._definitions |= dict.fromkeys(defined_types(obj), (manifest, obj))

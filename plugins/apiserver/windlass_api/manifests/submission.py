@@ -9,6 +9,7 @@ import orjson
 
 from windlass.api.http.request import ApiRequest
 from windlass.api.resources.handler import context_of
+from windlass.apimachinery.apply.batches import FIELD_MANAGER
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.types import Obj
 from windlass.errors import BadRequestError, ForbiddenError, RequestTimeoutError
@@ -22,7 +23,6 @@ from windlass_api.manifests.pruning import Pruner
 from windlass_api.manifests.results import Result, summarize
 from windlass_api.manifests.subrequests import Subrequests
 
-FIELD_MANAGER = "windlass-apply"
 _NAME_OF_PATHS = re.compile(r"(.*-)?[0-9a-f]{16}")
 
 

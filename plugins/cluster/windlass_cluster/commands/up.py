@@ -1,6 +1,5 @@
 """`windlass up`: a cluster on this machine, in the background."""
 
-import shlex
 import time
 from contextlib import closing
 from dataclasses import replace
@@ -21,6 +20,7 @@ from windlass.cli.local.plugins import load_checked_plugins
 from windlass.cli.local.preflight import AUTO, check_node_ip
 from windlass.cli.local.processes.location import check_not_moved_live
 from windlass.cli.local.processes.records import ZOOKEEPER, check_python
+from windlass.cli.local.ready import export_line, ready_line
 from windlass.cli.local.recall import plugins_dirs_now, recall_plugins
 from windlass.cli.local.rollout_default import note_new_machine
 from windlass.cli.options import config_option, data_dir_option
@@ -207,15 +207,12 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
         _apply_encryption(context.params, cluster, data_dir, processes)
         server = cluster.server_at(ApiAccess.load(data_dir).address)
         names = ", ".join(member.name for member in members(cluster, data_dir))
-        nodes = f"node{'s' * (cluster.nodes > 1)} {names}, runtime {cluster.runtime}" if names else "no host agent"
-        click.echo(
-            f"Windlass is ready after {time.monotonic() - began:.1f} s: {server}, "
-            f"{nodes}, store {cluster.store.partition('://')[0]}"
-        )
+        nodes = f"node{'s' * (cluster.nodes > 1)} {names}, runtime {cluster.runtime}" if names else ""
+        click.echo(ready_line(began, server, cluster.store, nodes))
         report_ingress(cluster, data_dir)
         _report_orphaned_nodes(known, cluster, data_dir)
         report_degradations(cluster, data_dir)
-        click.echo(f"export KUBECONFIG={shlex.quote(str(data_dir.kubeconfig('admin')))}")
+        click.echo(export_line(data_dir))
 
 
 def _choose_api_address(options: dict[str, Any], cluster: Cluster) -> str | None:

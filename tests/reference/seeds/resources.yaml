@@ -44,8 +44,11 @@
   - {parameters.iops: ""}
   - {metadata.finalizers: [plain]}
 - base: {apiVersion: resource.k8s.io/v1, kind: DeviceClass, spec: {selectors: [&selector {cel: {expression: 'device.driver == "gpu.example.com"'}}], config: [{opaque: &opaque {driver: gpu.example.com, parameters: {a: 1}}}]}}
-  examples:
+  variants:
   - {spec.extendedResourceName: example.com/gpu}
+  examples:
+  - {spec.extendedResourceName: deviceclass.resource.kubernetes.io/gpu}
+  - {spec.extendedResourceName: requests.example.com/gpu}
   - {spec.config.0.opaque.driver: GPU.example.com}
   - {spec.config.0.opaque.parameters: [1]}
   - {spec.config.0.opaque.parameters: {a: null, b: [null], c: {}}}
@@ -84,6 +87,10 @@
       devices:
       - {driver: gpu.example.com, pool: node1, device: gpu-0, data: {a: 1}, networkData: {interfaceName: eth1, hardwareAddress: "02:00:00:00:00:01", ips: [192.0.2.7/24]},
          conditions: [{type: Ready, status: "True", reason: Fine, message: text, lastTransitionTime: "2020-01-01T00:00:00Z"}]}
+  - status.allocation.devices.results:
+    - {request: gpu, driver: gpu.example.com, pool: node1, device: gpu-0, shareID: 0a1b2c3d-0000-4000-8000-000000000001, consumedCapacity: {memory: 1Gi},
+       bindingConditions: [Attached], bindingFailureConditions: [Failed]}
+    status.devices: [{driver: gpu.example.com, pool: node1, device: gpu-0, shareID: 0a1b2c3d-0000-4000-8000-000000000001}]
   examples:
   - {spec.devices.requests: [*alternatives], spec.devices.constraints: [{requests: [gpu, gpu/big], matchAttribute: a/b}]}
   - {spec.devices.requests: [*alternatives], spec.devices.constraints: [{requests: [gpu/other], matchAttribute: a/b}]}
@@ -120,8 +127,19 @@
   - {spec.nodeName: null, spec.allNodes: true}
   - {spec.nodeName: null, spec.nodeSelector: *nodes}
   - {spec.devices.0.attributes: {model: {string: a100}, index: {int: 1}, healthy: {bool: true}, example.com/driver: {version: 1.2.3}}, spec.devices.0.capacity: {memory: {value: 4Gi}}}
+  - {spec.nodeName: null, spec.perDeviceNodeSelection: true, spec.devices.0.nodeName: node1}
+  - {spec.devices: null, spec.sharedCounters: [{name: a, counters: {a: {value: "1"}}}]}
+  - {spec.devices.0.consumesCounters: [{counterSet: a, counters: {a: {value: "1"}}}]}
+  - {spec.devices.0.taints: [{key: a, value: b, effect: NoExecute, timeAdded: "2020-01-01T00:00:00Z"}]}
+  - {spec.devices.0: {name: gpu-0, bindsToNode: true, bindingConditions: [Attached], bindingFailureConditions: [Failed]}}
+  - {spec.devices.0.allowMultipleAllocations: true, spec.devices.0.capacity: {memory: {value: 4Gi, requestPolicy: {default: 2Gi, validRange: {min: 1Gi, max: 3Gi, step: 1Gi}}}}}
+  - {spec.devices.0.allowMultipleAllocations: true, spec.devices.0.capacity: {memory: {value: 4Gi, requestPolicy: {default: 2Gi, validValues: [1Gi, 2Gi]}}}}
   examples:
   - {spec.nodeName: null, spec.perDeviceNodeSelection: true, spec.devices.0.allNodes: true}
+  - {spec.nodeName: null, spec.perDeviceNodeSelection: true, spec.devices.0.nodeSelector: *nodes}
+  - {spec.devices.0: {name: gpu-0, bindingConditions: [A], bindingFailureConditions: [A]}}
+  - {spec.devices.0.attributes: {a: {ints: [1]}}}
+  - {spec.devices.0.attributes: {a: {int: 1, ints: [1]}}}
   - {spec.nodeName: null, spec.nodeSelector: {nodeSelectorTerms: [{}, {}]}}
   - {spec.sharedCounters: [{name: a, counters: {a: {value: "1"}}}], spec.devices.0.consumesCounters: [{counterSet: a, counters: {a: {value: "1"}}}]}
   - {spec.devices.0.taints: [{key: a, effect: NoSchedule}]}

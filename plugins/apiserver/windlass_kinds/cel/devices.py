@@ -35,6 +35,7 @@ def _by_domain_and_name(value: Type) -> Type:
 _DEVICE = object_of(
     "kubernetes.DRADevice",
     driver=_DOMAIN,
+    allowMultipleAllocations=Type("bool"),
     attributes=_by_domain_and_name(_ATTRIBUTE),
     capacity=_by_domain_and_name(Type(QUANTITY)),
 )
@@ -77,8 +78,13 @@ class DeviceSelector:
         try:
             attributes = _by_domain(driver, device.get("attributes") or {}, _attribute)
             capacity = _by_domain(driver, device.get("capacity") or {}, _capacity)
-            variables = {"device": {"driver": driver, "attributes": attributes, "capacity": capacity}}
-            result = self._program.run(variables, budget)
+            fields = {
+                "driver": driver,
+                "attributes": attributes,
+                "capacity": capacity,
+                "allowMultipleAllocations": bool(device.get("allowMultipleAllocations")),
+            }
+            result = self._program.run({"device": fields}, budget)
         except (EvaluationError, BudgetError) as error:
             raise SelectorError(str(error)) from error
         finally:

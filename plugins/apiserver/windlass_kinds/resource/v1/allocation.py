@@ -20,9 +20,9 @@ from windlass.apimachinery.schema import (
 from windlass.apimachinery.types import Obj
 from windlass.apis.meta.v1 import Condition
 from windlass.errors import FieldError
-from windlass_kinds.core.v1.gated_fields import GATED
 from windlass_kinds.core.v1.placement.affinity import NodeSelector
 from windlass_kinds.core.v1.placement.validation import validate_node_selector
+from windlass_kinds.resource.v1.binding_conditions import condition_types, validate_binding_conditions
 from windlass_kinds.resource.v1.configuration import MAX_CONFIGURATIONS, DeviceConfiguration, opaque_object
 from windlass_kinds.resource.v1.device_names import driver_name, pool_name
 from windlass_kinds.resource.v1.requests import (
@@ -36,7 +36,7 @@ MAX_RESULTS = 32
 MAX_CONSUMERS = 256
 MAX_CONDITIONS = 8
 MAX_ADDRESSES = 16
-GATED_RESULT_FIELDS = ("bindingConditions", "bindingFailureConditions", "consumedCapacity", "shareID")
+UUID = "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 
 
 def _interface_address(text: str, path: str) -> list[FieldError]:
@@ -51,20 +51,21 @@ class DeviceReference(ObjectSchema):
     device = Str("Name of the device in its pool.", required=True, checks=(checks.dns_label,))
     driver = Str("Name of the device's driver.", required=True, checks=(driver_name,))
     pool = Str("Name of the device's pool.", required=True, checks=(pool_name,))
-    share_id = Str(f"Identifies one share of a device that is allocated several times. {GATED}", data_key="shareID")
+    share_id = Str(
+        "Identifies one share of a device that is allocated several times.",
+        data_key="shareID",
+        pattern=UUID,
+        min_length=1,
+    )
 
 
 class DeviceRequestAllocationResult(DeviceReference):
     """A device that is allocated for a request."""
 
     admin_access = Bool("Whether the device is allocated for monitoring or maintenance.")
-    binding_conditions = ListOf(
-        f"Conditions that must be true before the pod is bound. {GATED}", Str("A condition type.")
-    )
-    binding_failure_conditions = ListOf(
-        f"Conditions that cancel the binding of the pod. {GATED}", Str("A condition type.")
-    )
-    consumed_capacity = MapOf(f"The share of the device's capacity that is allocated. {GATED}", Quantity("An amount."))
+    binding_conditions = condition_types("Conditions that must be true before the pod is bound.")
+    binding_failure_conditions = condition_types("Conditions that cancel the binding of the pod.")
+    consumed_capacity = MapOf("The share of the device's capacity that is allocated.", Quantity("An amount."))
     request = Str("The request that the device is for, as `request` or `request/subrequest`.", required=True)
     tolerations = ListOf("The request's tolerations at the time of the allocation.", DeviceToleration)
 
@@ -90,7 +91,7 @@ class DeviceAllocationResult(ObjectSchema):
 class AllocationResult(ObjectSchema):
     """What was allocated for a claim."""
 
-    allocation_timestamp = Time(f"Time of the allocation. {GATED}")
+    allocation_timestamp = Time("Time of the allocation.")
     devices = Nested("The allocated devices.", DeviceAllocationResult)
     node_selector = Nested("Nodes that can use the devices. If unset, all can.", NodeSelector)
 
@@ -147,15 +148,11 @@ def _results(status: Obj) -> list[Obj]:
 
 
 def _identity(device: Obj) -> str:
-    return f"{device['driver']}/{device['pool']}/{device['device']}"
+    return "/".join(device[field] for field in ("driver", "pool", "device", "shareID") if field in device)
 
 
 def prune_status(status: Obj, old: Obj) -> None:
-    """Drop the gated fields, and the reports about devices that this write deallocates."""
-    (status.get("allocation") or {}).pop("allocationTimestamp", None)
-    for device in (*_results(status), *status.get("devices", ())):
-        for field in GATED_RESULT_FIELDS:
-            device.pop(field, None)
+    """Drop the reports about devices that this write deallocates."""
     deallocated = set(map(_identity, _results(old))) - set(map(_identity, _results(status)))
     if kept := [device for device in status.pop("devices", ()) if _identity(device) not in deallocated]:
         status["devices"] = kept
@@ -189,6 +186,8 @@ def _validate_allocation(allocation: Obj, requests: Collection[str], path: str) 
         for index, result in enumerate(devices.get("results") or ())
         if result["request"] not in requests
     ]
+    for index, result in enumerate(devices.get("results") or ()):
+        found += validate_binding_conditions(result, f"{path}.devices.results[{index}]")
     for index, configuration in enumerate(devices.get("config") or ()):
         found += validate_references(configuration, requests, f"{path}.devices.config[{index}]")
     if "nodeSelector" in allocation:

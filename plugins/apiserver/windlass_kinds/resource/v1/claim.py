@@ -20,7 +20,6 @@ from windlass_kinds.resource.v1.allocation import (
 from windlass_kinds.resource.v1.requests import (
     ResourceClaimSpec,
     default_counts,
-    drop_gated_fields,
     request_names,
     validate_devices,
 )
@@ -67,10 +66,6 @@ class _RequestingStrategy(Strategy):
     def default(self, obj: Obj) -> None:
         """Default the numbers of devices."""
         default_counts(self._devices(obj))
-
-    def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
-        """Drop the fields for shared devices."""
-        return drop_gated_fields(self._devices(new), self.path)
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the requests."""

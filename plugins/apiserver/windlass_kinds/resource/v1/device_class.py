@@ -1,5 +1,6 @@
 """DeviceClasses."""
 
+from windlass.apimachinery.field_errors import invalid
 from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Strategy
 from windlass.apimachinery.types import Obj
@@ -7,7 +8,7 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import DEVICECLASSES
 from windlass.errors import FieldError
-from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
+from windlass.objects import is_extended, validate_qualified_name
 from windlass_kinds.resource.v1.configuration import MAX_CONFIGURATIONS, DeviceConfiguration
 from windlass_kinds.resource.v1.selectors import MAX_SELECTORS, DeviceSelector, validate_selectors
 
@@ -22,9 +23,7 @@ class DeviceClassSpec(ObjectSchema):
     config = ListOf(
         "Driver parameters for the devices of this class.", DeviceClassConfiguration, max_items=MAX_CONFIGURATIONS
     )
-    extended_resource_name = Str(
-        f"Extended resource through which a container can request a device of this class. {GATED}"
-    )
+    extended_resource_name = Str("Extended resource through which a container can request a device of this class.")
     selectors = ListOf("Conditions that every device of this class meets.", DeviceSelector, max_items=MAX_SELECTORS)
 
 
@@ -40,13 +39,18 @@ class DeviceClassStrategy(Strategy):
     delete_returns_object = True
     has_generation = True
 
-    def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
-        """Drop the extended resource."""
-        return drop_fields(new["spec"], "spec", "extendedResourceName")
-
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check the selectors."""
-        return validate_selectors(obj["spec"], "spec")
+        """Check the selectors and the extended resource."""
+        found = validate_selectors(obj["spec"], "spec")
+        name = obj["spec"].get("extendedResourceName")
+        if name is not None and not _is_resource_name(name):
+            found.append(invalid("spec.extendedResourceName", name, "must be a name such as example.com/gpu"))
+        return found
+
+
+def _is_resource_name(name: str) -> bool:
+    """Return whether a name is an extended resource's, and short enough for a ResourceQuota."""
+    return is_extended(name) and not validate_qualified_name(f"requests.{name}")
 
 
 KINDS = (builtin_kind(DEVICECLASSES, DeviceClass, DeviceClassStrategy()),)

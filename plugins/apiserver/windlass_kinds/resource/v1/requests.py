@@ -7,7 +7,6 @@ from windlass.apimachinery.field_errors import duplicates, invalid, required
 from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, ObjectSchema, Quantity, Str
 from windlass.apimachinery.types import Obj
 from windlass.errors import FieldError
-from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
 from windlass_kinds.resource.v1.configuration import MAX_CONFIGURATIONS, DeviceConfiguration
 from windlass_kinds.resource.v1.device_names import qualified_attribute_name
 from windlass_kinds.resource.v1.selectors import MAX_SELECTORS, DeviceSelector, validate_selectors
@@ -36,7 +35,7 @@ class CapacityRequirements(ObjectSchema):
 class DeviceToleration(ObjectSchema):
     """Allows a request to use devices that have a matching taint."""
 
-    effect = Str("Effect of the taint. If empty, any effect matches.", enum=("NoExecute", "NoSchedule"))
+    effect = Str("Effect of the taint. If empty, any effect matches.", enum=("NoExecute", "NoSchedule", "None"))
     key = Str("Key of the taint. If empty, any key matches.", checks=(checks.label_key,))
     operator = Str("Equal compares the value. Exists accepts any.", default="Equal", enum=("Equal", "Exists"))
     toleration_seconds = Int("How long a NoExecute taint is tolerated. If unset, forever.", bits=64)
@@ -51,7 +50,7 @@ class DeviceDemand(ObjectSchema):
         default=EXACT_COUNT,
         enum=("All", EXACT_COUNT),
     )
-    capacity = Nested(f"The share of each device that is needed. {GATED}", CapacityRequirements)
+    capacity = Nested("The share of each device that is needed.", CapacityRequirements)
     count = Int("Number of devices, for the mode ExactCount. Defaults to 1.", bits=64, minimum=0)
     device_class_name = Str("DeviceClass of the devices.", required=True, checks=(checks.dns_subdomain,))
     selectors = ListOf("Conditions on the devices, beyond those of the class.", DeviceSelector, max_items=MAX_SELECTORS)
@@ -125,11 +124,6 @@ def default_counts(devices: Obj) -> None:
             demand.setdefault("count", 1)
 
 
-def drop_gated_fields(devices: Obj, path: str) -> list[str]:
-    """Drop the shares of devices, and return the warnings. Kubernetes keeps the other fields whose gates are off."""
-    return [one for place, demand in _demands(devices, path) for one in drop_fields(demand, place, "capacity")]
-
-
 def request_names(devices: Obj) -> set[str]:
     """Return the names by which a claim's requests and their alternatives can be referred to."""
     requests = devices.get("requests") or ()
@@ -164,7 +158,7 @@ def _validate_attribute(constraint: Obj, path: str) -> list[FieldError]:
     for field in ("matchAttribute", "distinctAttribute"):
         if field in constraint:
             return qualified_attribute_name(constraint[field], f"{path}.{field}")
-    return [required(f"{path}.matchAttribute")]
+    return [required(path, "either `matchAttribute` or `distinctAttribute` is required")]
 
 
 def _validate_request(request: Obj, path: str) -> list[FieldError]:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from windlass.apimachinery import checks
-from windlass.apimachinery.field_errors import duplicates, immutable, invalid, required
+from windlass.apimachinery.field_errors import duplicates, immutable, invalid, required, too_many
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
@@ -11,14 +11,16 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import RESOURCESLICES
+from windlass.clock import SystemClock, rfc3339
 from windlass.errors import FieldError
-from windlass_kinds.core.v1.gated_fields import GATED, drop_fields
 from windlass_kinds.core.v1.placement.affinity import NodeSelector
 from windlass_kinds.core.v1.placement.validation import validate_node_selector
 from windlass_kinds.resource.v1.device import CounterSet, Device, drop_gated_fields, validate_device
 from windlass_kinds.resource.v1.device_names import driver_name, pool_name
 
 MAX_DEVICES = 128
+MAX_DEVICES_WITH_TAINTS_OR_COUNTERS = 64
+MAX_COUNTER_SETS = 8
 NODE_FIELDS = ("nodeName", "nodeSelector", "allNodes")
 
 
@@ -38,9 +40,9 @@ class ResourceSliceSpec(ObjectSchema):
     driver = Str("Name of the devices' driver. Immutable.", required=True, checks=(driver_name,), immutable=True)
     node_name = Str("The node that has the devices. Immutable.", min_length=1, checks=(checks.dns_subdomain,))
     node_selector = Nested("Nodes that can use the devices. It has exactly one term.", NodeSelector)
-    per_device_node_selection = Bool(f"Whether each device names its own nodes. {GATED}")
+    per_device_node_selection = Bool("Whether each device names its own nodes.")
     pool = Nested("The pool that the devices belong to.", ResourcePool, required=True)
-    shared_counters = ListOf(f"Resources that several of the devices draw on. {GATED}", CounterSet)
+    shared_counters = ListOf("Resources that several of the devices draw on.", CounterSet, max_items=MAX_COUNTER_SETS)
 
 
 class ResourceSlice(ApiObject):
@@ -62,9 +64,23 @@ class ResourceSliceStrategy(Strategy):
         AGE,
     )
 
+    def default(self, obj: Obj) -> None:
+        """Date the taints, because `tolerationSeconds` count from then."""
+        for device in obj["spec"].get("devices") or ():
+            for taint in device.get("taints") or ():
+                if not taint.get("timeAdded"):
+                    taint["timeAdded"] = rfc3339(SystemClock().now())
+
+    def warnings(self, obj: Obj) -> list[str]:
+        """Warn about capital letters in the driver's name."""
+        driver = obj["spec"]["driver"]
+        if driver == driver.lower():
+            return []
+        return [f'spec.driver: driver names should be lowercase; "{driver}" contains uppercase characters']
+
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:
-        """Drop the fields for tainted, partitioned and shared devices."""
-        warnings = drop_fields(new["spec"], "spec", "perDeviceNodeSelection", "sharedCounters")
+        """Drop the devices' alpha fields."""
+        warnings = []
         for index, device in enumerate(new["spec"].get("devices") or ()):
             warnings += drop_gated_fields(device, f"spec.devices[{index}]")
         if warnings and old is not None:  # Kubernetes counts the generation before it drops them
@@ -72,12 +88,18 @@ class ResourceSliceStrategy(Strategy):
         return warnings
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check the choice of nodes and the devices."""
-        devices = obj["spec"].get("devices") or ()
-        found = _validate_nodes(obj["spec"]) + duplicates("spec.devices", (one["name"] for one in devices), "name")
-        for index, device in enumerate(devices):
-            found += validate_device(device, f"spec.devices[{index}]")
-        return found
+        """Check the choice of nodes, the counters and the devices."""
+        spec = obj["spec"]
+        found = _validate_nodes(spec, (*NODE_FIELDS, "perDeviceNodeSelection"), "spec")
+        terms = spec.get("nodeSelector", {}).get("nodeSelectorTerms") or ()
+        if len(terms) > 1:
+            found.append(
+                invalid("spec.nodeSelector.nodeSelectorTerms", terms, "must have exactly one node selector term")
+            )
+        if "sharedCounters" in spec and "devices" in spec:
+            found.append(invalid("spec", "", "put `sharedCounters` and `devices` into separate slices of the pool"))
+        found += duplicates("spec.sharedCounters", (item["name"] for item in spec.get("sharedCounters") or ()))
+        return found + _validate_devices(spec)
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Reject a node that is added, changed or removed."""
@@ -89,16 +111,33 @@ class ResourceSliceStrategy(Strategy):
         return {f"spec.{field}": str(spec.get(field, "")) for field in ("nodeName", "driver")}
 
 
-def _validate_nodes(spec: Obj) -> list[FieldError]:
-    if spec.get("allNodes") is False:
-        return [invalid("spec.allNodes", False, "must be either unset or set to true")]
-    if sum(field in spec for field in NODE_FIELDS) != 1:
-        return [required("spec", "exactly one of `nodeName`, `nodeSelector` or `allNodes` is required")]
-    if "nodeSelector" not in spec:
-        return []
-    if len(terms := spec["nodeSelector"].get("nodeSelectorTerms") or ()) > 1:
-        return [invalid("spec.nodeSelector.nodeSelectorTerms", terms, "must have exactly one node selector term")]
-    return validate_node_selector(spec["nodeSelector"], "spec.nodeSelector")
+def _validate_devices(spec: Obj) -> list[FieldError]:
+    devices = spec.get("devices") or ()
+    has_lower_limit = any("taints" in device or "consumesCounters" in device for device in devices)
+    if has_lower_limit and len(devices) > MAX_DEVICES_WITH_TAINTS_OR_COUNTERS:
+        return [too_many("spec.devices", len(devices), MAX_DEVICES_WITH_TAINTS_OR_COUNTERS)]
+    found = duplicates("spec.devices", (device["name"] for device in devices))
+    for index, device in enumerate(devices):
+        path = f"spec.devices[{index}]"
+        found += validate_device(device, path)
+        if spec.get("perDeviceNodeSelection"):
+            found += _validate_nodes(device, NODE_FIELDS, path)
+        elif any(field in device for field in NODE_FIELDS):
+            found.append(invalid(path, device["name"], "may select nodes only with `spec.perDeviceNodeSelection`"))
+    return found
+
+
+def _validate_nodes(holder: Obj, fields: tuple[str, ...], path: str) -> list[FieldError]:
+    """Check that a slice or a device selects its nodes with exactly one of these fields."""
+    present = [field for field in fields if field in holder]
+    for field in present:
+        if holder[field] is False:
+            return [invalid(f"{path}.{field}", False, "must be either unset or set to true")]
+    if len(present) != 1:
+        return [required(path, f"exactly one of `{'`, `'.join(fields)}` is required")]
+    if "nodeSelector" in holder:
+        return validate_node_selector(holder["nodeSelector"], f"{path}.nodeSelector")
+    return []
 
 
 KINDS = (builtin_kind(RESOURCESLICES, ResourceSlice, ResourceSliceStrategy()),)

@@ -45,3 +45,22 @@ async def test_slices_are_selected_by_node_and_driver(api):
     ):
         table = await api.get(f"{DEVICES}/resourceslices?fieldSelector={selector}", headers=TABLE)
         assert [row["cells"][:4] for row in table["rows"]] == [cells]
+
+
+@pytest.mark.parametrize(
+    "patch_type", ["strategic-merge-patch+json", "merge-patch+json", "apply-patch+yaml", "json-patch+json"]
+)
+async def test_every_kind_of_patch_stores_an_empty_allocation(api, patch_type):
+    path = f"{DEVICES}/namespaces/default/resourceclaims"
+    created = await api.ok("POST", path, {"metadata": {"name": "a"}, "spec": {}})
+    patch = {
+        "apiVersion": "resource.k8s.io/v1",
+        "kind": "ResourceClaim",
+        "metadata": {"name": "a", "uid": created["metadata"]["uid"]},
+        "status": {"allocation": {}},
+    }
+    if patch_type == "json-patch+json":
+        patch = [{"op": "add", "path": "/status/allocation", "value": {}}]
+    headers = {"content-type": f"application/{patch_type}"}
+    await api.ok("PATCH", f"{path}/a/status?fieldManager=test&fieldValidation=Strict", patch, headers=headers)
+    assert (await api.get(f"{path}/a/status"))["status"] == {"allocation": {"devices": {}}}

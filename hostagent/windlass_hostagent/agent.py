@@ -326,7 +326,7 @@ class HostAgent:
                 self._watch_shutdown(group, reporter)
             group.create_task(self.context.images.run(), name="images")
             # Together with the volume broker: they share the plugin watcher, which rejects a type that none serves.
-            NodeDevices(self.context, self.pods.pods, reporter.poke).start(group)
+            NodeDevices(self.context, self.pods.pods, reporter.poke, self.pods.poke).start(group)
             if self.context.volumes is not None:
                 group.create_task(self.context.volumes.run(), name="volumes")
                 self.context.volumes.exclusive.fail_pod = self.pods.fail

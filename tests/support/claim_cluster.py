@@ -14,6 +14,7 @@ from windlass.errors import AlreadyExistsError, ConflictError, NotFoundError
 from windlass.testing.clock import FakeClock
 from windlass_devices.allocation.plugin import register_scheduler_plugins
 from windlass_devices.claims.controller import ClaimController
+from windlass_devices.claims.eviction import TaintEviction
 from windlass_scheduler.framework.loop import Scheduler
 from windlass_scheduler.registrations import REGISTRATIONS
 
@@ -86,6 +87,7 @@ class ClaimCluster:
             )
         if controller:
             loops.append(ClaimController(ControllerContext(self, self, self, self.clock)))
+            loops.append(TaintEviction(ControllerContext(self, self, self, self.clock)))
         async with asyncio.TaskGroup() as group:
             tasks = [group.create_task(loop.run()) for loop in loops]
             await self.settle()
@@ -96,7 +98,7 @@ class ClaimCluster:
 
     def assert_exclusive(self):
         results = [
-            (item["driver"], item["pool"], item["device"])
+            (item["driver"], item["pool"], item["device"], item.get("shareID"))
             for claim in self.claims().values()
             if allocated(claim)
             for item in claim["status"]["allocation"]["devices"]["results"]

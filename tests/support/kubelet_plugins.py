@@ -19,6 +19,9 @@ from windlass_hostlib.kubelet.messages import METHODS as REGISTRATION
 CALL_SECONDS = 60
 
 
+STREAMS = ("ListAndWatch", "NodeWatchResources")
+
+
 def as_dict(message):
     """Return a message's fields, and how many of its bytes are in fields that Windlass does not declare."""
     fields, size = MessageToDict(message, preserving_proto_field_name=True), message.ByteSize()
@@ -56,11 +59,7 @@ class _Plugin:
     def _serve(self, path, methods):
         services = {}
         for method, (service, *types) in methods.items():
-            build = (
-                grpc.unary_stream_rpc_method_handler
-                if method == "ListAndWatch"
-                else grpc.unary_unary_rpc_method_handler
-            )
+            build = grpc.unary_stream_rpc_method_handler if method in STREAMS else grpc.unary_unary_rpc_method_handler
             services.setdefault(service, {})[method] = build(partial(self._handle, method, *types))
         handlers = [grpc.method_handlers_generic_handler(*service) for service in services.items()]
         server = grpc.server(ThreadPoolExecutor(8), handlers)
@@ -77,8 +76,8 @@ class _Plugin:
         self.calls.append((method, as_dict(request)))
         if method in self.failures:
             context.abort(self.failures[method], "on request")
-        if method == "ListAndWatch":
-            return (response_type.pb()(**fields).SerializeToString() for fields in self.ListAndWatch(context))
+        if method in STREAMS:
+            return (response_type.pb()(**fields).SerializeToString() for fields in getattr(self, method)(context))
         fields = getattr(self, method, lambda _request: {})(request)
         return response_type.pb()(**fields).SerializeToString()
 
@@ -190,13 +189,14 @@ class TestDraDriver(_Plugin):
 
     def __init__(self, name, kubelet_dir, version="v1", *, instance="", seen_as=None):
         super().__init__(name, kubelet_dir, seen_as)
+        self.optional_methods = {}
         self.allocations, self.errors, self._version, self._instance = {}, {}, f"{version}.DRAPlugin", instance
         self._socket = Path("plugins", name, f"dra{instance}.sock")
         endpoint = str(self._seen_as / self._socket)
         self.info = {"type": "DRAPlugin", "name": name, "endpoint": endpoint, "supported_versions": [self._version]}
 
     def start(self):
-        self._serve(self.root / self._socket, methods_of(self._version))
+        self._serve(self.root / self._socket, {**methods_of(self._version), **self.optional_methods})
         self._serve(self.root / "plugins_registry" / f"{self.name}{self._instance}-reg.sock", REGISTRATION)
         return self
 

@@ -28,7 +28,7 @@ from windlass.apimachinery.names import (
 )
 from windlass.apimachinery.patches.patch import apply_json_patch, apply_merge_patch
 from windlass.apimachinery.quantity import compare as compare_quantities
-from windlass.apimachinery.quantity import cpu_millis, from_bytes, from_decimal, int_value
+from windlass.apimachinery.quantity import cpu_millis, from_bytes, from_decimal, int_value, parse_quantity
 from windlass.apimachinery.selectors import (
     LabelSelector,
     format_label_selector,

@@ -9,6 +9,7 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.devices import ClaimedDevice, ClaimPreparing, DeviceAccess, DeviceBroker
 from windlass_hostagent.devices.calls import CallError, call
 from windlass_hostagent.extensions import Extension
+from windlass_kinds.rules.extended_resources import extended_claim_mappings
 
 RESTART_SECONDS = 5.0
 log = get_logger(__name__)
@@ -39,7 +40,8 @@ class Brokers:
 
     def claimed(self, pod: Obj, container: Obj) -> Sequence[ClaimedDevice]:
         """Return the devices of a container's claims. Raises RuntimeDriverError."""
-        if self.claims is None or not (container.get("resources") or {}).get("claims"):
+        names_claims = (container.get("resources") or {}).get("claims")
+        if self.claims is None or not (names_claims or extended_claim_mappings(pod, container["name"])):
             return ()
         return self.claims.claimed_devices(pod, container)
 

@@ -33,6 +33,7 @@ from windlass_hostagent.devices.plan import container_slots, device_ids, free_un
 from windlass_hostagent.devices.shares import Share, share_of
 from windlass_hostagent.extensions import Extension
 from windlass_kinds.core.v1.nodes.devices import WHOLE_DEVICE
+from windlass_kinds.rules.extended_resources import extended_claim_mappings
 
 T = TypeVar("T")
 WAITING_REASON = "CreateContainerConfigError"
@@ -88,6 +89,10 @@ class DeviceManager:
         """Return the failing drivers and the unhealthy devices."""
         return self.inventory.degradations()
 
+    def holders(self) -> Collection[str]:
+        """Return the uids of the pods that have devices, other than through claims."""
+        return self._pods.keys()
+
     def assigned(self, pod: Obj, container: Obj) -> dict[str, list[DeviceInfo]]:
         """Return a container's devices by resource, including those that their driver no longer lists."""
         found = {}
@@ -100,7 +105,8 @@ class DeviceManager:
 
     async def allocate(self, pod: Obj, container: Obj) -> DeviceAllocation:
         """Return what a container needs for its devices. Raises RuntimeDriverError, and OSError for the checkpoint."""
-        resources = [resource for resource in self.inventory.devices if requested(container, resource)]
+        claimed = {mapping["resourceName"] for mapping in extended_claim_mappings(pod)}
+        resources = [name for name in self.inventory.devices if requested(container, name) and name not in claimed]
         parts = [await self._allocate(pod, container["name"], resource) for resource in resources]
         parts += [DeviceAllocation(cdi_devices=device.cdi_devices) for device in self.brokers.claimed(pod, container)]
         return DeviceAllocation(

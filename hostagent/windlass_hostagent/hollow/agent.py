@@ -24,7 +24,7 @@ class HollowAgent(HostAgent):
 
     def __init__(self, settings: NodeSettings, *, client: Any, runtime: RuntimeDriver, clock: Clock) -> None:
         super().__init__(settings, client=client, runtime=runtime, runtime_name=SIMULATED, network=None, clock=clock)
-        self.probes = ControlledProbes(self.context, self.pods._poke)  # noqa: SLF001 - as for the table that it replaces
+        self.probes = ControlledProbes(self.context, self.pods.poke)
         self.pods.probes = self.probes
         if not has_procfs():
             self.maintenance.stats.read_node = partial(sample_simulated_machine, self.context.capacity.memory_bytes)

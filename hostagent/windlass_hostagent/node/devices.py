@@ -24,9 +24,19 @@ log = get_logger(__name__)
 
 
 class NodeDevices:
-    """The tasks of the node's devices. `on_change` is called when the Node's status is outdated."""
+    """The tasks of the node's devices. `on_change` is called when the Node's status is outdated.
 
-    def __init__(self, context: AgentContext, pods: Callable[[], Sequence[Obj]], on_change: Callable[[], None]) -> None:
+    `update_status` is called with the uid of a pod whose status is.
+    """
+
+    def __init__(
+        self,
+        context: AgentContext,
+        pods: Callable[[], Sequence[Obj]],
+        on_change: Callable[[], None],
+        update_status: Callable[[str], None] = lambda _uid: None,
+    ) -> None:
+        self._update_status = update_status
         self._context, self._pods, self._on_change = context, pods, on_change
         self._queried = asyncio.Event()
 
@@ -40,6 +50,7 @@ class NodeDevices:
             devices=lambda: {resource: list(known.values()) for resource, known in manager.inventory.devices.items()},
             assigned=manager.assigned,
             claimed=manager.brokers.claimed,
+            update_status=self._update_status,
         )
         manager.brokers.start(group, access)
         for extension in manager.inventory.drivers:
@@ -64,6 +75,8 @@ class NodeDevices:
                 self._queried.set()
                 if inventory.devices != before:
                     self._on_change()
+                    for uid in context.devices.holders():
+                        self._update_status(uid)
 
     async def _keep_labels(self) -> None:
         context = self._context

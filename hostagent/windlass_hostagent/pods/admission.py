@@ -20,6 +20,7 @@ from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.static.manifest import is_static
 from windlass_kinds.rules.declared_features import required_for_scheduling
+from windlass_kinds.rules.extended_resources import extended_claim_mappings
 from windlass_kinds.rules.node_selection import matches_node
 from windlass_kinds.rules.pod_resources import pod_requests, resource_amount
 
@@ -70,6 +71,7 @@ def rejection_of(
 
 def _shortage(pod: Obj, others: Collection[Admitted], allocatable: Mapping[str, str]) -> TerminationReason | None:
     wanted = pod_requests(pod["spec"])
+    claimed = {mapping["resourceName"] for mapping in extended_claim_mappings(pod)}
     max_pods = int(allocatable.get("pods", "110"))
     if len(others) < max_pods and not any(wanted.values()):
         return None
@@ -77,6 +79,8 @@ def _shortage(pod: Obj, others: Collection[Admitted], allocatable: Mapping[str, 
     if len(active) + 1 > max_pods:
         return _out_of("pods", 1, len(active), max_pods)
     for name, amount in sorted(wanted.items(), key=lambda item: (item[0] not in ("cpu", "memory"), item[0])):
+        if name in claimed:
+            continue  # a DRA driver provides it, and the scheduler has allocated the devices
         if is_extended(name) and name not in allocatable:
             continue  # an administrator or a device plugin added it to the Node, where the scheduler counts it
         capacity = resource_amount(name, allocatable.get(name, "0"))

@@ -56,7 +56,7 @@ class PodManager:
         self._by_sandbox: dict[str, str] = {}
         self._sandbox_ids: dict[str, set[str]] = defaultdict(set)
         self._sandboxes: dict[str, list[SandboxStatus]] = defaultdict(list)
-        self.probes = ProbeTable(context, self._poke)
+        self.probes = ProbeTable(context, self.poke)
         self.held = context.held
         self._group: asyncio.TaskGroup | None = None
         self.adopted = asyncio.Event()
@@ -376,7 +376,7 @@ class PodManager:
         while True:
             try:
                 async for event in self._context.runtime.events():
-                    self._poke(self._by_sandbox.get(event.sandbox_id, ""))
+                    self.poke(self._by_sandbox.get(event.sandbox_id, ""))
             except (RuntimeDriverError, OSError) as error:
                 log.warning("runtime_events_lost", error=str(error))
             await self._context.clock.sleep(RECONNECT_SECONDS)
@@ -393,10 +393,10 @@ class PodManager:
                 log.warning("runtime_relist_failed", error=str(error))
                 continue
             for sandbox_id in {sandbox for sandbox, _, _ in before.symmetric_difference(now)}:
-                self._poke(self._by_sandbox.get(sandbox_id, ""))
+                self.poke(self._by_sandbox.get(sandbox_id, ""))
             before = now
             for uid in list(self._workers)[turn % RELISTS_PER_ROUND :: RELISTS_PER_ROUND]:
-                self._poke(uid)
+                self.poke(uid)
 
     async def _snapshot(self) -> Snapshot:
         """Return the state of every sandbox and container."""
@@ -404,7 +404,8 @@ class PodManager:
         sandboxes = {(s.id, "", str(s.ready)) for s in await runtime.list_pod_sandboxes()}
         return sandboxes | {(c.sandbox_id, c.id, c.state.value) for c in await runtime.list_containers()}
 
-    def _poke(self, uid: str) -> None:
+    def poke(self, uid: str) -> None:
+        """Wake the worker of a pod, if it has one."""
         if uid in self._workers:
             self._workers[uid].poke()
 

@@ -15,6 +15,7 @@ from windlass.client.backoff import jittered
 from windlass.clock import Ages, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
+from windlass_hostagent.devices.health import with_device_health
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.fetch import next_moment, reads_since
 from windlass_hostagent.pod_fields import declared_containers, is_terminal, restart_policy
@@ -37,6 +38,7 @@ from windlass_hostagent.pods.steps.termination_message import remove_attempt, re
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
 from windlass_hostagent.static.manifest import is_static
 from windlass_kinds.objects.pods import restart_limits
+from windlass_kinds.rules.extended_resources import extended_claim_name
 from windlass_kinds.rules.restart_limits import single_runs
 
 RETRY_SECONDS = 1.0
@@ -364,7 +366,7 @@ class PodWorker:
 
     async def _ensure_claims(self) -> bool:
         """Prepare the pod's ResourceClaims. Return False if the pod must terminate instead."""
-        if not self.pod["spec"].get("resourceClaims"):
+        if not self.pod["spec"].get("resourceClaims") and not extended_claim_name(self.pod):
             return True
         self._reporter.announce()
         self._context.starts.leave(self.pod)
@@ -480,7 +482,8 @@ class PodWorker:
             observed = observed._replace(ips=())  # the kubelet reports them after it has tried to start a container
         now = rfc3339(self._context.clock.now())
         pod = self._resizer.allocated(pod)
-        return build_status(pod, observed, self._context.facts, now, began=self._began, ending=self._ending)
+        status = build_status(pod, observed, self._context.facts, now, began=self._began, ending=self._ending)
+        return with_device_health(status, pod, self._context.devices)
 
     async def _reporting_readiness(self, stopping: Coroutine[Any, Any, None]) -> None:
         """Await the stop of containers, which can take long. A pod that fails its probe meanwhile must get no more traffic."""

@@ -29,6 +29,7 @@ NOT_IN_STATUS = (
     ("metadata", "finalizers"),
     ("metadata", "ownerReferences"),
     ("status", "resourceClaimStatuses"),
+    ("status", "extendedResourceClaimStatus"),
 )
 """The fields that a node may not change through the subresource `status`."""
 STORAGE_CHECKS = {

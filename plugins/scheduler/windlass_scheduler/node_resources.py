@@ -8,7 +8,7 @@ import numpy as np
 
 from windlass.plugin.interfaces.arrays import Scores
 from windlass.plugin.interfaces.cluster_view import DeviceShare, NodeColumns, PodInfo
-from windlass.plugin.interfaces.scheduler import MAX_SCORE, Rejection
+from windlass.plugin.interfaces.scheduler import MAX_SCORE, ClusterEvent, Rejection, SupplyPlugin
 from windlass_scheduler.shapes import Sharing
 
 CPU, MEMORY = "cpu", "memory"
@@ -37,9 +37,18 @@ class NodeResourcesFit:
             raise ValueError(f"scoring_strategy must be one of {', '.join(STRATEGIES)}, not {self._strategy!r}")
         self._weights = _read_weights(given.pop("resources", DEFAULT_WEIGHTS))
         self.ignored = frozenset(given.pop("ignored_resources", ()))
+        self._suppliers: Sequence[SupplyPlugin] = ()
         self._utilizations, self._scores = _read_shape(self._strategy, given.pop("shape", ()))
         if given:
             raise ValueError(f"unknown options: {', '.join(sorted(given))}")
+
+    def set_suppliers(self, suppliers: Sequence[SupplyPlugin]) -> None:
+        """Receive the profile's plugins that provide resources. The framework calls this once."""
+        self._suppliers = suppliers
+
+    def events_to_register(self) -> Sequence[ClusterEvent]:
+        """See `EventsPlugin`."""
+        return [event for supplier in self._suppliers for event in supplier.supply_events()]
 
     def filter(self, pod: PodInfo, nodes: NodeColumns) -> Sequence[Rejection]:
         """See `FilterPlugin`. A request above a node's allocatable amount is unresolvable on that node."""
@@ -50,6 +59,8 @@ class NodeResourcesFit:
                 reason = f"Insufficient {resource}"
                 never = allocatable < amount
                 rejections.append(Rejection(reason, (nodes.requested(resource) > allocatable - amount) & ~never))
+                if resource not in NATIVE and any(supplier.supplies(resource) for supplier in self._suppliers):
+                    never = never & (allocatable > 0)
                 rejections.append(Rejection(reason, never, unresolvable=True))
         if (share := pod.requirements.device_share) is not None:
             rejections += _share_rejections(share, nodes)

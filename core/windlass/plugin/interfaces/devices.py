@@ -154,13 +154,18 @@ class VariableGuarding(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class ClaimedDevice:
-    """A prepared device of a ResourceClaim in the pod's namespace. `cdi_devices` give a container access to it."""
+    """A prepared device of a ResourceClaim in the pod's namespace. `cdi_devices` give a container access to it.
+
+    `health` is `Healthy`, `Unhealthy` or `Unknown`. The pod's status shows it, with `message`.
+    """
 
     claim: str
     driver: str
     pool: str
     name: str
     cdi_devices: Sequence[str] = ()
+    health: str = "Unknown"
+    message: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,6 +176,7 @@ class DeviceAccess:
     - `devices()` returns the devices of all drivers, by resource name.
     - `assigned(pod, container)` returns a container's devices, by resource name.
     - `claimed(pod, container)` returns the devices of its claims.
+    - `update_status(pod_uid)` has a pod's status built again, after the health of a claimed device has changed.
     """
 
     client: "Client"
@@ -179,6 +185,7 @@ class DeviceAccess:
     devices: Callable[[], Mapping[str, Sequence[DeviceInfo]]]
     assigned: Callable[[Obj, Obj], Mapping[str, Sequence[DeviceInfo]]]
     claimed: Callable[[Obj, Obj], Sequence[ClaimedDevice]]
+    update_status: Callable[[str], None] = lambda _pod_uid: None
 
 
 @runtime_checkable

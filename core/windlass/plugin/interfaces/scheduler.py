@@ -211,6 +211,18 @@ class FilterPlugin(Protocol):
         ...
 
 
+class SupplyPlugin(Protocol):
+    """`supplies`: for plugins that provide an extended resource on nodes that have none of it allocatable."""
+
+    def supplies(self, resource: str) -> bool:
+        """Return whether NodeResourcesFit leaves such nodes to this plugin's `filter`."""
+        ...
+
+    def supply_events(self) -> Sequence[ClusterEvent]:
+        """Return the events that can change the result of `supplies`."""
+        ...
+
+
 class PostFilterPlugin(Protocol):
     """`post_filter`: called if no node fits, for example to preempt pods."""
 

@@ -17,6 +17,7 @@ from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LAB
 from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.steps import host_ids, network
 from windlass_hostagent.pods.steps.node_files import SIMULATED, remove_node_files, resolver
+from windlass_kinds.rules.extended_resources import extended_claim_name
 from windlass_kinds.rules.pod_resources import container_limits
 
 
@@ -79,13 +80,15 @@ async def runtime_handler_of(context: AgentContext, pod: Obj) -> str:
     return str(found["handler"])
 
 
-def _check_support(context: AgentContext, spec: Obj, handler: str) -> None:
+def _check_support(context: AgentContext, pod: Obj, handler: str) -> None:
     """Raise UnsupportedError unless the node can obey a pod's spec."""
+    spec = pod["spec"]
     features = context.features.of(handler)
     runtime = f"the runtime {context.runtime_name}" + (f" with the handler {handler}" if handler else "")
     # A claim that no container uses gives it no device. Earlier releases stored and ran such pods.
     uses_claims = any((container.get("resources") or {}).get("claims") for container in declared_containers(spec))
-    if uses_claims and context.devices.brokers.claims is None and context.runtime_name != SIMULATED:
+    needs_preparer = uses_claims or extended_claim_name(pod)
+    if needs_preparer and context.devices.brokers.claims is None and context.runtime_name != SIMULATED:
         raise UnsupportedError("no plugin on this node prepares resourceClaims; enable device_drivers/dra")
     if spec.get("hostUsers") is False and not features.user_namespaces:
         raise UnsupportedError(
@@ -111,7 +114,7 @@ def _first_host_id(context: AgentContext, pod: Obj) -> int:
 async def _config(context: AgentContext, pod: Obj, attempt: int) -> SandboxConfig:
     """Resolve the sandbox's configuration. Raises RuntimeDriverError."""
     handler = await runtime_handler_of(context, pod)
-    _check_support(context, pod["spec"], handler)
+    _check_support(context, pod, handler)
     await context.devices.brokers.prepare_node(pod)
     try:
         config = sandbox_config(pod, attempt, context.node_name, context.options, handler)

@@ -76,7 +76,7 @@ class Dispatcher:
         assert self._handle.simulation is not None
         self._simulation: Simulation = await self._handle.simulation(PLUGIN)
         rules, changed = self._tracker.rules, self._tracker.changed
-        for informer in (rules.quotas, rules.claims, rules.templates):
+        for informer in (rules.quotas, rules.claims, rules.templates, rules.classes):
             await informer.wait_settled()
         async with asyncio.TaskGroup() as self._tasks:
             self._tasks.create_task(self._writer.recorder.run())

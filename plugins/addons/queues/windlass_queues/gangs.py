@@ -64,6 +64,8 @@ class Gang:
     """How many such gangs wait. Only a sweep has several."""
     is_held: bool = False
     """Whether its earlier pods still terminate. It takes its turn, but must not run beside them."""
+    is_supplied: bool = False
+    """Whether a DeviceClass provides one of its resources, so that a node may have more than is allocatable."""
 
     @cached_property
     def samples(self) -> Sequence[PodInfo]:
@@ -104,13 +106,17 @@ class Gang:
     @cached_property
     def has_claims(self) -> bool:
         """Whether its placement depends on volumes or ResourceClaims."""
+        if self.is_supplied:
+            return True
         return any(pod.requirements.claims or pod.obj["spec"].get("resourceClaims") for pod in self.samples)
 
     @cached_property
     def is_countable(self) -> bool:
         """Whether every pod takes exactly `needs`, so that division shows how many fit on a node at most."""
+        if self.has_shares or self.is_supplied:
+            return False
         requests = self.samples[0].requirements.requests
-        return not self.has_shares and all(pod.requirements.requests == requests for pod in self.samples)
+        return all(pod.requirements.requests == requests for pod in self.samples)
 
     @cached_property
     def is_endless(self) -> bool:

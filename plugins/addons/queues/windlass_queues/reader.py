@@ -209,6 +209,7 @@ class Reader:
             # A gang's pods can be replaced, so their own deadlines do not limit it.
             seconds=min(_seconds(self._obj), math.inf if self._is_gang else _seconds(counted[0][0].obj)),
             repeats=repeats,
+            is_supplied=any(self._rules.is_supplied(pod) for pod, _ in counted),
         )
 
 

@@ -4,9 +4,18 @@ from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
 
 from windlass import ObjView
-from windlass.apis.resources import NAMESPACES, PODS, RESOURCECLAIMS, RESOURCECLAIMTEMPLATES, RESOURCEQUOTAS
+from windlass.apis.resources import (
+    DEVICECLASSES,
+    NAMESPACES,
+    PODS,
+    RESOURCECLAIMS,
+    RESOURCECLAIMTEMPLATES,
+    RESOURCEQUOTAS,
+)
 from windlass.client import InformerFactory
+from windlass.objects import is_extended
 from windlass.plugin.interfaces.cluster_view import PodInfo
+from windlass_kinds.objects.pods import classes_by_resource
 from windlass_kinds.objects.quota import concerned, counts, usage_of
 from windlass_queues.amounts import Amounts, demand_of, parse_amounts
 from windlass_queues.gangs import Key, Wait
@@ -28,6 +37,25 @@ class Rules:
         self.quotas, self.claims = informers.informer(RESOURCEQUOTAS), informers.informer(RESOURCECLAIMS)
         self.templates, self._pods = informers.informer(RESOURCECLAIMTEMPLATES), informers.informer(PODS)
         self.namespaces = informers.informer(NAMESPACES)
+        self.classes = informers.informer(DEVICECLASSES)
+        self.read_classes()
+
+    def read_classes(self) -> None:
+        """Note which extended resources DeviceClasses provide. Call it whenever one changes."""
+        self._class_by_resource = classes_by_resource(self.classes.list())
+
+    def is_supplied(self, pod: PodInfo) -> bool:
+        """Return whether the scheduler may create a ResourceClaim for a pod's requests."""
+        return not self._class_by_resource.keys().isdisjoint(pod.requirements.requests)
+
+    def _count_under_all_names(self, amounts: Amounts) -> None:
+        """Count a class's devices under its name and under its extended resource, so that neither evades a limit."""
+        for resource, class_name in self._class_by_resource.items():
+            if amounts[resource]:
+                amounts[class_name + DEVICES_SUFFIX] += amounts.pop(resource)
+        for resource, class_name in self._class_by_resource.items():
+            if is_extended(resource) and amounts[class_name + DEVICES_SUFFIX]:
+                amounts[resource] = amounts[class_name + DEVICES_SUFFIX]
 
     def must_give_way(self, namespace: str) -> bool:
         """Return whether a namespace is a member's, and there are guarantees to protect from it."""
@@ -62,10 +90,11 @@ class Rules:
     ) -> tuple[Amounts, dict[Key, int]]:
         """Return the amounts and the charges of so many of each pod. `template` is the spec of a Job's pods."""
         amounts = self._devices(pods, queue, template)
-        has_claims = bool(amounts)
+        has_claims = bool(amounts) or any(self.is_supplied(pod) for pod, _ in pods)
         for pod, count in pods:
             for resource, amount in demand_of(pod).items():
                 amounts[resource] += count * amount
+        self._count_under_all_names(amounts)
         limited = self.spec_of(queue).get("limit") or ()
         charges = {(f'Queue "{queue}"', resource): amounts[resource] for resource in limited if amounts[resource]}
         if has_claims and queue and self.must_give_way(pods[0][0].namespace):
@@ -82,7 +111,8 @@ class Rules:
         foreign = (
             name for other in self.queues if other != queue for name in self.spec_of(other).get("guaranteed") or ()
         )
-        amounts = parse_amounts({name: own.get(name, "0") for name in foreign if name.endswith(DEVICES_SUFFIX)})
+        claimed = (name for name in foreign if name.endswith(DEVICES_SUFFIX) or name in self._class_by_resource)
+        amounts = parse_amounts({name: own.get(name, "0") for name in claimed})
         owner = f'Queue "{queue}" (members cannot borrow claimed devices)'
         return {(owner, name): amount for name, amount in amounts.items()}
 

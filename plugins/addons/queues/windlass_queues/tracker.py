@@ -51,6 +51,7 @@ class Tracker:
             self.rules.quotas.on_event(self._on_quota),
             self.rules.claims.on_event(self._on_claim),
             self.rules.templates.on_event(self._on_claim),
+            self.rules.classes.on_event(self._on_class),
         ]
 
     def stop(self) -> None:
@@ -194,8 +195,15 @@ class Tracker:
             namespace = (new or old or {})["metadata"]["namespace"]
             self._mark_all(lambda workload: workload.obj["metadata"]["namespace"] == namespace)
 
+    def _on_class(self, _event: str, _old: ObjView | None, _new: ObjView | None) -> None:
+        self.rules.read_classes()
+        self.has_new_capacity = True
+        self._mark_all(lambda _: True)
+
     def _on_claim(self, _event: str, _old: ObjView | None, _new: ObjView | None) -> None:
         def has_claims(workload: Workload) -> bool:
+            if workload.reading.waiting and workload.reading.waiting.is_supplied:
+                return True
             spec = workload.obj["spec"]
             return bool((spec["template"]["spec"] if workload.is_job else spec).get("resourceClaims"))
 

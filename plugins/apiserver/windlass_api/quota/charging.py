@@ -9,6 +9,7 @@ import asyncio
 import secrets
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from functools import partial
 
 from windlass.aio.fairness import offload
 from windlass.apimachinery.apply.envelope import Envelope
@@ -21,8 +22,9 @@ from windlass.registry.commit import PendingWrite, commit_update, with_revision
 from windlass.registry.current import Current, load
 from windlass.registry.errors import conflict, forbidden
 from windlass.registry.options import RequestContext, Target, Written
+from windlass_kinds.rules.extended_resources import classes_by_resource
 from windlass_kinds.rules.quota_charges import ChargeRequest, QuotaExceededError, charge, refund
-from windlass_kinds.rules.quota_usage import CLAIMS, IGNORED, PODS, SERVICES
+from windlass_kinds.rules.quota_usage import CLAIMS, DEVICE_CLAIMS, IGNORED, PODS, SERVICES, extended_usage
 
 QUOTAS = "resourcequotas"
 MAX_ATTEMPTS = 64
@@ -55,7 +57,12 @@ class QuotaLedger:
             new = {**new, "status": {**(new.get("status") or {}), "conditions": []}}
         group_resource = (write.kind.group, write.kind.plural)
         now = write.backend.clock.now()
-        request = ChargeRequest(group_resource, new, write.old, now, secrets.token_hex(3), write.dry_run)
+        extended = {}
+        if group_resource == DEVICE_CLAIMS and write.old is None:
+            reader = write.backend.reader
+            classes = classes_by_resource(reader.list("deviceclasses.resource.k8s.io"))
+            extended = extended_usage(new, classes, partial(reader.get, "pods"), now)
+        request = ChargeRequest(group_resource, new, write.old, now, secrets.token_hex(3), write.dry_run, extended)
         return _charged(_Charges(self, write, request), names)
 
 

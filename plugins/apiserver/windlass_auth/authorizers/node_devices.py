@@ -25,8 +25,10 @@ def _may_read_claim(attributes: Attributes, node: str, reader: ObjectReader) -> 
 
 
 def _claim_names(pod: Mapping[str, Any]) -> Iterator[str]:
-    """Yield the claims that a pod names, and those that were created for it from templates."""
-    for entry in (*pod["spec"].get("resourceClaims", ()), *pod.get("status", {}).get("resourceClaimStatuses", ())):
+    """Yield the claims that a pod names, and those that were created for it."""
+    status = pod.get("status", {})
+    created = (*status.get("resourceClaimStatuses", ()), status.get("extendedResourceClaimStatus", {}))
+    for entry in (*pod["spec"].get("resourceClaims", ()), *created):
         if name := entry.get("resourceClaimName"):
             yield name
 

@@ -2,7 +2,9 @@
 
 from windlass.apimachinery.meta import is_sidecar
 from windlass_kinds.core.v1.containers.security_validation import validate_user
+from windlass_kinds.rules.declared_features import ignores_extended_claims
 from windlass_kinds.rules.downward_values import field_value, resource_value
+from windlass_kinds.rules.extended_resources import classes_by_resource, extended_claim_mappings, extended_claim_name
 from windlass_kinds.rules.node_selection import matches_node
 from windlass_kinds.rules.pod_references import TOKEN_MOUNT_PATH
 from windlass_kinds.rules.pod_resources import CPU, pod_requests, reserved_spec, resource_amount

@@ -2,4 +2,4 @@
 
 from windlass_kinds.rules.limit_ranges import apply_defaults, claim_problems, pod_problems
 from windlass_kinds.rules.quota_charges import PREVIEW, Pending, pending_charges, recount
-from windlass_kinds.rules.quota_usage import DETAILED, Sort, concerned, counts, usage_of
+from windlass_kinds.rules.quota_usage import DETAILED, DEVICE_CLAIMS, Sort, concerned, counts, extended_usage, usage_of

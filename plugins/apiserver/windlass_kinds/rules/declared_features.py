@@ -60,6 +60,12 @@ def missing_on(node: ObjView, required: Iterable[str]) -> list[str]:
     return sorted(set(required).difference(status.get("declaredFeatures") or (), implied))
 
 
+def ignores_extended_claims(node: ObjView) -> bool:
+    """Return whether a Node's agent would start a pod without the devices that a DeviceClass provides for it."""
+    version = (node.get("status") or {}).get("nodeInfo", {}).get("kubeletVersion", "")
+    return bool(_AGENT_WITHOUT_FEATURES.search(version))
+
+
 def _reads_env_file(container: ObjView) -> bool:
     return any((variable.get("valueFrom") or {}).get("fileKeyRef") for variable in container.get("env") or ())
 

@@ -6,7 +6,7 @@ the object. The controller adds these pending charges to its own count, so it ne
 
 import json
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
@@ -38,6 +38,8 @@ class ChargeRequest:
     now: datetime
     write: str = ""
     is_dry_run: bool = False
+    extended: Amounts = field(default_factory=dict)
+    """The `extended_usage` of a new ResourceClaim."""
 
     @property
     def key(self) -> str:
@@ -104,7 +106,7 @@ def charge(quota: Obj, request: ChargeRequest) -> Obj | None:
     """Return the quota with a write charged, or None if the write does not count. Raises QuotaExceededError."""
     status, name = quota.get("status") or {}, quota["metadata"]["name"]
     hard, used = status.get("hard") or {}, status.get("used") or {}
-    names = concerned(hard, request.sort)
+    names = concerned(hard, request.sort) | (request.extended.keys() & hard.keys())
     if not names or not counts(quota.get("spec") or {}, request.sort, request.new):
         return None
     problem = missing(names, request.sort, request.new)
@@ -129,7 +131,7 @@ def charge(quota: Obj, request: ChargeRequest) -> Obj | None:
 
 def _delta(quota: Obj, request: ChargeRequest, names: set[str]) -> Amounts:
     """Return how much the write increases the usage. The controller accounts for decreases."""
-    usage = usage_of(request.sort, request.new, request.now)
+    usage = usage_of(request.sort, request.new, request.now) | request.extended
     if request.old is not None and counts(quota.get("spec") or {}, request.sort, request.old):
         usage = minus(usage, usage_of(request.sort, request.old, request.now))
     return {name: text for name, text in nonzero(usage).items() if name in names and compare(text, "0") > 0}
@@ -181,10 +183,11 @@ def recount(quota: Obj, usages: Mapping[Sort, Iterable[Amounts]], is_settled: Ca
     hard, before = dict((quota.get("spec") or {}).get("hard") or {}), (quota.get("status") or {}).get("used") or {}
     waiting = [charge for charge in pending_charges(quota) if not is_settled(charge)]
     used = {name: text for name, text in before.items() if name in hard}
+    # One sum for all, because both pods and ResourceClaims use extended resources.
+    counted = Sum(name for sort in usages for name in concerned(hard, sort))
     for sort, listed in usages.items():
-        counted = Sum(concerned(hard, sort))
         for usage in (*listed, *(charge.used for charge in waiting if charge.sort == sort)):
             counted.add(usage)
-        used |= counted.amounts()
+    used |= counted.amounts()
     status = {"hard": hard, "used": dict(sorted(used.items()))}
     return with_pending({**quota, "status": status}, waiting)

@@ -1,12 +1,14 @@
 """An object's quota usage, and the quotas that match it. Pure. Admission and the quota controller share it."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime, timedelta
 
 from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.quantity import int_value
 from windlass.apimachinery.types import ObjView
 from windlass.clock import parse_rfc3339
+from windlass.objects import get_controller_of
 from windlass_kinds.core.v1.pods.qos import qos_class
 from windlass_kinds.core.v1.pods.quantities import Amounts, container_amounts, greater, pod_amounts
 from windlass_kinds.core.v1.quota.resource_quota import quota_scopes
@@ -23,6 +25,7 @@ from windlass_kinds.core.v1.quota.resources import (
     TERMINATING,
     count_name,
 )
+from windlass_kinds.rules.extended_resources import extended_claim_name
 from windlass_kinds.rules.pod_resources import reserved_spec
 
 Sort = tuple[str, str]
@@ -142,6 +145,27 @@ def _device_usage(spec: ObjView) -> Amounts:
             largest |= Counter({choice["deviceClassName"]: count})
         total += largest
     return {f"{name}{DEVICES_SUFFIX}": str(count) for name, count in total.items()}
+
+
+def extended_usage(
+    claim: ObjView, classes: Mapping[str, str], find_pod: Callable[[str, str], ObjView | None], now: datetime
+) -> Amounts:
+    """Return a ResourceClaim's usage of the extended resources that its classes provide.
+
+    `classes` is the result of `classes_by_resource`, and `find_pod` takes a namespace and a name. The claim that the
+    scheduler has created for a pod counts only what that pod does not. Users cannot write the status that proves this.
+    """
+    owner = get_controller_of(claim)
+    pod = find_pod(claim["metadata"]["namespace"], owner["name"]) if owner else None
+    of_pod = usage_of(PODS, pod, now) if pod and extended_claim_name(pod) == claim["metadata"]["name"] else {}
+    devices = _device_usage(claim.get("spec") or {})
+    used = {}
+    for resource, class_name in classes.items():
+        name = f"requests.{resource}"
+        count = int(devices.get(class_name + DEVICES_SUFFIX, 0)) - int_value(of_pod.get(name, "0"))
+        if count > 0:
+            used[name] = str(count)
+    return used
 
 
 def counts(quota_spec: ObjView, sort: Sort, obj: ObjView) -> bool:

@@ -5,13 +5,28 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from windlass import Clock, Obj, Resource
 from windlass.aio import each, slices
+from windlass.apis.resources import DEVICECLASSES
 from windlass.client import Client, Informer, InformerFactory, ServedResources
-from windlass_kinds.objects.quota import DETAILED, Pending, Sort, concerned, counts, usage_of
+from windlass_kinds.objects.pods import classes_by_resource
+from windlass_kinds.objects.quota import (
+    DETAILED,
+    DEVICE_CLAIMS,
+    Pending,
+    Sort,
+    concerned,
+    counts,
+    extended_usage,
+    usage_of,
+)
 
 Notify = Callable[[str, str], None]
 MAX_DELETED_UIDS = 10_000
 USAGE_COST, LOOKUP_COST = 10, 2
 DECREASED, INCREASED = "gone", "came"
+
+
+def _is_extended_request(name: str) -> bool:
+    return name.startswith("requests.") and "/" in name
 
 
 class Monitors:
@@ -22,6 +37,8 @@ class Monitors:
         self._watched: dict[Sort, Informer] = {}
         self._stops: dict[Sort, Callable[[], None]] = {}
         self._kinds = ServedResources(client, informers, clock)
+        self._classes: Informer | None = None
+        """Set once a quota limits an extended resource."""
         self._usages: dict[str, tuple[str, dict[str, str]]] = {}
         self._deleted: OrderedDict[str, None] = OrderedDict()
 
@@ -32,7 +49,11 @@ class Monitors:
         self._release_unserved(served)
         for resource in served:
             resource_key = (resource.group, resource.plural)
-            if concerned(names, resource_key):
+            is_extended = resource_key == DEVICE_CLAIMS and any(map(_is_extended_request, names))
+            if is_extended:
+                self._classes = self._classes or self._informers.informer(DEVICECLASSES)
+                await self._classes.wait_settled()
+            if is_extended or concerned(names, resource_key):
                 found[resource_key] = self._watched.get(resource_key) or self._watch(resource_key, resource)
         return found
 
@@ -82,9 +103,16 @@ class Monitors:
         """Return the usage of each object that the quota counts."""
         spec = quota.get("spec") or {}
         parts = slices(objects, USAGE_COST)
-        return [
-            self._usage(resource_key, obj) async for part in parts for obj in part if counts(spec, resource_key, obj)
-        ]
+        pods = self._watched.get(("", "pods"))
+        classes = classes_by_resource(self._classes.list()) if self._classes and resource_key == DEVICE_CLAIMS else {}
+
+        def usage(obj: Obj) -> dict[str, str]:
+            own = self._usage(resource_key, obj)
+            if not classes or pods is None:
+                return own
+            return own | extended_usage(obj, classes, pods.get, self._clock.now())
+
+        return [usage(obj) async for part in parts for obj in part if counts(spec, resource_key, obj)]
 
     def _usage(self, resource_key: Sort, obj: Obj) -> dict[str, str]:
         metadata = obj["metadata"]

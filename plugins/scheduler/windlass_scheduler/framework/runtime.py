@@ -133,6 +133,8 @@ class Framework:
         self._by_point: dict[str, list[LoadedPlugin]] = {}
         self._not_skipped: dict[tuple[str, frozenset[str]], list[LoadedPlugin]] = {}
         self._not_started: set[str] = set()
+        for loaded in self._with("set_suppliers"):
+            loaded.plugin.set_suppliers([supplier.plugin for supplier in self._with("supply_events")])
         sorters = self._with("queue_sort")
         if len(sorters) > 1:
             raise PluginError(f"more than one queue_sort plugin: {', '.join(loaded.name for loaded in sorters)}")

@@ -16,8 +16,11 @@ from tests.support.device_claims import (
     scheduling_message,
     template,
 )
+from tests.support.queues import admission, job, queue
 from tests.support.waiting import eventually
 from windlass.apis.resources import RESOURCECLAIMS
+from windlass.errors import ForbiddenError
+from windlass_kinds.objects.quota import pending_charges
 
 
 async def reach(client, step, expected):
@@ -76,3 +79,33 @@ def test_a_pod_with_claims_stays_pending_without_the_plugin(windlass_cluster):
     windlass_cluster.apply(device_class(), resource_slice("node1", 1), claim("gpu"), pod("p", "gpu"))
     waiting = windlass_cluster.wait_for("pods", "p", scheduling_message)
     assert "the plugin windlass-devices-allocation is not loaded" in scheduling_message(waiting)
+
+
+@pytest.mark.windlass(nodes=2, virtual_clock=True)
+def test_a_quota_and_a_queue_count_the_extended_resource_of_a_class(windlass_cluster):
+    cluster = windlass_cluster
+    gpu = "example.org/gpu"
+    quota = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "gpus"}}
+    cluster.apply(device_class(extendedResourceName=gpu), resource_slice("node2", 3))
+    cluster.apply(quota | {"spec": {"hard": {f"requests.{gpu}": "2"}}})
+    cluster.apply(queue("lab", limit={"gpu.deviceclass.resource.k8s.io/devices": "1"}))
+    cluster.wait_for("resourcequotas", "gpus", lambda it: it["status"].get("used"))
+    spec = {"containers": [{"name": "main", "image": "app:1", "resources": {"limits": {gpu: "1"}}}]}
+    cluster.apply(job("first", "lab", pod=spec))
+    cluster.wait_for("jobs", "first", lambda it: it["status"].get("ready") == 1)
+    assert list(map(allocated, cluster.list("resourceclaims", "default"))) == [["node2/gpu-0"]]
+    cluster.apply(job("second", "lab", pod=spec))
+    cluster.wait_for("jobs", "second", lambda it: "the Queue's limit" in admission(it).get("message", ""))
+
+    cluster.apply(claim("fits"))
+    with pytest.raises(ForbiddenError, match="exceeded quota"):
+        cluster.apply(claim("exceeds"))
+    recounted = cluster.wait_for("resourcequotas", "gpus", lambda it: not pending_charges(it))
+    assert recounted["status"]["used"] == {f"requests.{gpu}": "2"}
+    cluster.finish_pod(cluster.list("pods", "default")[0]["metadata"]["name"])
+    cluster.wait_for("jobs", "second", lambda it: it["status"].get("ready") == 1)
+
+    # Without a toleration, a taint evicts the pod.
+    taints = [{"key": "hot", "effect": "NoExecute"}]
+    cluster.apply(resource_slice("node2", [{"name": f"gpu-{index}", "taints": taints} for index in range(3)]))
+    cluster.wait_for("jobs", "second", lambda it: it["status"].get("failed") == 1)

@@ -8,6 +8,7 @@ import pytest
 from tests.support.agent import extension, make_pod
 from windlass.apis.resources import PODS
 from windlass.errors import RuntimeDriverError
+from windlass.plugin.interfaces.devices import ClaimedDevice
 from windlass_devices.kubelet.no_devices import NoDevices
 from windlass_hostagent.devices.manager import DeviceManager
 from windlass_hostagent.node.devices import NodeDevices
@@ -116,3 +117,18 @@ async def test_a_deletion_interrupts_a_preparation_that_hangs(box, preparer):
     await box.api.delete(PODS, "web", "default", grace_period_seconds=0)
     await box.advance(5)
     assert preparer.pods == set()
+
+
+async def test_the_claim_for_extended_resources_is_prepared_and_shows_its_health(box, preparer):
+    resource = "deviceclass.resource.kubernetes.io/gpu"
+    pod = make_pod(containers=[{"name": "main", "image": "app:1", "resources": {"requests": {resource: "1"}}}])
+    mapping = {"containerName": "main", "resourceName": resource, "requestName": "r"}
+    pod["status"] = {"extendedResourceClaimStatus": {"resourceClaimName": "c", "requestMappings": [mapping]}}
+    preparer.claimed_devices = lambda *_: [ClaimedDevice("c", "driver", "pool", "a", health="Healthy")]
+    box.api.put(PODS, pod)
+    await box.advance(5)
+    status = box.api.stored("pods", "web")["status"]
+    assert (status["phase"], len(preparer.pods)) == ("Running", 1)
+    assert status["extendedResourceClaimStatus"]["resourceClaimName"] == "c"
+    health = {"name": resource, "resources": [{"resourceID": "driver/pool/a", "health": "Healthy"}]}
+    assert status["containerStatuses"][0]["allocatedResourcesStatus"] == [health]

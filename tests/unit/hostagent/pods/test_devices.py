@@ -283,3 +283,18 @@ async def test_paths_with_a_count_are_shared_by_that_many_pods():
 def test_an_invalid_section_is_rejected(devices):
     with pytest.raises(ConfigError, match="windlass-hostagent"):
         configured(**devices)
+
+
+async def test_the_status_follows_the_health_of_a_device(start, gpus):
+    def health():
+        (entry,) = box.api.stored("pods", "a")["status"]["containerStatuses"][0]["allocatedResourcesStatus"]
+        return entry["name"], entry["resources"]
+
+    box = await start()
+    await run(box, gpu_pod("a"))
+    assert health() == (GPU, [{"resourceID": "gpu0", "health": "Healthy"}])
+    gpus.devices = [DeviceInfo("gpu0", healthy=False, message="too hot")]
+    await poll(box)
+    box.manager.poke("a")
+    await box.advance(2)
+    assert health() == (GPU, [{"resourceID": "gpu0", "health": "Unhealthy", "message": "too hot"}])

@@ -1,29 +1,36 @@
 """The scheduling of pods that have claims. It is imported and built when the first such pod appears."""
 
 import asyncio
-from collections.abc import Coroutine, Iterator, Sequence
+from collections.abc import Coroutine, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from windlass import Obj, ObjView, WindlassError
 from windlass.apis.resources import DEVICECLASSES, PODS, RESOURCECLAIMS
+from windlass.clock import rfc3339
 from windlass.logs import get_logger
-from windlass.objects import is_being_deleted
+from windlass.objects import is_being_deleted, parse_quantity
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo, PodRequirements
 from windlass.plugin.interfaces.scheduler import SUCCESS, Code, PluginStatus, Rejection, SchedulerHandle
 from windlass_devices.allocation import rejections
 from windlass_devices.allocation.demands import Requests, UnusableClaimError, read_requests
+from windlass_devices.allocation.extended import ENTRY_NAME, ExtendedClaim, plan_claim
 from windlass_devices.allocation.inventory import Inventory, Survey
 from windlass_devices.allocation.ledger import Hold, ledger_of
 from windlass_devices.allocation.pools import is_selected
-from windlass_devices.allocation.results import build_allocation
+from windlass_devices.allocation.results import build_allocation, occupying_results
 from windlass_devices.allocation.selection import AllocationError, LimitError
 from windlass_devices.allocation.surveyor import Surveyor
-from windlass_devices.allocation.writes import ClaimWriter
+from windlass_devices.allocation.waiting import ClaimWaiter, unmet_conditions
+from windlass_devices.allocation.writes import ClaimChangedError, ClaimWriter
 from windlass_devices.claims import references
 from windlass_devices.claims.references import MAX_CONSUMERS, POD_INDEX, allocation_of, consumers_of
+from windlass_kinds.objects.pods import extended_claim_name, ignores_extended_claims
 
 SEARCHING = "the search for the devices of the pod's resourceclaims continues in the background"
+OLD_AGENT = "node(s) had an agent that is too old for the extended resources of DeviceClasses"
+OLD_AGENT_INDEX = "names of nodes with old agents"
 RELEASE_RETRY_SECONDS = 10.0
 WRITE_ERRORS = (WindlassError, OSError, TimeoutError)
 log = get_logger(__name__)
@@ -37,10 +44,21 @@ class PodClaim(NamedTuple):
     allocation: ObjView | None
 
 
-class Allocator:
-    """Implements the extension points of `DynamicResources` for pods that have claims."""
+def _index_old_agent(node: ObjView) -> list[str]:
+    return [node["metadata"]["name"]] if ignores_extended_claims(node) else []
 
-    def __init__(self, handle: SchedulerHandle, loop: asyncio.AbstractEventLoop) -> None:
+
+def _delays_binding(allocation: ObjView | None) -> bool:
+    return any("bindingConditions" in result for result in references.results_of(allocation))
+
+
+class Allocator:
+    """Implements the extension points of `DynamicResources`, which keeps `class_by_resource` up to date."""
+
+    def __init__(
+        self, handle: SchedulerHandle, loop: asyncio.AbstractEventLoop, class_by_resource: Mapping[str, str]
+    ) -> None:
+        self._class_by_resource = class_by_resource
         self._handle = handle
         self._loop = loop
         self._is_closed = False
@@ -50,9 +68,14 @@ class Allocator:
         self._classes = handle.informers.informer(DEVICECLASSES)
         self._ledger = ledger_of(handle.client)
         self._inventory = Inventory(handle.informers, self._ledger)
+        self._inventory.nodes.add_index(OLD_AGENT_INDEX, _index_old_agent)
         self._surveyor = Surveyor(self._inventory, handle, self._spawn)
         self._writer = ClaimWriter(handle.client, self._claims)
+        self._waiter = ClaimWaiter(self._claims, handle.clock)
         self._holds_by_pod: dict[str, list[Hold]] = {}
+        self._uncreated: dict[Hold, ExtendedClaim] = {}
+        self.binding_waits: dict[str, str] = {}
+        """What the bindings of pods wait for, by UID."""
         self._tasks: set[asyncio.Task[None]] = set()
         self._waiting: WeakKeyDictionary[PodRequirements, str] = WeakKeyDictionary()
         """The UIDs of the pods that have not found a node. Those whose binding failed must wait for their back-off."""
@@ -93,9 +116,11 @@ class Allocator:
             if pods := self._pods.by_index(POD_INDEX, used):
                 self._handle.activate([pod["metadata"]["uid"] for pod in pods])
 
-    def _on_held_devices(self, keys: Sequence[str]) -> None:
-        if not all(map(self._inventory.is_used, keys)):
-            self._handle.activate(list(self._waiting.values()))  # no event of the API reports that they are free
+    def _on_held_devices(self, allocation: ObjView | None) -> None:
+        for result in occupying_results(allocation):
+            if result.get("shareID", "") not in self._inventory.shares_of(references.device_key(result)):
+                self._handle.activate(list(self._waiting.values()))  # no event of the API reports that it is free
+                return
 
     def _settle(self, hold: Hold) -> None:
         self._ledger.settle(hold, self._claims.get(hold.namespace, hold.name))
@@ -120,7 +145,27 @@ class Allocator:
             if allocation is None and hold is not None:
                 allocation = hold.allocation
             found[name] = PodClaim(entry["name"], claim, allocation)
-        return list(found.values())
+        earlier = self._earlier_extended_claim(pod)
+        return [*found.values(), earlier] if earlier else list(found.values())
+
+    def _earlier_extended_claim(self, pod: PodInfo) -> PodClaim | None:
+        """Return the claim for a pod's extended resources, if a failed binding has left it allocated."""
+        claim = self._claims.get(pod.namespace, extended_claim_name(pod.obj))
+        if claim is None or not references.is_owned_by(claim, pod.obj):
+            return None
+        hold = self._ledger.holds.get(claim["metadata"]["uid"])
+        allocation = allocation_of(claim) or (hold.allocation if hold else None)
+        return PodClaim(ENTRY_NAME, claim, allocation) if allocation else None
+
+    def _unclaimed_resources(self, pod: PodInfo) -> list[str]:
+        """Return the extended resources for which a pod needs a new claim, on a node that has none of them."""
+        if self._earlier_extended_claim(pod):
+            return []
+        requests = pod.requirements.requests
+        return [resource for resource in requests if requests[resource] and resource in self._class_by_resource]
+
+    def _plan_extended(self, pod: PodInfo, resources: Sequence[str]) -> ExtendedClaim:
+        return plan_claim(pod.obj, {resource: self._class_by_resource[resource] for resource in resources})
 
     def _usable_claim(self, pod: PodInfo, entry: ObjView, name: str) -> ObjView:
         template = entry.get("resourceClaimTemplateName")
@@ -144,8 +189,13 @@ class Allocator:
         unallocated = [(claim.entry_name, claim.obj) for claim in claims if claim.allocation is None]
         return read_requests(unallocated, self._find_class)
 
-    def _survey(self, pod: PodInfo, claims: Sequence[PodClaim]) -> Survey | None:
-        """Return the survey for the unallocated claims, or None if they request nothing. Raises UnusableClaimError."""
+    def _survey(self, pod: PodInfo, claims: Sequence[PodClaim], resources: Sequence[str]) -> Survey | None:
+        """Return the survey for the unallocated claims and these extended resources. Raises UnusableClaimError.
+
+        Return None if they request nothing.
+        """
+        if resources:
+            claims = [*claims, PodClaim(ENTRY_NAME, self._plan_extended(pod, resources).obj, None)]
         requests = self._requests(claims)
         if not requests:
             return None
@@ -156,11 +206,13 @@ class Allocator:
 
     # -- the scheduling cycle
 
-    def pre_filter(self, pod: PodInfo) -> PluginStatus:
+    def pre_filter(self, pod: PodInfo, nodes: NodeColumns) -> PluginStatus:
         """Check a pod's claims, and bring their survey up to date."""
         self._waiting[pod.requirements] = pod.uid
         try:
-            self._survey(pod, self._claims_of(pod))
+            claims = self._claims_of(pod)
+            for resources in rejections.by_missing_resources(self._unclaimed_resources(pod), nodes):
+                self._survey(pod, claims, resources)
         except UnusableClaimError as error:
             return PluginStatus(Code.UNSCHEDULABLE_AND_UNRESOLVABLE, str(error))
         return SUCCESS
@@ -173,9 +225,14 @@ class Allocator:
             for claim in claims
             if claim.allocation is not None and "nodeSelector" in claim.allocation
         ]
-        survey = self._survey(pod, claims)
-        if survey is not None:
-            found += rejections.from_survey(survey, pod, nodes, self._inventory.nodes)
+        for resources, rows in rejections.by_missing_resources(self._unclaimed_resources(pod), nodes).items():
+            survey = self._survey(pod, claims, resources)
+            if survey is not None:
+                rejected = rejections.from_survey(survey, pod, nodes, self._inventory.nodes)
+                found += [rejection._replace(rows=rejection.rows & rows) for rejection in rejected]
+            if resources:
+                is_old = nodes.name_in(self._inventory.nodes.index_values(OLD_AGENT_INDEX))
+                found.append(Rejection(OLD_AGENT, rows & is_old, unresolvable=True))
         return found
 
     def post_filter(self, pod: PodInfo) -> str:
@@ -216,6 +273,11 @@ class Allocator:
         self._waiting.pop(pod.requirements, None)
         claims = self._claims_of(pod)
         node = self._inventory.nodes.get("", node_name)
+        allocatable = (node or {}).get("status", {}).get("allocatable", {})
+        missing = [name for name in self._unclaimed_resources(pod) if not parse_quantity(allocatable.get(name, "0"))]
+        extended = self._plan_extended(pod, missing)
+        if missing:
+            claims.append(PodClaim(ENTRY_NAME, extended.obj, None))
         try:
             solution = self._inventory.search_on(node).solve(self._requests(claims)) if node else None
         except (AllocationError, LimitError):
@@ -229,8 +291,14 @@ class Allocator:
         unallocated = [claim.obj for claim in claims if claim.allocation is None]
         for index, claim in enumerate(unallocated):
             own = [(demand, devices) for demand, devices in solution if demand.claim == index]
-            allocation = build_allocation(claim, own, self._find_class)
+            allocation = build_allocation(claim, own, self._find_class, node_name)
+            if _delays_binding(allocation):
+                allocation["allocationTimestamp"] = rfc3339(self._handle.clock.now())
+            if claim is extended.obj:  # another node may lack other resources, for which it has no requests
+                allocation["nodeSelector"] = {"nodeSelectorTerms": [references.only_node(node_name)]}
             holds.append(self._ledger.hold(claim, pod.uid, allocation))
+        if missing:
+            self._uncreated[holds[-1]] = extended
         return SUCCESS
 
     async def pre_bind(self, pod: PodInfo, node_name: str) -> PluginStatus:
@@ -238,16 +306,50 @@ class Allocator:
         node = self._inventory.nodes.get("", node_name)
         if node is None:
             return PluginStatus(Code.ERROR, f'node "{node_name}" not found')
+        try:
+            await self._write_extended_claim(pod)
+        except WRITE_ERRORS as error:
+            return PluginStatus(Code.ERROR, f"cannot write the resourceclaim for the pod's extended resources: {error}")
+        written = []
         for hold in self._holds_by_pod[pod.uid]:
             try:
-                await self._writer.reserve(hold, pod.obj, node)
+                written.append(await self._writer.reserve(hold, pod.obj, node))
             except WRITE_ERRORS as error:
                 return PluginStatus(Code.ERROR, f'cannot reserve resourceclaim "{hold.name}": {error}')
         self.release(pod.uid)
+        return await self._wait_for_drivers(pod, [claim for claim in written if _delays_binding(allocation_of(claim))])
+
+    async def _write_extended_claim(self, pod: PodInfo) -> None:
+        holds = self._holds_by_pod[pod.uid]
+        for hold in holds:
+            if hold in self._uncreated:
+                claim = await self._writer.create_extended(pod.obj, self._uncreated[hold])
+                # The ledger takes a claim that is not cached for deleted, and would free its devices.
+                await self._waiter.wait_cached(claim)
+                self._ledger.identify(hold, claim)
+                return
+        earlier_name = extended_claim_name(pod.obj)
+        if earlier_name and all(hold.name != earlier_name for hold in holds):
+            await self._writer.remove_extended(pod.obj)
+
+    async def _wait_for_drivers(self, pod: PodInfo, claims: Sequence[ObjView]) -> PluginStatus:
+        """Wait for the binding conditions. A claim whose devices fail is given up, so that it is allocated again."""
+        for claim in claims:
+            name = claim["metadata"]["name"]
+            self.binding_waits[pod.uid] = f'resourceclaim "{name}" waits for {", ".join(unmet_conditions(claim))}'
+            try:
+                await self._waiter.wait_ready(claim)
+            except ClaimChangedError as error:
+                with suppress(ClaimChangedError):  # a deleted claim has no devices to give up
+                    await self._give_up(self._waiter.latest(claim), pod)
+                return PluginStatus(Code.ERROR, f'cannot use resourceclaim "{name}": {error}')
+            finally:
+                del self.binding_waits[pod.uid]
         return SUCCESS
 
     def release(self, pod_uid: str) -> None:
         """End a pod's part in its holds."""
         for hold in self._holds_by_pod.pop(pod_uid, ()):
+            self._uncreated.pop(hold, None)
             hold.pod_uids.discard(pod_uid)
             self._settle(hold)

@@ -4,6 +4,8 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from windlass import ObjView
+from windlass_devices.claims.references import alternatives_of
+from windlass_devices.claims.taints import Toleration, tolerations_of
 
 MAX_REQUESTS = 128
 """The most requests of one pod. The search recurses once for each."""
@@ -14,10 +16,11 @@ class UnusableClaimError(Exception):
 
 
 class Constraint(NamedTuple):
-    """A `matchAttribute`. `position` is its index in its claim."""
+    """A `matchAttribute` or a `distinctAttribute`, according to `field`. `position` is its index in its claim."""
 
     claim: int
     position: int
+    field: str
     attribute: str
 
 
@@ -36,6 +39,19 @@ class Demand(NamedTuple):
     count_wanted: int | None
     is_admin: bool
     constraints: tuple[Constraint, ...]
+    tolerations: tuple[Toleration, ...]
+    capacity: tuple[tuple[str, str], ...]
+    """The names and the quantities of `capacity.requests`."""
+
+    @property
+    def matched(self) -> list[Constraint]:
+        """The constraints in which its devices must agree."""
+        return [constraint for constraint in self.constraints if constraint.field == "matchAttribute"]
+
+    @property
+    def distinct(self) -> list[Constraint]:
+        """The constraints in which its devices must differ."""
+        return [constraint for constraint in self.constraints if constraint.field == "distinctAttribute"]
 
 
 Request = tuple[Demand, ...]
@@ -49,8 +65,6 @@ def read_requests(claims: Sequence[tuple[str, ObjView]], find_class: FindClass) 
     requests: list[Request] = []
     for index, (entry_name, claim) in enumerate(claims):
         devices = claim["spec"].get("devices") or {}
-        if any("matchAttribute" not in constraint for constraint in devices.get("constraints") or ()):
-            raise UnusableClaimError(f'resourceclaim "{entry_name}": only matchAttribute constraints are supported')
         found = [
             tuple(_demands(index, entry_name, request, devices, find_class))
             for request in devices.get("requests") or ()
@@ -65,14 +79,13 @@ def read_requests(claims: Sequence[tuple[str, ObjView]], find_class: FindClass) 
 def _demands(
     claim: int, entry_name: str, request: ObjView, devices: ObjView, find_class: FindClass
 ) -> Iterator[Demand]:
-    alternatives = {f"{request['name']}/{item['name']}": item for item in request.get("firstAvailable") or ()}
-    for name, fields in (alternatives or {request["name"]: request["exactly"]}).items():
+    for name, fields in alternatives_of(request).items():
         label = f'resourceclaim "{entry_name}", request "{name}"'
         device_class = find_class(fields["deviceClassName"])
         if device_class is None:
             raise UnusableClaimError(f'{label}: DeviceClass "{fields["deviceClassName"]}" does not exist')
         constraints = tuple(
-            Constraint(claim, position, constraint["matchAttribute"])
+            _constraint(claim, position, constraint)
             for position, constraint in enumerate(devices.get("constraints") or ())
             if applies_to(constraint, name)
         )
@@ -86,7 +99,14 @@ def _demands(
             count_wanted=None if fields.get("allocationMode") == "All" else fields.get("count") or 1,
             is_admin=bool(fields.get("adminAccess")),
             constraints=constraints,
+            tolerations=tolerations_of(fields),
+            capacity=tuple(fields.get("capacity", {}).get("requests", {}).items()),
         )
+
+
+def _constraint(claim: int, position: int, fields: ObjView) -> Constraint:
+    field = "matchAttribute" if "matchAttribute" in fields else "distinctAttribute"
+    return Constraint(claim, position, field, fields[field])
 
 
 def applies_to(holder: ObjView, name: str) -> bool:

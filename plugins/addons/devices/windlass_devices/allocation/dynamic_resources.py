@@ -1,4 +1,4 @@
-"""The scheduler plugin. It skips pods without claims, and leaves the others to the `Allocator`."""
+"""The scheduler plugin. It skips pods that need no claims, and leaves the others to the `Allocator`."""
 
 import asyncio
 from collections.abc import Sequence
@@ -17,7 +17,8 @@ from windlass.plugin.interfaces.scheduler import (
     Rejection,
     SchedulerHandle,
 )
-from windlass_devices.claims.references import allocation_of, claim_name_of, entries_of
+from windlass_devices.claims.references import allocation_of, claim_name_of, claim_names_of, entries_of
+from windlass_kinds.objects.pods import classes_by_resource, extended_claim_name, pod_requests
 
 if TYPE_CHECKING:
     from windlass_devices.allocation.allocator import Allocator
@@ -34,6 +35,7 @@ class DynamicResources:
 
     def __init__(self) -> None:
         self._allocator: Allocator | None = None
+        self._class_by_resource: dict[str, str] = {}
 
     async def start(self, handle: SchedulerHandle) -> None:
         """See `StartPlugin`."""
@@ -42,9 +44,17 @@ class DynamicResources:
         self._informers = [handle.informers.informer(resource) for resource in RESOURCES]
         for informer in self._informers:
             await informer.wait_settled()
+        self._classes = handle.informers.informer(DEVICECLASSES)
+        self._stop_following = self._classes.on_event(lambda *_: self._read_classes())
+        self._read_classes()
+
+    def _read_classes(self) -> None:
+        self._class_by_resource.clear()
+        self._class_by_resource.update(classes_by_resource(self._classes.list()))
 
     def stop(self) -> None:
         """See `StopPlugin`."""
+        self._stop_following()
         if self._allocator is not None:
             self._allocator.close()
 
@@ -52,25 +62,38 @@ class DynamicResources:
         if self._allocator is None:
             from windlass_devices.allocation.allocator import Allocator  # noqa: PLC0415 - free while it is unused
 
-            self._allocator = Allocator(self._handle, self._loop)
+            self._allocator = Allocator(self._handle, self._loop, self._class_by_resource)
         return self._allocator
+
+    def supplies(self, resource: str) -> bool:
+        """See `SupplyPlugin`."""
+        return resource in self._class_by_resource
+
+    def supply_events(self) -> Sequence[ClusterEvent]:
+        """See `SupplyPlugin`."""
+        return [ClusterEvent(DEVICECLASSES, self._is_concerned_by_devices)]
+
+    def _needs_claims(self, pod: ObjView) -> bool:
+        if entries_of(pod) or extended_claim_name(pod):
+            return True
+        return bool(self._class_by_resource) and any(map(self.supplies, pod_requests(pod["spec"])))
 
     def equivalence_key(self, pod: ObjView) -> str:
         """See `EquivalencePlugin`. A waiting pod with claims equals no other, because it may be one of their consumers."""
-        entries = entries_of(pod)
-        if not entries:
+        if not self._needs_claims(pod):
             return ""
         if pod["spec"].get("nodeName"):
             return "claims"
-        return repr([pod["metadata"].get("uid"), *(claim_name_of(pod, entry) for entry in entries)])
+        names = [claim_name_of(pod, entry) for entry in entries_of(pod)]
+        return repr([pod["metadata"].get("uid"), extended_claim_name(pod), *names])
 
-    def pre_filter(self, pod: PodInfo, _nodes: NodeColumns) -> PluginStatus:
+    def pre_filter(self, pod: PodInfo, nodes: NodeColumns) -> PluginStatus:
         """See `PreFilterPlugin`."""
-        if not entries_of(pod.obj):
+        if not self._needs_claims(pod.obj):
             return SKIP
         if not self._has_synced():
             return PluginStatus(Code.UNSCHEDULABLE_AND_UNRESOLVABLE, NOT_SERVED)
-        return self._active().pre_filter(pod)
+        return self._active().pre_filter(pod, nodes)
 
     def _has_synced(self) -> bool:
         return all(informer.has_synced for informer in self._informers)
@@ -81,7 +104,7 @@ class DynamicResources:
 
     def post_filter(self, pod: PodInfo, _cluster: Preview) -> PostFilterResult | None:
         """See `PostFilterPlugin`."""
-        if not entries_of(pod.obj) or not self._has_synced():
+        if not self._needs_claims(pod.obj) or not self._has_synced():
             return None
         return PostFilterResult(message=self._active().post_filter(pod))
 
@@ -97,27 +120,27 @@ class DynamicResources:
         """See `PreBindPlugin`."""
         return await self._active().pre_bind(pod, node_name)
 
+    def waits_for(self, pod: PodInfo) -> str:
+        """See `WaitingPlugin`."""
+        return self._allocator.binding_waits.get(pod.uid, "") if self._allocator else ""
+
     def events_to_register(self) -> Sequence[ClusterEvent]:
         """See `EventsPlugin`."""
         return (
-            ClusterEvent(RESOURCECLAIMS, _is_concerned_by_claim),
-            ClusterEvent(RESOURCESLICES, _has_claims),
-            ClusterEvent(DEVICECLASSES, _has_claims),
+            ClusterEvent(RESOURCECLAIMS, self._is_concerned_by_claim),
+            ClusterEvent(RESOURCESLICES, self._is_concerned_by_devices),
+            ClusterEvent(DEVICECLASSES, self._is_concerned_by_devices),
         )
 
+    def _is_concerned_by_devices(self, pod: PodInfo, _old: ObjView | None, _new: ObjView | None) -> bool:
+        return self._needs_claims(pod.obj)
 
-def _has_claims(pod: PodInfo, _old: ObjView | None, _new: ObjView | None) -> bool:
-    return bool(entries_of(pod.obj))
-
-
-def _is_concerned_by_claim(pod: PodInfo, old: ObjView | None, new: ObjView | None) -> bool:
-    """Return whether one of a pod's claims has changed, or another claim has freed its devices."""
-    entries = entries_of(pod.obj)
-    if not entries:
-        return False
-    old_allocation = allocation_of(old or {})
-    if old_allocation is not None and old_allocation != allocation_of(new or {}):
-        return True
-    metadata = (new or old or {})["metadata"]
-    names = (claim_name_of(pod.obj, entry) for entry in entries)
-    return metadata["namespace"] == pod.namespace and metadata["name"] in names
+    def _is_concerned_by_claim(self, pod: PodInfo, old: ObjView | None, new: ObjView | None) -> bool:
+        """Return whether one of a pod's claims has changed, or another claim has freed its devices."""
+        if not self._needs_claims(pod.obj):
+            return False
+        old_allocation = allocation_of(old or {})
+        if old_allocation is not None and old_allocation != allocation_of(new or {}):
+            return True
+        metadata = (new or old or {})["metadata"]
+        return metadata["namespace"] == pod.namespace and metadata["name"] in claim_names_of(pod.obj)

@@ -1,6 +1,6 @@
 """The cluster's devices by node, which of them are in use, and the cached results of searches."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from itertools import takewhile
 
 from windlass import Obj, ObjView
@@ -9,15 +9,16 @@ from windlass.client import InformerFactory
 from windlass.objects import labels_of
 from windlass_devices.allocation.demands import Requests
 from windlass_devices.allocation.ledger import Ledger
-from windlass_devices.allocation.pools import Slice, gather_pools, is_selected, pool_key
+from windlass_devices.allocation.pools import Slice, gather_pools
 from windlass_devices.allocation.reasons import TOO_COSTLY, Verdict, evaluate
-from windlass_devices.allocation.results import used_devices
+from windlass_devices.allocation.results import occupying_results, used_devices
 from windlass_devices.allocation.search import Search
-from windlass_devices.claims.references import allocation_of
+from windlass_devices.claims import references
+from windlass_devices.claims.references import allocation_of, pool_key
 
 DEVICE_INDEX, NODE_INDEX, POOL_INDEX = "devices", "node", "pool"
 SHARED = ""
-"""In place of a node's name, for slices with `allNodes` or a `nodeSelector`."""
+"""In place of a node's name, for slices with `allNodes`, a `nodeSelector` or `perDeviceNodeSelection`."""
 NODE_COST, SEARCH_COST = 3, 40
 MAX_DELETED_NODES = 1000
 MAX_RESUMPTIONS = 20
@@ -70,20 +71,20 @@ class Inventory:
         self._slices = informers.informer(RESOURCESLICES)
         self._slices.add_index(NODE_INDEX, lambda obj: [_node_of(obj)])
         self._slices.add_index(POOL_INDEX, lambda obj: [pool_key(obj)])
-        claims = informers.informer(RESOURCECLAIMS)
-        claims.add_index(DEVICE_INDEX, _devices_of)
-        self._allocated = claims.index_values(DEVICE_INDEX)
+        self._claims = informers.informer(RESOURCECLAIMS)
+        self._claims.add_index(DEVICE_INDEX, _devices_of)
+        self._allocated = self._claims.index_values(DEVICE_INDEX)
         self._parsed: dict[str, Slice] = {}
         self._version = 0
         self._all_changed_at = 0
         self._changed_at: dict[str, int] = {}
         """The version of each node's last change, the oldest first."""
-        ledger.listeners.append(self._on_devices)
+        ledger.listeners.append(self._on_allocation)
         self._stops: list[Callable[[], None]] = [
             self._slices.on_event(self._on_slice),
-            claims.on_event(self._on_claim),
+            self._claims.on_event(self._on_claim),
             self.nodes.on_event(self._on_node),
-            lambda: ledger.listeners.remove(self._on_devices),
+            lambda: ledger.listeners.remove(self._on_allocation),
         ]
 
     def close(self) -> None:
@@ -97,19 +98,26 @@ class Inventory:
         resource_slice = new or old or {}
         self._parsed.pop(resource_slice["metadata"]["name"], None)
         self._record_change(_node_of(resource_slice))
+        self._record_pool_change(pool_key(resource_slice))  # other nodes may draw on the same counters
 
     def _on_claim(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
-        if new is None or _devices_of(old) != _devices_of(new):
-            self._on_devices([*_devices_of(old), *_devices_of(new)])
+        before = allocation_of(old or {})
+        after = allocation_of(new or {})
+        if before != after:
+            self._on_allocation(before)
+            self._on_allocation(after)
 
     def _on_node(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
         if old is None or new is None or labels_of(old) != labels_of(new):
             self._record_change((new or old or {})["metadata"]["name"])
 
-    def _on_devices(self, keys: Sequence[str]) -> None:
-        for pool in {key.rpartition("/")[0] for key in keys}:
-            for resource_slice in self._slices.by_index(POOL_INDEX, pool):
-                self._record_change(_node_of(resource_slice))
+    def _on_allocation(self, allocation: ObjView | None) -> None:
+        for pool in {key.rpartition("/")[0] for key in used_devices(allocation)}:
+            self._record_pool_change(pool)
+
+    def _record_pool_change(self, pool: str) -> None:
+        for resource_slice in self._slices.by_index(POOL_INDEX, pool):
+            self._record_change(_node_of(resource_slice))
 
     def _record_change(self, node_name: str) -> None:
         self._version += 1
@@ -126,15 +134,35 @@ class Inventory:
         """Return whether a device is allocated, or is about to be."""
         return device_key in self._allocated or device_key in self._ledger.devices
 
+    def shares_of(self, device_key: str) -> dict[str, ObjView]:
+        """See `Allocations`. A share that is both cached and held counts once."""
+        allocations = [allocation_of(claim) for claim in self._claims.by_index(DEVICE_INDEX, device_key)]
+        allocations += [hold.allocation for hold in self._ledger.devices.get(device_key, ())]
+        return {
+            result.get("shareID", ""): result
+            for allocation in allocations
+            for result in occupying_results(allocation)
+            if references.device_key(result) == device_key
+        }
+
     def search_on(self, node: ObjView) -> Search:
         """Return a search of the devices that a node can use."""
-        return Search(gather_pools(self._slices_of(node)), self.is_used)
+        return Search(gather_pools(self._slices_of(node), self._slices_of_pool), self)
+
+    def _slices_of_pool(self, pool: str) -> list[Slice]:
+        return [self._parse(obj) for obj in self._slices.by_index(POOL_INDEX, pool)]
 
     def _slices_of(self, node: ObjView) -> tuple[Slice, ...]:
         local = self._slices.by_index(NODE_INDEX, node["metadata"]["name"])
         shared = self._slices.by_index(NODE_INDEX, SHARED)
-        reachable = [obj for obj in shared if is_selected(node, obj["spec"].get("nodeSelector"))]
-        return tuple(map(self._parse, (*local, *reachable)))
+        parts = (self._parse(obj).for_node(node) for obj in (*local, *shared))
+        return tuple(part for part in parts if part is not None)
+
+    def _node_cost(self) -> int:
+        """Return the cost of `_slices_of`, which matches a node with each shared slice or each of its devices."""
+        specs = (obj["spec"] for obj in self._slices.by_index(NODE_INDEX, SHARED))
+        matches = sum(len(spec.get("devices", ())) if "perDeviceNodeSelection" in spec else 1 for spec in specs)
+        return NODE_COST * (1 + matches)
 
     def _parse(self, obj: ObjView) -> Slice:
         name = obj["metadata"]["name"]
@@ -151,7 +179,7 @@ class Inventory:
             survey.pending.update((name, None) for name, _ in recent)
         survey.version = self._version
         spent = 0
-        node_cost = NODE_COST * (1 + self._slices.count(NODE_INDEX, SHARED))
+        node_cost = self._node_cost()
         by_slices: dict[tuple[Slice, ...], Verdict] = {}  # nodes without devices of their own share a search
         while survey.pending and spent < allowance:
             name, _ = survey.pending.popitem()
@@ -161,7 +189,7 @@ class Inventory:
                 continue
             slices = self._slices_of(node)
             if slices not in by_slices:
-                search = Search(gather_pools(slices), self.is_used)
+                search = Search(gather_pools(slices, self._slices_of_pool), self)
                 verdict = evaluate(search, survey.requests)
                 spent += SEARCH_COST + search.meter.spent
                 has_progressed = verdict.reason == TOO_COSTLY and 2 * search.meter.cached > search.meter.spent

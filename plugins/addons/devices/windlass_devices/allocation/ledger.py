@@ -1,6 +1,6 @@
 """The allocations that the scheduler has decided, and that the cache of claims does not show yet."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
@@ -26,12 +26,13 @@ class Hold:
 
 
 class Ledger:
-    """Holds by the UIDs of their claims. `listeners` are called with the devices that are taken or freed."""
+    """Holds by the UIDs of their claims. `listeners` are called with each allocation that is held or dropped."""
 
     def __init__(self) -> None:
         self.holds: dict[str, Hold] = {}
-        self.listeners: list[Callable[[Sequence[str]], None]] = []
-        self.devices: set[str] = set()
+        self.listeners: list[Callable[[ObjView | None], None]] = []
+        self.devices: dict[str, list[Hold]] = {}
+        """The holds by the keys of their devices. Only a shared device has several."""
 
     def hold(self, claim: ObjView, pod_uid: str, allocation: ObjView | None) -> Hold:
         """Record that a pod is being bound with a claim, and take the devices of a new allocation."""
@@ -43,9 +44,17 @@ class Ledger:
         if allocation is not None:
             assert hold.allocation is None
             hold.allocation = allocation
-            self.devices.update(used_devices(allocation))
+            for key in used_devices(allocation):
+                self.devices.setdefault(key, []).append(hold)
             self._notify(allocation)
         return hold
+
+    def identify(self, hold: Hold, claim: ObjView) -> None:
+        """Give a hold the name and the UID of its claim, which did not exist when the devices were taken."""
+        del self.holds[hold.uid]
+        hold.name = claim["metadata"]["name"]
+        hold.uid = claim["metadata"]["uid"]
+        self.holds[hold.uid] = hold
 
     def settle(self, hold: Hold, cached: ObjView | None) -> None:
         """Drop a hold that no pod needs, once the cached claim shows the outcome of its writes."""
@@ -55,12 +64,15 @@ class Ledger:
         if cached is not None and exists and int(cached["metadata"]["resourceVersion"]) <= hold.sent_version:
             return
         del self.holds[hold.uid]
-        self.devices.difference_update(used_devices(hold.allocation))
+        for key in used_devices(hold.allocation):
+            self.devices[key].remove(hold)
+            if not self.devices[key]:
+                del self.devices[key]
         self._notify(hold.allocation)
 
     def _notify(self, allocation: ObjView | None) -> None:
         for listener in self.listeners:
-            listener(used_devices(allocation))
+            listener(allocation)
 
 
 _LEDGERS: WeakKeyDictionary[Client, Ledger] = WeakKeyDictionary()

@@ -5,6 +5,7 @@ from typing import NamedTuple
 from windlass_devices.allocation.demands import Constraint, Demand, Requests
 from windlass_devices.allocation.search import MAX_DEVICES, Search
 from windlass_devices.allocation.selection import AllocationError, LimitError, apply_selectors, quoted
+from windlass_devices.claims.taints import blocking_taint
 
 NO_DEVICES = "node(s) had no devices from a DRA driver"
 TOO_COSTLY = "node(s) exceeded the limit of the search for devices; simplify the pod's resourceclaims"
@@ -57,7 +58,19 @@ def _shortage(search: Search, demand: Demand) -> str:
         return f"a claim can have at most {MAX_DEVICES} devices"
     if len(selection.matching) < size:
         return f"the count is {size}, but only {len(selection.matching)} device(s) match"
-    return "matching devices are in use" if len(selection.free) < size else ""
+    return _unavailability(search, demand) if len(selection.free) < size else ""
+
+
+def _unavailability(search: Search, demand: Demand) -> str:
+    """Describe why too few of the matching devices are free."""
+    matching = search.selection(demand).matching
+    taints = [blocking_taint(device.fields, demand.tolerations) for device in matching]
+    if taints.count("") < search.size_of(demand):
+        return f"matching devices have the untolerated taint {max(taints)}"
+    for pool in search.pools:
+        if not pool.is_complete and not set(pool.partitions).isdisjoint(matching):
+            return f"the partitions of pool {pool.key} are unusable while it is incomplete"
+    return "matching devices are in use"
 
 
 def _mismatch(search: Search, demand: Demand) -> str:
@@ -69,6 +82,7 @@ def _mismatch(search: Search, demand: Demand) -> str:
             remaining = [device for device in remaining if apply_selectors([expression], device, search.meter) is True]
             if not remaining:
                 return f"no device matches the selector `{quoted(expression)}`"
+        return "no matching device offers the requested capacity"
     drivers = sorted({device.driver for device in devices})[:MAX_LISTED_DRIVERS]
     return f'DeviceClass "{demand.class_name}" matches no device of the driver(s) {" and ".join(drivers)}'
 
@@ -86,7 +100,7 @@ def _constraint(search: Search, requests: Requests) -> str:
     for constraint, demand in constrained.items():
         kept.add(constraint)
         if search.solve(_with_only(kept, requests)) is None:
-            problem = f"the free devices violate the constraint matchAttribute {constraint.attribute}"
+            problem = f"the free devices violate the constraint {constraint.field} {constraint.attribute}"
             return f"node(s) could not satisfy {demand.label}: {problem}"
     return ""
 

@@ -1,6 +1,6 @@
 """Converts the results for single nodes to the scheduler's masks."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 import numpy as np
 
@@ -17,6 +17,17 @@ MAX_REASONS = 8
 """More would make a pod's condition unreadable."""
 OTHER_REASONS = "node(s) could not satisfy the pod's resourceclaims for other reasons"
 CORDON = Taint("node.kubernetes.io/unschedulable", "", "NoSchedule")
+
+
+def by_missing_resources(resources: Iterable[str], nodes: NodeColumns) -> dict[tuple[str, ...], Mask]:
+    """Group the nodes by which of these resources they have none of."""
+    groups: dict[tuple[str, ...], Mask] = {(): np.ones(nodes.size, dtype=np.bool_)}
+    for resource in resources:
+        is_missing = nodes.allocatable(resource) == 0
+        split = {missing: rows & ~is_missing for missing, rows in groups.items()}
+        split |= {(*missing, resource): rows & is_missing for missing, rows in groups.items()}
+        groups = {missing: rows for missing, rows in split.items() if rows.any()}
+    return groups
 
 
 def outside_allocation(entry_name: str, allocation: ObjView, nodes: NodeColumns, cache: Informer) -> Rejection:

@@ -4,18 +4,22 @@ Trying devices one by one takes exponential time even for a plain lack of device
 alternatives, the values of constraints and the devices with admin access. Which request gets which device is a
 bipartite matching, so a request takes a device from an earlier one whenever that one can use another.
 
+A matching cannot express counters, shared capacity or `distinctAttribute`. A request that involves one of them does
+try its devices one by one, and then takes part in the matching with only the devices that it has picked.
+
 A device with admin access may be in use by other claims. Within a pod, Kubernetes does not give it to another request
 of its claim, nor to a request without admin access of a later claim.
 """
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import NamedTuple
 
+from windlass_devices.allocation.availability import NOTHING, Allocations, Availability, Taken
 from windlass_devices.allocation.demands import Constraint, Demand, Requests
 from windlass_devices.allocation.pools import Device, Pool
-from windlass_devices.allocation.selection import AllocationError, Meter, Selection, select_devices
+from windlass_devices.allocation.selection import TAKE_COST, AllocationError, Meter, Selection, select_devices
 
 MAX_DEVICES = 32
 """The API's limit for the results of one claim."""
@@ -26,11 +30,12 @@ Solution = Sequence[tuple[Demand, Sequence[Device]]]
 
 
 class _Choice(NamedTuple):
-    """A request's chosen alternative, which gets `size` of the `candidates`."""
+    """A request's chosen alternative, which gets `size` of the `candidates`, and a share of each of `shared`."""
 
     demand: Demand
     candidates: Sequence[Device]
     size: int
+    shared: Sequence[Device] = ()
 
 
 class _Partial(NamedTuple):
@@ -39,22 +44,23 @@ class _Partial(NamedTuple):
     choices: tuple[_Choice, ...]
     values: Values
     owners: Mapping[Device, int]
+    taken: Taken = NOTHING
 
 
 class Search:
     """The devices of one node. Its methods raise LimitError and AllocationError."""
 
-    def __init__(self, pools: Sequence[Pool], is_used: Callable[[str], bool]) -> None:
+    def __init__(self, pools: Sequence[Pool], allocations: Allocations) -> None:
         self.pools = pools
         self.meter = Meter()
-        self._is_used = is_used
+        self._availability = Availability(pools, allocations)
         self._selections: dict[tuple[int, str], Selection] = {}
 
     def selection(self, demand: Demand) -> Selection:
         """Return the devices that a demand selects."""
         key = demand.claim, demand.name
         if key not in self._selections:
-            self._selections[key] = select_devices(demand, self.pools, self._is_used, self.meter)
+            self._selections[key] = select_devices(demand, self.pools, self._availability, self.meter)
         return self._selections[key]
 
     def size_of(self, demand: Demand) -> int:
@@ -94,7 +100,9 @@ class Search:
         size = self.size_of(demand)
         selection = self.selection(demand)
         self.meter.spend(STEP_COST + len(partial.choices) + len(selection.free))
-        allocated = sum(choice.size for choice in partial.choices if choice.demand.claim == demand.claim)
+        allocated = sum(
+            choice.size + len(choice.shared) for choice in partial.choices if choice.demand.claim == demand.claim
+        )
         if not size or allocated + size > MAX_DEVICES:
             return
         excluded = _excluded(partial, demand)
@@ -114,7 +122,7 @@ class Search:
             self.meter.spend(1 + len(demand.constraints))
             if device not in candidates or (device in partial.owners and not demand.is_admin):
                 return
-            for constraint in demand.constraints:
+            for constraint in demand.matched:
                 value = device.attribute(constraint.attribute)
                 if value is None or values.setdefault(constraint, value) != value:
                     problem = (
@@ -126,21 +134,51 @@ class Search:
         self, fixed: Values, demand: Demand, candidates: Sequence[Device]
     ) -> Iterator[tuple[Values, Sequence[Device]]]:
         """Yield the devices that agree in the demand's constraints, with all values that are then fixed."""
-        if not demand.constraints:
+        constraints = demand.matched
+        if not constraints:
             yield fixed, candidates
             return
         self.meter.spend(2 * len(candidates) * len(demand.constraints))
         groups: dict[tuple[Hashable, ...], list[Device]] = {}
         for device in candidates:
-            attributes = tuple(device.attribute(constraint.attribute) for constraint in demand.constraints)
+            attributes = tuple(device.attribute(constraint.attribute) for constraint in constraints)
             if None not in attributes:
                 groups.setdefault(attributes, []).append(device)
         for attributes, group in groups.items():
-            values = dict(zip(demand.constraints, attributes, strict=True))
+            values = dict(zip(constraints, attributes, strict=True))
             if all(fixed.get(constraint, value) == value for constraint, value in values.items()):
                 yield {**fixed, **values}, group
 
     def _assignments(self, partial: _Partial, choice: _Choice) -> Iterator[_Partial]:
+        demand = choice.demand
+        if not demand.distinct and not any(device.counters or device.is_shareable for device in choice.candidates):
+            yield from self._matchings(partial, choice)
+            return
+        for constraint in demand.distinct:
+            if len({device.attribute(constraint.attribute) for device in choice.candidates}) < choice.size:
+                return  # picking would find this only after all combinations
+        for devices, taken in self._picks(partial.taken, demand, choice.candidates, choice.size):
+            shared = [device for device in devices if device.is_shareable]
+            exclusive = [device for device in devices if not device.is_shareable]
+            picked = _Choice(demand, exclusive, len(exclusive), shared)
+            yield from self._matchings(partial._replace(taken=taken), picked)
+
+    def _picks(
+        self, taken: Taken, demand: Demand, candidates: Sequence[Device], size: int
+    ) -> Iterator[tuple[tuple[Device, ...], Taken]]:
+        """Yield each combination of `size` candidates that can be taken together."""
+        if size == 0:
+            yield (), taken
+            return
+        for index in range(len(candidates) - size + 1):
+            device = candidates[index]
+            self.meter.spend(TAKE_COST + len(device.counters))
+            with_device = self._availability.take(taken, demand, device)
+            if with_device is not None:
+                for others, with_all in self._picks(with_device, demand, candidates[index + 1 :], size - 1):
+                    yield (device, *others), with_all
+
+    def _matchings(self, partial: _Partial, choice: _Choice) -> Iterator[_Partial]:
         if choice.demand.is_admin:
             for devices in combinations(choice.candidates, choice.size):
                 self.meter.spend(STEP_COST + choice.size)
@@ -152,7 +190,7 @@ class Search:
         for _ in range(choice.size):
             if not self._augment(len(partial.choices), choices, owners, set()):
                 return
-        yield _Partial(choices, partial.values, owners)
+        yield _Partial(choices, partial.values, owners, partial.taken)
 
     def _augment(self, index: int, choices: Sequence[_Choice], owners: dict[Device, int], visited: set[int]) -> bool:
         """Give one more device to a choice, if necessary by moving other choices to other devices."""
@@ -183,5 +221,6 @@ def _excluded(partial: _Partial, demand: Demand) -> set[Device]:
 def _devices_of(solution: _Partial, index: int) -> Sequence[Device]:
     choice = solution.choices[index]
     if choice.demand.is_admin:
-        return choice.candidates
-    return [device for device in choice.candidates if solution.owners.get(device) == index]
+        return [*choice.candidates, *choice.shared]
+    owned = [device for device in choice.candidates if solution.owners.get(device) == index]
+    return [*owned, *choice.shared]

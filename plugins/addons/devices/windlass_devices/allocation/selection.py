@@ -1,11 +1,14 @@
 """Finds the devices that a demand's CEL selectors match, under a cost limit."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, NamedTuple
 
+from windlass_devices.allocation.availability import NOTHING, Availability
+from windlass_devices.allocation.capacity import consumed_capacity
 from windlass_devices.allocation.demands import Demand
 from windlass_devices.allocation.pools import Device, Pool
+from windlass_devices.claims.taints import blocking_taint
 
 if TYPE_CHECKING:
     from windlass_kinds.cel.devices import DeviceSelector
@@ -13,6 +16,7 @@ if TYPE_CHECKING:
 NODE_LIMIT = 100_000
 """The most work for one node. A unit is roughly a microsecond, but is counted, so results do not depend on load."""
 SELECTOR_COST = 40
+TAKE_COST = 10
 COMPILED_CHARACTER_COST = 8
 CEL_STEPS_PER_UNIT = 2
 MAX_CACHED_RESULTS = 64
@@ -99,24 +103,37 @@ def apply_selectors(expressions: Sequence[str], device: Device, meter: Meter) ->
     return True
 
 
-def select_devices(demand: Demand, pools: Sequence[Pool], is_used: Callable[[str], bool], meter: Meter) -> Selection:
+def select_devices(demand: Demand, pools: Sequence[Pool], availability: Availability, meter: Meter) -> Selection:
     """Apply the selectors of a demand and its class. Raises LimitError."""
     expressions = (*demand.class_selectors, *demand.selectors)
     wants_all = demand.count_wanted is None
     matching: list[Device] = []
     free: list[Device] = []
     for pool in pools:
-        if pool.duplicate:
-            return Selection(matching, free, f"pool {pool.key} is invalid: it has two devices named {pool.duplicate}")
+        if pool.fault:
+            return Selection(matching, free, f"pool {pool.key} is invalid: {pool.fault}")
         if wants_all and not pool.is_complete:
             return Selection(matching, free, f"needs all devices, but pool {pool.key} is incomplete")
         for device in pool.devices:
-            is_free = demand.is_admin or not is_used(device.key)
+            is_free = demand.is_admin or not availability.is_occupied(device)
             result = apply_selectors(expressions, device, meter)
             if isinstance(result, str) and (is_free or wants_all):
                 return Selection(matching, free, result)
-            if result is True:
+            if result is True and _is_large_enough(demand, device):
                 matching.append(device)
-                if is_free:
+                if is_free and _can_take(demand, device, availability, meter):
                     free.append(device)
     return Selection(matching, free, "")
+
+
+def _is_large_enough(demand: Demand, device: Device) -> bool:
+    return not (demand.capacity or device.is_shareable) or consumed_capacity(demand, device) is not None
+
+
+def _can_take(demand: Demand, device: Device, availability: Availability, meter: Meter) -> bool:
+    if blocking_taint(device.fields, demand.tolerations):
+        return False
+    if not device.counters and not device.is_shareable:
+        return True
+    meter.spend(TAKE_COST + len(device.counters))
+    return availability.take(NOTHING, demand._replace(constraints=()), device) is not None

@@ -30,7 +30,7 @@ class Surveyor:
         self._handle = handle
         self._spawn = spawn
         self._surveys: WeakValueDictionary[Requests, Survey] = WeakValueDictionary()
-        self._awaited: WeakKeyDictionary[PodRequirements, Survey] = WeakKeyDictionary()
+        self._awaited: WeakKeyDictionary[PodRequirements, set[Survey]] = WeakKeyDictionary()
         self._recent: deque[Survey] = deque(maxlen=RECENT_SURVEYS)
         self._unfinished: dict[Survey, set[str]] = {}
         """The UIDs of the pods to activate when a survey is finished. The first survey has the next turn."""
@@ -41,7 +41,7 @@ class Surveyor:
         if survey is None:
             survey = self._surveys[requests] = Survey(requests)
             self._recent.append(survey)
-        self._awaited[pod.requirements] = survey
+        self._awaited.setdefault(pod.requirements, set()).add(survey)
         if survey not in self._unfinished:
             self._inventory.advance(survey, sys.maxsize if self._handle.is_read_only else CALL_ALLOWANCE)
             if not survey.pending:

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from windlass import Obj, ObjView
 from windlass.objects import get_controller_of, is_being_deleted
+from windlass_kinds.objects.pods import extended_claim_name
 
 FINALIZER = "resource.kubernetes.io/delete-protection"
 """Set before a claim is allocated, and removed after it is deallocated."""
@@ -25,6 +26,12 @@ def claim_name_of(pod: ObjView, entry: ObjView) -> str | None:
         if status["name"] == entry["name"]:
             return status.get("resourceClaimName") or None
     return ""
+
+
+def claim_names_of(pod: ObjView) -> list[str]:
+    """Return the known names of a pod's claims, including the one for its extended resources."""
+    names = [claim_name_of(pod, entry) for entry in entries_of(pod)]
+    return [name for name in (*names, extended_claim_name(pod)) if name]
 
 
 def is_done(pod: ObjView) -> bool:
@@ -62,6 +69,41 @@ def is_owned_by(claim: ObjView, pod: ObjView) -> bool:
 def allocation_of(claim: ObjView) -> ObjView | None:
     """Return a claim's `status.allocation`, or None. That of a claim without requests is empty."""
     return (claim.get("status") or {}).get("allocation")
+
+
+def results_of(allocation: ObjView | None) -> Sequence[ObjView]:
+    """Return an allocation's devices."""
+    return ((allocation or {}).get("devices") or {}).get("results") or ()
+
+
+def device_key(result: ObjView) -> str:
+    """Return `DRIVER/POOL/NAME` of an allocated device."""
+    return f"{result['driver']}/{result['pool']}/{result['device']}"
+
+
+def pool_key(resource_slice: ObjView) -> str:
+    """Return `DRIVER/POOL`."""
+    return f"{resource_slice['spec']['driver']}/{resource_slice['spec']['pool']['name']}"
+
+
+def only_node(node_name: str) -> Obj:
+    """Return the node selector term of an allocation for one node."""
+    return {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node_name]}]}
+
+
+def alternatives_of(request: ObjView) -> dict[str, ObjView]:
+    """Return a request's `exactly` or its alternatives, by the names that results refer to."""
+    alternatives = {f"{request['name']}/{item['name']}": item for item in request.get("firstAvailable") or ()}
+    return alternatives or {request["name"]: request["exactly"]}
+
+
+def request_of(claim: ObjView, name: str) -> ObjView:
+    """Return the fields of a claim's `request` or `request/subrequest`. They are empty if there is none."""
+    for request in claim["spec"]["devices"]["requests"]:
+        alternatives = alternatives_of(request)
+        if name in alternatives:
+            return alternatives[name]
+    return {}
 
 
 def consumers_of(claim: ObjView) -> Sequence[ObjView]:

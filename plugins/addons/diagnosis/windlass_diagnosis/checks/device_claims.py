@@ -39,7 +39,19 @@ _SHORTAGES = (
         "Delete a pod that has them, or add devices. `windlass get resourceclaims -A` shows the claims.",
     ),
     (
-        r"(the constraint matchAttribute \S+)",
+        r"matching devices have the untolerated taint ([\w./-]*\w)",
+        "NoMatchingDevice",
+        "The matching devices have the taint {}.",
+        f"See the driver's log for its cause, or add a toleration to the claim. {SHOW_SLICES}",
+    ),
+    (
+        r"no matching device offers (the requested capacity)",
+        "NoMatchingDevice",
+        "No device on a suitable node offers {}.",
+        f"Correct the names or the amounts in `capacity.requests`. {SHOW_SLICES}",
+    ),
+    (
+        r"(the constraint (?:match|distinct)Attribute \S+)",
         "DeviceConstraint",
         "No set of free devices satisfies {}.",
         f"Relax the constraint, or free more devices. {SHOW_SLICES}",

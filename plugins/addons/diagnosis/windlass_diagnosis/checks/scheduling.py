@@ -14,6 +14,7 @@ from windlass_diagnosis.owners import is_freeing_capacity
 from windlass_diagnosis.problem import CLUSTER_SECONDS, Problem
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
 from windlass_diagnosis.wording import did_you_mean, duration, labels_text, listed
+from windlass_kinds.objects.pods import pod_requests
 from windlass_kinds.objects.volumes import claims_of, is_bound
 
 ATTEMPT_SECONDS = 5.0
@@ -40,7 +41,9 @@ async def unscheduled(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -
     if await has_lost_volume(pod, cluster):
         return []
     of_devices, others = split_reasons(message)
-    if not of_devices or not pod["spec"].get("resourceClaims"):
+    if not of_devices or not (
+        pod["spec"].get("resourceClaims") or any("/" in name for name in pod_requests(pod["spec"]))
+    ):
         return await _rule_problems(pod, message, evidence, cluster)
     problem = await device_problem(pod, of_devices, evidence, cluster)
     if others and may_be_incidental(problem):

@@ -155,7 +155,8 @@ class _Planner:
             if wait is None:
                 return None
         if (wait is None or wait.reason in IN_LINE) and isinstance(why := self._hosts(gang), str):
-            if gang.samples[0].obj["spec"].get("resourceClaims"):  # a trial does not free the devices of claims
+            # A trial does not free the devices of claims.
+            if gang.is_supplied or gang.samples[0].obj["spec"].get("resourceClaims"):
                 return Wait(Reason.UNSCHEDULABLE, f"cannot start now: {why}")
             return Wait(Reason.UNSCHEDULABLE, f"cannot start even if all queued Jobs finish: {why}")
         return wait

@@ -9,6 +9,7 @@ from tests.support.kubelet_node import kubelet_interfaces
 from tests.support.kubelet_plugins import TestDraDriver
 from tests.support.pods import build_pod
 from windlass import RuntimeDriverError
+from windlass_devices.kubelet.dra.messages import HEALTH_METHODS
 
 NAME = "gpu.test"
 PREPARE, UNPREPARE = "NodePrepareResources", "NodeUnprepareResources"
@@ -165,3 +166,32 @@ async def test_the_slices_of_a_driver_are_deleted_once_it_is_gone_for_30_seconds
     await node.until(lambda: node.wiped, seconds=5)
     await node.clock.advance(40)
     assert node.wiped == [f"spec.nodeName=n1,spec.driver={NAME}"]
+
+
+async def test_a_container_gets_the_devices_for_its_extended_resource(node, driver):
+    container = {"name": "main", "resources": {"requests": {"a.org/gpu": "1"}}}
+    owner = build_pod("one", namespace="default", uid="one", containers=[container])
+    mapping = {"containerName": "main", "resourceName": "a.org/gpu", "requestName": "left"}
+    owner["status"] = {"extendedResourceClaimStatus": {"resourceClaimName": "gpus", "requestMappings": [mapping]}}
+    node.claims["gpus"]["metadata"]["ownerReferences"] = [{"uid": "one", "controller": True}]
+    await node.dra.prepare_claims(owner)
+    assert [device.name for device in node.dra.claimed_devices(owner, container)] == ["a"]
+    assert node.dra.claimed_devices(owner, container | {"name": "other"}) == []
+
+
+async def test_reported_health_expires(node):
+    def health():
+        return [(device.health, device.message) for device in node.dra.claimed_devices(pod("one"), using())]
+
+    reports = [{"devices": [{"device": {"pool_name": "pool", "device_name": "a"}, "health": 2, "message": "hot"}]}]
+    driver = TestDraDriver(NAME, node.root)
+    driver.allocations["gpus"] = [("left", "a")]
+    driver.optional_methods = HEALTH_METHODS
+    driver.NodeWatchResources = lambda *_: iter(list(reports))
+    node.run(driver)
+    await node.serve()
+    await node.until(node.dra._registry.has_drivers.is_set, seconds=0)
+    await node.dra.prepare_claims(pod("one"))
+    await node.until(lambda: health() == [("Unhealthy", "hot")])
+    reports.clear()
+    await node.until(lambda: health() == [("Unknown", "")], seconds=10)

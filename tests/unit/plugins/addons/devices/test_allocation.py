@@ -323,7 +323,7 @@ def pigeonhole(count):
         (claim("hard", demand(count=16), demand(count=15)), "too few free devices for all requests"),
         (pigeonhole(30), "exceeded the limit of the search"),
         (claim("hard", demand(f"cel.bind(n, {list(range(99))}, n.all(a, n.all(b, n.all(c, true))))")), "cost limit"),
-        (claim("hard", constraints=[{"distinctAttribute": "a.b/c"}]), "only matchAttribute constraints are supported"),
+        (claim("hard", constraints=[{"distinctAttribute": "a.b/c"}]), "the constraint distinctAttribute a.b/c"),
     ],
     ids=["no backtracking", "alternatives", "selector", "gated constraint"],
 )

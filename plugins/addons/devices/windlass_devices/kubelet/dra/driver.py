@@ -1,7 +1,7 @@
 """The device driver that the agent sees: one broker for all DRA drivers of the node."""
 
 import asyncio
-from collections.abc import AsyncIterator, Collection, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -13,11 +13,13 @@ from windlass.plugin.interfaces.degradation import Degradation, DegradedConditio
 from windlass.plugin.interfaces.devices import ClaimedDevice, DeviceAccess
 from windlass_devices.claims.references import allocation_of, claim_name_of, entries_of, is_owned_by, is_reserved_for
 from windlass_devices.kubelet import nvidia
+from windlass_devices.kubelet.dra.health import HealthMonitor
 from windlass_devices.kubelet.dra.records import PreparedDevice, Record, Records
 from windlass_devices.kubelet.dra.registry import TYPE, DriverRegistry
 from windlass_devices.kubelet.dra.slices import SliceWiper
 from windlass_devices.kubelet.no_devices import NoDevices
 from windlass_hostlib.kubelet import KubeletDirectory, is_driver_pod
+from windlass_kinds.objects.pods import extended_claim_mappings, extended_claim_name
 
 PREPARE, UNPREPARE = "NodePrepareResources", "NodeUnprepareResources"
 
@@ -33,6 +35,7 @@ class DraDrivers(NoDevices):
         self._directory = directory
         self._registry = DriverRegistry(directory)
         self._wiper = SliceWiper(self._registry, directory.node_name, state_dir / "drivers.json")
+        self._health = HealthMonitor(self._registry, self._update_statuses)
         self._records = Records(state_dir / "claims.json")
         self._prepared: set[str] = set()
         """The uids of the claims that this agent has prepared. A new one repeats the call, in case of a reboot."""
@@ -50,7 +53,12 @@ class DraDrivers(NoDevices):
         self._serving = access
         async with asyncio.TaskGroup() as group:
             group.create_task(self._wiper.run(access))
+            group.create_task(self._health.run(access.clock))
             await self._registry.watcher.serve(TYPE, self._registry, access.clock)
+
+    def _update_statuses(self) -> None:
+        for pod_uid in self.claiming_pods():
+            self._access.update_status(pod_uid)
 
     async def prepare_pod(self, pod: Obj) -> None:
         """Create the kubelet's directory for a driver's pod. The CSI plugin makes it a shared mount, and reports failures."""
@@ -73,23 +81,25 @@ class DraDrivers(NoDevices):
         return {uid for record in self._records.claims.values() for uid in record.pods}
 
     def claimed_devices(self, pod: Obj, container: Obj) -> Sequence[ClaimedDevice]:
-        """Return the devices of the claims and requests that a container names."""
+        """Return the devices of the claims and requests that a container names, and of its extended resources."""
         records = {record.name: record for record in self._records.of_pod(pod["metadata"]["uid"])}
-        names = {entry["name"]: claim_name_of(pod, entry) for entry in entries_of(pod)}
         found = []
-        for use in container["resources"]["claims"]:
-            name = names.get(use["name"], "")
-            if name is None:
-                continue
+        for label, name, request in _uses(pod, container):
             record = records.get(name)
             if record is None or record.devices.keys() != record.allocated.keys():
                 raise RuntimeDriverError(
-                    f"the pod's claim {use['name']} is not prepared", reason="CreateContainerConfigError"
+                    f"the pod's claim {label} is not prepared", reason="CreateContainerConfigError"
                 )
             for driver, devices in record.devices.items():
-                used = (device for device in devices if device.serves(use.get("request", "")))
-                found += [_claimed(name, driver, device) for device in used]
+                used = (device for device in devices if device.serves(request))
+                found += [self._claimed(name, driver, device) for device in used]
         return list(dict.fromkeys(found))
+
+    def _claimed(self, claim: str, driver: str, device: PreparedDevice) -> ClaimedDevice:
+        health = self._health.of(driver, device.pool, device.name)
+        return ClaimedDevice(
+            claim, driver, device.pool, device.name, tuple(device.cdi_devices), health.state, health.message
+        )
 
     async def prepare_claims(self, pod: Obj) -> None:
         """Record the pod's claims, and have their drivers prepare those that are not prepared yet."""
@@ -139,6 +149,9 @@ class DraDrivers(NoDevices):
                 continue
             if claim is not None:
                 found[claim["metadata"]["uid"]] = _new_record(claim)
+        if extended_claim_name(pod):
+            claim = await self._get_reserved(pod, extended_claim_name(pod), must_own=True)
+            found[claim["metadata"]["uid"]] = _new_record(claim)
         return list(found.values())
 
     async def _read_claim(self, pod: Obj, entry: Any) -> Obj | None:
@@ -148,13 +161,16 @@ class DraDrivers(NoDevices):
             return None
         if not name:
             raise _NotReservedError(f"the ResourceClaim for {entry['name']} has not been created yet")
+        return await self._get_reserved(pod, name, must_own="resourceClaimName" not in entry)
+
+    async def _get_reserved(self, pod: Obj, name: str, *, must_own: bool) -> Obj:
         try:
             claim = await self._access.client.get(RESOURCECLAIMS, name, pod["metadata"]["namespace"])
         except NotFoundError as error:
             raise _NotReservedError(f"the ResourceClaim {name} does not exist") from error
         except (ApiError, OSError) as error:
             raise RuntimeDriverError(f"cannot read the ResourceClaim {name}: {error}") from error
-        if "resourceClaimName" not in entry and not is_owned_by(claim, pod):
+        if must_own and not is_owned_by(claim, pod):
             raise _NotReservedError(f"the ResourceClaim {name} was not created for this pod")
         if allocation_of(claim) is None or not is_reserved_for(claim, pod["metadata"]["uid"]):
             raise _NotReservedError(f"the ResourceClaim {name} is not allocated and reserved for this pod")
@@ -207,5 +223,14 @@ def _device(device: Any) -> PreparedDevice:
     return PreparedDevice(list(device.request_names), device.pool_name, device.device_name, list(device.cdi_device_ids))
 
 
-def _claimed(claim: str, driver: str, device: PreparedDevice) -> ClaimedDevice:
-    return ClaimedDevice(claim, driver, device.pool, device.name, tuple(device.cdi_devices))
+def _uses(pod: Obj, container: Obj) -> Iterator[tuple[str, str, str]]:
+    """Yield what a container uses: its name in the pod's spec, the claim's name, and the request or '' for all."""
+    resources = container.get("resources") or {}
+    names = {entry["name"]: claim_name_of(pod, entry) for entry in entries_of(pod)}
+    for use in resources.get("claims") or ():
+        name = names.get(use["name"], "")
+        if name is not None:
+            yield use["name"], name, use.get("request", "")
+    for mapping in extended_claim_mappings(pod, container["name"]):
+        if mapping["resourceName"] in resources.get("requests", ()):
+            yield mapping["resourceName"], extended_claim_name(pod), mapping["requestName"]

@@ -52,3 +52,26 @@ def methods_of(version: str) -> Methods:
         "NodePrepareResources": (service, Request, PrepareResponse),
         "NodeUnprepareResources": (service, Request, UnprepareResponse),
     }
+
+
+class DeviceIdentifier(proto.Message):
+    pool_name = text(1)
+    device_name = text(2)
+
+
+class DeviceHealth(proto.Message):
+    device = proto.Field(DeviceIdentifier, number=1)
+    health = proto.Field(proto.INT32, number=2)
+    health_check_timeout_seconds = proto.Field(proto.INT64, number=4)
+    message = text(5)
+
+
+class HealthRequest(proto.Message):
+    pass
+
+
+class HealthResponse(proto.Message):
+    devices = repeated(DeviceHealth, 1)
+
+
+HEALTH_METHODS: Methods = {"NodeWatchResources": ("v1alpha1.DRAResourceHealth", HealthRequest, HealthResponse)}

@@ -69,9 +69,10 @@ class _Lister:
 
     def _claims(self, pod: Obj, container: Obj) -> list[Obj]:
         """Like the kubelet, list all devices of a claim, even if the container uses only one of its requests."""
-        claims = [{"name": use["name"]} for use in (container.get("resources") or {}).get("claims") or ()]
+        declared = container.get("resources") or {}
+        claims = [{"name": use["name"]} for use in declared.get("claims") or ()]
         try:
-            devices = self._access.claimed(pod, {**container, "resources": {"claims": claims}})
+            devices = self._access.claimed(pod, {**container, "resources": {**declared, "claims": claims}})
         except RuntimeDriverError:  # they are not prepared yet
             return []
         by_claim: dict[str, list[Obj]] = {}

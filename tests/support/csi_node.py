@@ -79,6 +79,8 @@ class CsiNode:
         return [one.path for one in mounts.mounts_at_or_below(str(self.directory))]
 
     async def get(self, resource, name, _namespace=""):
+        if resource.plural == "csidrivers":
+            return self.objects.get(("CSIDriver", name), {"spec": {}})
         kind = {"persistentvolumes": "PersistentVolume", "persistentvolumeclaims": "PersistentVolumeClaim"}
         return self.objects[kind[resource.plural], name]
 

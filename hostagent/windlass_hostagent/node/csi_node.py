@@ -77,10 +77,14 @@ async def edit_csi_node(client: Any, node: Obj, edit: Callable[[dict[str, Obj]],
             return
         # If a former Node of this name still owned the CSINode, it would be garbage collected.
         existing = {**existing, "metadata": {**existing["metadata"], "ownerReferences": [owner]}}
-        # Entries are immutable, so a changed one is removed first and then added again.
-        kept = [entry for entry in known if entry in wanted]
+        # Only an entry's limit can change. After any other change, it is removed first and then added again.
+        kept = [entry for entry in known if _without_limit(entry) in map(_without_limit, wanted)]
         existing = await client.update(CSINODES, {**existing, "spec": {"drivers": kept}})
         await client.update(CSINODES, {**existing, "spec": {"drivers": wanted}})
+
+
+def _without_limit(entry: Obj) -> Obj:
+    return {field: value for field, value in entry.items() if field != "allocatable"}
 
 
 def _by_name(entries: Iterable[Obj]) -> dict[str, Obj]:

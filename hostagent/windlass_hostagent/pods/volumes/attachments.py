@@ -7,9 +7,9 @@ are in one object, so each writer sees the other's update, and no volume is deta
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
-from windlass import ApiError, Clock, Obj, VolumeDriverError
+from windlass import ApiError, Clock, ForbiddenError, Obj, VolumeDriverError
 from windlass.apis.resources import NODES
 from windlass.logs import get_logger
 from windlass_kinds.rules.volume_attaching import (
@@ -22,7 +22,26 @@ from windlass_kinds.rules.volume_attaching import (
 )
 
 RETRY_SECONDS = 5.0
+RESOURCE_EXHAUSTED = 8
+"""The gRPC status of a driver that can attach no more volumes to a node."""
 log = get_logger(__name__)
+
+
+class AttachLimitError(VolumeDriverError):
+    """A CSI `driver` can attach no more volumes to this node."""
+
+    def __init__(self, driver: str) -> None:
+        super().__init__(f"the CSI driver {driver} can attach no more volumes to this node")
+        self.driver = driver
+
+
+@runtime_checkable
+class LimitUpdating(Protocol):
+    """A volume broker whose drivers' limits can change."""
+
+    async def update_limit(self, name: str) -> None:
+        """Record a driver's current limit in the CSINode."""
+        ...
 
 
 class NodeAttachments:
@@ -62,11 +81,25 @@ class NodeAttachments:
         (await self._load()).add(name)
         node = await self._report()
         if not any(entry["name"] == name for entry in (node.get("status") or {}).get("volumesAttached") or ()):
+            await self._check_limit(driver_of(volume), attachment_name(name, node["metadata"]["name"]))
             text = f"Volume not attached according to node status for volume {volume['metadata']['name']}"
             raise VolumeDriverError(text)
         found = await self._read("VolumeAttachment", "", attachment_name(name, node["metadata"]["name"]))
         noted = ((found or {}).get("status") or {}).get(METADATA) or {}
         return {**volume, "status": {**status, METADATA: noted}}
+
+    async def _check_limit(self, driver: str, attachment: str) -> None:
+        """Raise AttachLimitError if the node is full, provided that the scheduler can learn the driver's new limit."""
+        described = await self._read("CSIDriver", "", driver)
+        if not (described and described["spec"].get("nodeAllocatableUpdatePeriodSeconds")):
+            return
+        try:
+            found = await self._read("VolumeAttachment", "", attachment)
+        except ForbiddenError:  # a node may read it only once it exists
+            return
+        error = ((found or {}).get("status") or {}).get("attachError") or {}
+        if error.get("errorCode") == RESOURCE_EXHAUSTED:
+            raise AttachLimitError(driver)
 
     async def has_attacher(self, volume: Obj) -> bool:
         """Return whether a PersistentVolume must be attached. Raises ApiError."""

@@ -21,7 +21,8 @@ from windlass_hostagent.claim_names import ClaimNames
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver, without_secret
 from windlass_hostagent.fetch import Key, ObjectFetcher
 from windlass_hostagent.pod_fields import image_volumes, is_lost_path, spare_volumes, used_volumes
-from windlass_hostagent.pods.volumes.attachments import NodeAttachments
+from windlass_hostagent.pods.termination_reason import TerminationReason
+from windlass_hostagent.pods.volumes.attachments import AttachLimitError, LimitUpdating, NodeAttachments
 from windlass_hostagent.pods.volumes.claims import ClaimError, check_claim, check_node, check_volume
 from windlass_hostagent.pods.volumes.exclusive import ExclusiveVolumes
 from windlass_hostagent.pods.volumes.grants import NodeGrants, NotGrantedError
@@ -112,6 +113,7 @@ class VolumeManager:
         self._due = asyncio.Event()
         self._next_refresh = float("inf")
         self._with_spares: asyncio.Queue[PodVolumes] = asyncio.Queue()
+        self.fail_pod: Callable[[str, TerminationReason], object] = lambda _uid, _cause: None
         self.on_claim_published: list[Callable[[], None]] = []
         self.prepare_claim: Callable[[Obj, Obj, Obj], Awaitable[Obj]] | None = None
         """Called with a claim, its PersistentVolume and a pod before the mount. Returns the PersistentVolume."""
@@ -374,6 +376,12 @@ class VolumeManager:
         try:
             async with asyncio.timeout(MOUNT_SECONDS):
                 published = await self._call_publish(entry, volume)
+        except AttachLimitError as error:
+            volume.failed(str(error), self._clock.monotonic())
+            if isinstance(self.broker, LimitUpdating):  # first, so that the pod's replacement goes elsewhere
+                await self.broker.update_limit(error.driver)
+            self.fail_pod(entry.pod["metadata"]["uid"], TerminationReason("VolumeAttachmentLimitExceeded", str(error)))
+            return
         except NotGrantedError as error:
             if volume.not_granted(str(error), self._clock.monotonic()):
                 self._node.record_event(entry.pod, "Warning", "FailedAttachVolume", str(error))

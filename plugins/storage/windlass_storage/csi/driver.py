@@ -50,7 +50,14 @@ class CsiDriver(UnstagedDriver):
         registry = DriverRegistry(self._directory, access)
         expansion = NodeExpansion(self._directory.node_name, access)
         self._serving = _Serving(registry, expansion, VolumeStatistics(access.clock))
-        await registry.run()
+        async with asyncio.TaskGroup() as group:
+            group.create_task(registry.follow_limits())
+            await registry.run()
+
+    async def update_limit(self, name: str) -> None:
+        """Record a driver's current volume limit, because an attachment has exceeded it."""
+        if self._serving is not None:
+            await self._serving.registry.update_limit(name)
 
     async def prepare_pod(self, pod: Obj) -> None:
         """Create and share the kubelet's directory for a driver's pod."""

@@ -63,6 +63,9 @@ class Mounter:
         )
         secrets = await read_secrets(volume, "nodePublishSecretRef", access)
         tokens = {} if volume.is_block else await read_tokens(volume, access)
+        if volume.settings.get("serviceAccountTokenInSecrets"):  # drivers log the context, but not the secrets
+            secrets = {**secrets, **tokens}
+            tokens = {}
         capability = await _negotiate(volume, endpoint)
         group = volume.group_to_apply()
         if group is not None and capability["mount"]["volume_mount_group"]:

@@ -107,3 +107,17 @@ async def test_volumes_without_an_attacher_are_not_waited_for(box, pod, node):
     await asyncio.wait_for(box.mount(pod(CLAIM)), 30)
     assert box.drivers["disks"].staged == {"pv": None}
     assert "volumesInUse" not in node()
+
+
+@pytest.mark.parametrize(("period", "expected"), [(10, ["VolumeAttachmentLimitExceeded"]), (None, [])])
+async def test_a_pod_fails_on_a_full_node_if_its_drivers_limit_can_change(box, pod, node, period, expected):
+    failures = []
+    box.manager.fail_pod = lambda _uid, cause: failures.append(cause.reason)
+    spec = {"attachRequired": True, "nodeAllocatableUpdatePeriodSeconds": period}
+    box.client.put("csidrivers", DRIVER, namespace="", spec=spec)
+    box.client.put(
+        "volumeattachments", attachment_name(NAME, "n1"), namespace="", status={"attachError": {"errorCode": 8}}
+    )
+    async with box.running():
+        assert not (await box.mount(pod(CLAIM))).ready
+    assert failures == expected

@@ -62,6 +62,7 @@ from windlass_hostagent.pods.listeners import ContainerListeners
 from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.providers import ImageProviders
+from windlass_hostagent.pods.pull_records import PullRecords
 from windlass_hostagent.pods.status.stale import withdraw_stale_readiness
 from windlass_hostagent.pods.steps.devices import why_unusable
 from windlass_hostagent.pods.steps.images import ImagePuller
@@ -158,6 +159,8 @@ class HostAgent:
         self._registry.register(REGISTRY)  # the metrics of DNS, the API client and plugins
         self._recorder = EventRecorder(client, "kubelet", clock, host=settings.node_name)
         capacity = settings.capacity or read_capacity(settings.data_dir, settings.max_pods)
+        is_verifying = settings.pod_options.verify_pull_credentials
+        records = PullRecords(runtime, settings.data_dir) if is_verifying else None
         self.context = AgentContext(
             node_name=settings.node_name,
             host_ips=(settings.node_ip,),
@@ -168,7 +171,7 @@ class HostAgent:
             recorder=self._recorder,
             clock=clock,
             capacity=capacity,
-            images=ImagePuller(runtime, clock),
+            images=ImagePuller(runtime, clock, records),
             image_providers=ImageProviders(settings.image_providers),
             fetch=ObjectFetcher(client, clock),
             allocatable=allocatable(capacity, settings.maintenance.reserved, settings.maintenance.eviction.hard),
@@ -330,6 +333,7 @@ class HostAgent:
             if self.context.volumes is not None:
                 group.create_task(self.context.volumes.run(), name="volumes")
                 self.context.volumes.exclusive.fail_pod = self.pods.fail
+                self.context.volumes.fail_pod = self.pods.fail
                 group.create_task(self.context.volumes.exclusive.run(), name="volume-grants")
                 switching = self.context.volumes.switch_spares(self.context.runtime, self.pods.status)
                 group.create_task(switching, name="spares")

@@ -211,6 +211,18 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
     show_default="4 per CPU, from 8 to 32",
     help="Maximum number of pods that start at a time. 0 means no limit.",
 )
+@click.option(
+    "--max-restart-seconds",
+    type=click.IntRange(1, 300),
+    default=300,
+    show_default=True,
+    help="Longest delay before a crashing container is restarted.",
+)
+@click.option(
+    "--verify-pull-credentials",
+    is_flag=True,
+    help="Give an image that was pulled with a Secret only to pods that can pull it too.",
+)
 def hostagent(**options: Any) -> None:
     """Run the host agent, which runs the pods assigned to this node."""
     with importing_for_life():

@@ -113,6 +113,8 @@ class AgentConfig:
     daemon_logs: Path | None = None
     single_process_oom_kill: bool = False
     max_parallel_starts: int | None = None
+    max_restart_seconds: int = 300
+    verify_pull_credentials: bool = False
 
 
 def choose_runtime(name: str) -> str:
@@ -304,6 +306,8 @@ def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
         log_root=Path(logs).absolute() if logs else None,
         oom_group=has_memory_v2 and not config.single_process_oom_kill,
         max_parallel_starts=default_parallel_starts() if starts is None else starts,
+        max_restart_seconds=config.max_restart_seconds,
+        verify_pull_credentials=config.verify_pull_credentials,
     )
 
 

@@ -6,6 +6,8 @@ from windlass import Obj, ObjView
 from windlass.objects import annotations_of
 
 UNPACK_VOLUMES = "windlass.dev/unpack-volumes"
+POD_LEVEL = ""
+"""Takes the place of a container's name or ID for the resources of the whole pod."""
 TERMINAL_PHASES = ("Succeeded", "Failed")
 
 SYSTEM_CRITICAL_PRIORITY = 2_000_000_000
@@ -27,8 +29,11 @@ def declared_containers(spec: ObjView) -> list[Obj]:
 
 
 def desired_resources(pod: ObjView) -> dict[str, Obj]:
-    """Return the resources in a pod's spec, by container."""
-    return {container["name"]: container.get("resources") or {} for container in declared_containers(pod["spec"])}
+    """Return the resources in a pod's spec, by container and, if it has any, for `POD_LEVEL`."""
+    desired = {container["name"]: container.get("resources") or {} for container in declared_containers(pod["spec"])}
+    if shared := pod["spec"].get("resources"):
+        desired[POD_LEVEL] = shared
+    return desired
 
 
 def unpacked_volumes(pod: ObjView) -> list[tuple[str, str]]:

@@ -1,8 +1,9 @@
-"""What the built-in runtimes do for Compose, beyond the conformance suite."""
+"""What the built-in runtimes do for Compose and image volumes, beyond the conformance suite."""
 
 import os
+import tarfile
 
-from tests.support.saved_images import Saved, docker_archive, folder, layer
+from tests.support.saved_images import Saved, docker_archive, entry, folder, layer
 from windlass.plugin.interfaces.runtime import ContainerState, Mount
 from windlass.testing.conformance.runtime_subject import WAIT_SECONDS
 
@@ -35,6 +36,23 @@ class ComposeFeatures:
         finally:
             await driver.remove_image("declaring:1")
         assert await driver.inspect_image("declaring:1") is None
+
+    async def test_an_image_without_a_program_is_unpacked_for_a_volume(self, driver, tmp_path):
+        link = entry("data/same", kind=tarfile.LNKTYPE, link="data/kept", mode=0o640, uid=7)
+        lower = layer(folder("data"), entry("data/kept", b"kept", mode=0o640, uid=7), link, entry("data/deleted"))
+        upper = layer(folder("data"), entry("data/.wh.deleted"))
+        (tmp_path / "image.tar").write_bytes(docker_archive(Saved([lower, upper], ["files:1"], {})))
+        await driver.import_images(str(tmp_path / "image.tar"))
+        copy = tmp_path / "copy"
+        copy.mkdir()
+        try:
+            async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+                await driver.unpack_image((await driver.image_status("files:1")).id, str(copy), sandbox_id)
+        finally:
+            await driver.remove_image("files:1")
+        assert {path.name: path.read_text() for path in (copy / "data").iterdir()} == {"kept": "kept", "same": "kept"}
+        found = (copy / "data/kept").stat()
+        assert (found.st_uid, found.st_mode & 0o777, found.st_nlink) == (7, 0o640, 2)
 
     async def test_a_containers_stop_signal_replaces_sigterm(self, driver):
         async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:

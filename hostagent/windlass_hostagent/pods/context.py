@@ -20,6 +20,7 @@ from windlass_hostagent.pods.log_files import PodLogFiles
 from windlass_hostagent.pods.observation import NodeFacts
 from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.providers import ImageProviders
+from windlass_hostagent.pods.pull_records import PullRecords
 from windlass_hostagent.pods.resize_queue import ResizeQueue
 from windlass_hostagent.pods.slots import Slots
 from windlass_hostagent.pods.volumes.image_copies import ImageCopies
@@ -53,6 +54,8 @@ def _list_of(spec: Obj, container: str) -> str:
 
 class ImageSource(Protocol):
     """What the agent needs of `windlass_hostagent.pods.steps.images.ImagePuller`."""
+
+    records: PullRecords | None
 
     async def run(self) -> None:
         """Serve pulls until cancelled."""

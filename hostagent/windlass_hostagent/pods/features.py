@@ -12,6 +12,10 @@ UNREPORTED = RuntimeFeatures(recursive_readonly_mounts=True)
 ALWAYS_DECLARED = (
     declared.ENV_FILES,
     declared.HOSTNAME_OVERRIDE,
+    declared.INIT_CONTAINER_RESIZE,
+    declared.POD_LEVEL_RESIZE,
+    declared.RESTART_ALL_CONTAINERS,
+    declared.RESTART_RULES,
 )
 
 

@@ -48,6 +48,8 @@ class PodHistory:
     def __init__(self, path: Path | None) -> None:
         self.forced: set[str] = set()
         """The ids of containers that were stopped for a new image or a resize. They restart under every policy."""
+        self.reset: set[str] = set()
+        """Those of `forced` that a restart of all containers has superseded."""
         self.interrupted: set[str] = set()
         """The ids of containers that were stopped for a failed probe or a lost sandbox. Exit code 0 is no success then."""
         self.own_exits: set[str] = set()
@@ -81,6 +83,7 @@ class PodHistory:
             by_name.setdefault(container.name, []).append(container)
         self._attempts = {c.id: c for attempts in by_name.values() for c in attempts[-KEPT_ATTEMPTS:]}
         self.forced.intersection_update(self._attempts)
+        self.reset.intersection_update(self._attempts)
         self.interrupted.intersection_update(self._attempts)
         self.own_exits.intersection_update(self._attempts)
 
@@ -130,13 +133,14 @@ class PodHistory:
             self._path.unlink(missing_ok=True)
 
     def _fingerprint(self, attempts: Iterable[ContainerStatus]) -> tuple[Any, ...]:
-        ids = set(self.forced), set(self.interrupted), set(self.own_exits)
+        ids = set(self.forced), set(self.reset), set(self.interrupted), set(self.own_exits)
         return {(c.id, c.sandbox_id, c.state) for c in attempts}, ids, self.cause
 
     def _encode(self, attempts: Iterable[ContainerStatus]) -> str:
         stored = {
             "attempts": [asdict(replace(c, labels={})) for c in attempts],
             "forced": sorted(self.forced),
+            "reset": sorted(self.reset),
             "interrupted": sorted(self.interrupted),
             "own_exits": sorted(self.own_exits),
             "cause": self.cause and asdict(self.cause),
@@ -149,6 +153,7 @@ class PodHistory:
                 for entry in stored["attempts"]:
                     self._attempts[entry["id"]] = ContainerStatus(**{**entry, "state": ContainerState(entry["state"])})
                 self.forced, self.interrupted = set(stored["forced"]), set(stored["interrupted"])
+                self.reset = set(stored.get("reset", ()))
                 self.own_exits = set(stored.get("own_exits", ()))
                 self.cause = stored["cause"] and TerminationReason(**stored["cause"])
         except FileNotFoundError:

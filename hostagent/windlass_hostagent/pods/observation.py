@@ -81,7 +81,7 @@ class PodObservation(NamedTuple):
     """A pod's sandboxes, all attempts of its containers, its addresses, and why containers are waiting.
 
     `containers` includes those that the runtime has lost. `health` is by container id, and omits containers without probes.
-    `ended` has exit times on the planner's clock. `forced`, `interrupted` and `own_exits` are those of `PodHistory`.
+    `ended` has exit times on the planner's clock. `forced`, `interrupted`, `own_exits` and `reset` are from `PodHistory`.
     `unusable` has the ids of sandboxes that no longer exist, or in which a start has failed or never happened.
 
     `actual_resources` has those of the running containers that differ from the allocated ones, by container id. `resized`
@@ -99,6 +99,7 @@ class PodObservation(NamedTuple):
     interrupted: frozenset[str] = frozenset()
     own_exits: frozenset[str] = frozenset()
     unusable: frozenset[str] = frozenset()
+    reset: frozenset[str] = frozenset()
     actual_resources: Mapping[str, Any] = NOTHING
     resized: frozenset[str] = frozenset()
     resize_conditions: Sequence[Any] = ()

@@ -90,6 +90,7 @@ class Observer:
             interrupted=frozenset(self._history.interrupted),
             own_exits=frozenset(self._history.own_exits),
             unusable=frozenset(unusable),
+            reset=frozenset(self._history.reset),
         )
 
     def _record_own_exits(self, containers: Sequence[ContainerStatus], ready: SandboxStatus | None, now: float) -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 from windlass_hostagent.pods.config.dns import ClusterDns
 from windlass_hostagent.pods.config.host_dns import RESOLV_CONF
 from windlass_hostagent.pods.config.security import SecurityDefaults
+from windlass_hostagent.pods.restart import MAX_SECONDS
 
 MIN_PARALLEL_STARTS = 8
 MAX_PARALLEL_STARTS = 32
@@ -27,6 +28,8 @@ class PodOptions:
     `complete_jobs` tells a simulating runtime that the containers of Jobs and of Helm's hook pods exit by themselves.
     With `oom_group`, an OOM kill stops all processes of a container.
     `max_parallel_starts` limits the pods that start at a time, and also removals and status updates; 0 means no limit.
+    `max_restart_seconds` is the longest back-off of a crashing container.
+    With `verify_pull_credentials`, an image that was pulled with a Secret is only for pods that can pull it.
     """
 
     dns: ClusterDns = field(default_factory=ClusterDns)
@@ -43,3 +46,5 @@ class PodOptions:
     oom_group: bool = False
     selinux: bool = False
     max_parallel_starts: int = MIN_PARALLEL_STARTS
+    max_restart_seconds: float = MAX_SECONDS
+    verify_pull_credentials: bool = False

@@ -4,7 +4,11 @@ Init containers run one after another, and each must succeed. A sidecar (an init
 start, and keeps running. Then the regular containers start. The pod is finished when none of them will run again,
 whatever its sidecars and ephemeral containers do.
 
-A new sandbox starts from the first init container again. A pod with the restart policy Never gets no second sandbox.
+A new sandbox starts from the first init container again. A pod with the restart policy Never gets no second sandbox,
+unless a regular container has a policy or a rule that restarts it.
+
+The rule RestartAllContainers marks the newest attempt of every container as reset. Those that run are killed, and the
+pod then starts from the first init container again, in the same sandbox.
 """
 
 import hashlib
@@ -23,6 +27,13 @@ from windlass_hostagent.pods.observation import LABEL_HASH, LOST, NOTHING, PodOb
 from windlass_hostagent.pods.restart import SETTLE_SECONDS, BackOff, remaining_seconds, should_restart
 from windlass_kinds.objects.pods import restart_limits
 from windlass_kinds.rules.restart_limits import runs_once, single_runs
+from windlass_kinds.rules.restart_rules import (
+    RESTART_ALL,
+    action_for,
+    can_restart_all,
+    policy_after,
+    policy_of,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +64,7 @@ class PodPlan(NamedTuple):
     """The next steps. `wake_seconds` is the time until the next sync, or None if only an event can change anything.
 
     `finished` means that no container will start again, and the running ones must be stopped. `stale_sandboxes` are
-    removed before the new one runs.
+    removed before the new one runs. `reset` has the attempts to mark for a restart of all containers.
     """
 
     needs_sandbox: bool = False
@@ -65,6 +76,7 @@ class PodPlan(NamedTuple):
     waiting: Mapping[str, Waiting] = NOTHING
     wake_seconds: float | None = None
     finished: bool = False
+    reset: Sequence[str] = ()
 
 
 def spec_containers(pod: Obj) -> list[Obj]:
@@ -110,7 +122,8 @@ def has_succeeded(pod: Obj, observed: PodObservation, attempt: ContainerStatus |
     """Return whether an attempt exited with 0, and not because the node stopped it in order to restart it."""
     if attempt is None or attempt.state is not ContainerState.EXITED or attempt.exit_code != 0:
         return False
-    is_interrupted = attempt.id in observed.interrupted and restart_policy(pod) == "OnFailure"
+    policy = policy_of(pod["spec"], spec_of(pod, attempt.name))
+    is_interrupted = attempt.id in observed.interrupted and policy == "OnFailure"
     return not is_interrupted and attempt.id not in observed.forced
 
 
@@ -137,6 +150,8 @@ class _Planner:
             return False
         if self.is_spent(last):
             return True
+        if action_for(spec_of(self.pod, last.name), last.exit_code):
+            return False
         if last.id in self.observed.interrupted:
             return policy == "Never"
         if self.is_final(last):
@@ -156,9 +171,10 @@ class _Planner:
             return False
         return last.exit_code == 0 or last.attempt >= limit
 
-    def has_finished(self, container: Obj, policy: str) -> bool:
+    def has_finished(self, container: Obj) -> bool:
         """Return whether a container lets its pod finish. One that has used up its restart limit does not."""
         last = self.observed.latest(container["name"])
+        policy = policy_of(self.pod["spec"], container)
         if last is None or not self.is_done(last, policy):
             return False
         if runs_once(self.pod) and self.is_spent(last):  # another sandbox would repeat the init containers
@@ -200,11 +216,14 @@ class _Planner:
             attempt = last.attempt + 1 if has_started(last) else last.attempt
             self.start.append(ContainerStart(container, attempt, restart=True))
             return
-        if self.is_final(last):  # by then, it is known whether the exit was its own
+        if self.is_final(last) and not action_for(
+            container, last.exit_code
+        ):  # by then, it is known whether the exit was its own
             self.wake = min(self.wake or SETTLE_SECONDS, SETTLE_SECONDS)
             return
         is_interrupted = last.id in self.observed.interrupted
-        if last.id in self.observed.forced or is_outdated(container, last) or (is_interrupted and not last.attempt):
+        is_replaced = last.id in self.observed.forced and last.id not in self.observed.reset
+        if is_replaced or is_outdated(container, last) or (is_interrupted and not last.attempt):
             self.start.append(ContainerStart(container, last.attempt + 1, restart=False))
             return
         entry, ended_at = self.back_offs.get(name), self.observed.ended_at(last)
@@ -245,24 +264,27 @@ class _Planner:
 
 def plan_pod(pod: Obj, observed: PodObservation, back_offs: Mapping[str, BackOff], now: float) -> PodPlan:
     """Decide the next steps of a pod that is not being deleted."""
-    spec, policy = pod["spec"], restart_policy(pod)
+    spec = pod["spec"]
     planner = _Planner(pod, observed, back_offs, now)
     apps = spec.get("containers") or ()
-    is_lost = policy == "Never" and observed.sandbox is None and bool(observed.containers)
-    if is_lost or has_init_failed(pod, observed) or all(planner.has_finished(c, policy) for c in apps):
+    is_lost = has_single_sandbox(pod) and observed.sandbox is None and bool(observed.containers)
+    if is_lost or has_init_failed(pod, observed) or all(map(planner.has_finished, apps)):
         return PodPlan(finished=True, remove=planner.superseded())
     if observed.sandbox is None:
         return _plan_sandbox(observed)
+    if resetting := _plan_reset(pod, observed):
+        return resetting
     init, pending = spec.get("initContainers") or (), pending_init(pod, observed)
     for container in filter(is_sidecar, init[: len(init) - len(pending)]):
         planner.consider(container, "Always")
     if pending:
-        planner.consider(pending[0], "Never" if policy == "Never" and not is_sidecar(pending[0]) else "Always")
+        is_single = has_single_sandbox(pod) and policy_of(spec, pending[0]) == "Never"
+        planner.consider(pending[0], "Never" if is_single else "Always")
     for container in () if pending else apps:
         if awaited := awaited_by(pod, container["name"], observed):
             planner.waiting[container["name"]] = Waiting(WAITING_FOR_CONTAINER, awaited)
         else:
-            planner.consider(container, policy)
+            planner.consider(container, policy_of(spec, container))
     for container in spec.get("ephemeralContainers") or ():
         planner.ephemeral(container)
     return PodPlan(
@@ -272,6 +294,30 @@ def plan_pod(pod: Obj, observed: PodObservation, back_offs: Mapping[str, BackOff
         waiting=planner.waiting,
         wake_seconds=planner.wake,
     )
+
+
+def has_single_sandbox(pod: Obj) -> bool:
+    """Return whether a pod ends with its sandbox, because none of its regular containers ever restarts."""
+    return restart_policy(pod) == "Never" and not any(
+        container.get("restartPolicyRules") or policy_of(pod["spec"], container) != "Never"
+        for container in pod["spec"].get("containers") or ()
+    )
+
+
+def _plan_reset(pod: Obj, observed: PodObservation) -> PodPlan | None:
+    """Plan what precedes a restart of all containers, or return None if nothing does."""
+    if not can_restart_all(pod["spec"]):
+        return None
+    running = [attempt for attempt in observed.running() if attempt.id in observed.reset]
+    if running:
+        return PodPlan(kill=[ContainerKill(one, f"Stopping container {one.name}", forced=True) for one in running])
+    newest = (observed.latest(container["name"]) for container in declared_containers(pod["spec"]))
+    attempts = [attempt for attempt in newest if attempt is not None]
+    for attempt in attempts:
+        has_exited = attempt.state is ContainerState.EXITED and attempt.id not in observed.forced
+        if has_exited and action_for(spec_of(pod, attempt.name), attempt.exit_code) == RESTART_ALL:
+            return PodPlan(reset=[one.id for one in attempts])
+    return None
 
 
 def _plan_sandbox(observed: PodObservation) -> PodPlan:
@@ -291,10 +337,13 @@ def _plan_sandbox(observed: PodObservation) -> PodPlan:
 
 def has_init_failed(pod: Obj, observed: PodObservation) -> bool:
     """Return whether an init container has failed and will not restart."""
-    if restart_policy(pod) != "Never":
-        return False
-    last = [observed.latest(c["name"]) for c in pod["spec"].get("initContainers") or () if not is_sidecar(c)]
-    return any(c and c.state is ContainerState.EXITED and c.exit_code and c.id not in observed.forced for c in last)
+    for container in pod["spec"].get("initContainers") or ():
+        last = observed.latest(container["name"])
+        if last is None or last.state is not ContainerState.EXITED or last.id in observed.forced:
+            continue
+        if last.exit_code and policy_after(pod["spec"], container, last.exit_code) == "Never":
+            return True
+    return False
 
 
 def pending_init(pod: Obj, observed: PodObservation) -> Sequence[Obj]:
@@ -305,7 +354,11 @@ def pending_init(pod: Obj, observed: PodObservation) -> Sequence[Obj]:
 
     def current(container: Obj) -> ContainerStatus | None:
         last = observed.latest(container["name"])
-        return last if last and (restart_policy(pod) == "Never" or observed.is_current(last)) else None
+        if last is None or last.id in observed.reset:
+            return None
+        if observed.reset and last.state is ContainerState.CREATED:  # it may be from before the reset
+            return None
+        return last if has_single_sandbox(pod) or observed.is_current(last) else None
 
     init: Sequence[Obj] = pod["spec"].get("initContainers") or ()
     if not init or any(map(current, pod["spec"].get("containers") or ())):

@@ -35,6 +35,11 @@ def next_back_off(entry: BackOff | None, now: float) -> BackOff:
     return BackOff(min(entry.delay_seconds * 2, MAX_SECONDS), now)
 
 
+def capped(entry: BackOff, max_seconds: float) -> BackOff:
+    """Return an entry whose delay is at most the node's maximum."""
+    return BackOff(min(entry.delay_seconds, max_seconds), entry.updated_at)
+
+
 def remaining_seconds(entry: BackOff | None, ended_at: float, now: float) -> float:
     """Return the remaining delay before the next start, or 0."""
     if entry is None or ended_at - entry.updated_at > RESET_SECONDS:

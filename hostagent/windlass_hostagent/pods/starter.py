@@ -12,7 +12,7 @@ from windlass_hostagent.pods.failures import Failures
 from windlass_hostagent.pods.history import PodHistory
 from windlass_hostagent.pods.observation import PodObservation, Waiting
 from windlass_hostagent.pods.plan import ContainerStart, PodPlan, plan_pod, spec_containers, spec_of, start_batches
-from windlass_hostagent.pods.restart import BackOff, next_back_off, recovered_back_off
+from windlass_hostagent.pods.restart import BackOff, capped, next_back_off, recovered_back_off
 from windlass_hostagent.pods.steps.containers import create_container, start_container
 from windlass_hostagent.pods.steps.hooks import post_start
 from windlass_hostagent.pods.steps.image_volumes import VolumePullError
@@ -21,6 +21,9 @@ from windlass_hostagent.pods.steps.start_checks import check_start
 from windlass_hostagent.pods.steps.termination import Terminator, pod_grace
 from windlass_kinds.objects.pods import restart_limits
 from windlass_kinds.rules.restart_limits import single_runs
+from windlass_kinds.rules.restart_rules import (
+    policy_of,
+)
 
 
 class Starter:
@@ -49,7 +52,9 @@ class Starter:
         """Plan the pod's next steps, and record why containers are waiting."""
         now = self._now()
         self._forget_failures(observed)
-        plan = plan_pod(pod, observed, self._back_offs, now)
+        longest = self._context.options.max_restart_seconds
+        back_offs = {name: capped(entry, longest) for name, entry in self._back_offs.items()}
+        plan = plan_pod(pod, observed, back_offs, now)
         for name, image in self._failures.newly_backing_off(now):
             self._context.event(pod, "Normal", "BackOff", f'Back-off pulling image "{image}"', name)
             self._context.event(pod, "Warning", "Failed", "Error: ImagePullBackOff", name)
@@ -145,7 +150,8 @@ class Starter:
 
     async def _record_start(self, pod: Obj, start: ContainerStart, container_id: str, sandbox_id: str) -> None:
         """Make a start durable before it happens, if it must not be repeated. Raises RuntimeDriverError."""
-        if restart_policy(pod) != "Never" and start.spec["name"] not in single_runs(pod):
+        policies = restart_policy(pod), policy_of(pod["spec"], start.spec)
+        if "Never" not in policies and start.spec["name"] not in single_runs(pod):
             return
         self._history.add_start(container_id, sandbox_id, start.spec, start.attempt)
         try:

@@ -40,6 +40,9 @@ from windlass_hostagent.static.manifest import is_static
 from windlass_kinds.objects.pods import restart_limits
 from windlass_kinds.rules.extended_resources import extended_claim_name
 from windlass_kinds.rules.restart_limits import single_runs
+from windlass_kinds.rules.restart_rules import (
+    has_own_policies,
+)
 
 RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 30.0
@@ -241,6 +244,9 @@ class PodWorker:
         if self._must_finish(plan):
             await self._finish(plan)
             return None
+        if plan.reset:
+            await self._begin_restart_of_all(plan.reset)
+            return 0.0
         if plan.needs_sandbox and network.must_wait(self._context, self.pod):
             self._context.starts.leave(self.pod)
             self._reporter.announce()
@@ -250,6 +256,14 @@ class PodWorker:
             with self._reporter.queued():
                 return await self._wait_for_start_slot()
         return await self._follow(plan)
+
+    async def _begin_restart_of_all(self, container_ids: Sequence[str]) -> None:
+        """Record that all containers restart before any is killed, so that a new agent completes it."""
+        self._history.forced.update(container_ids)
+        self._history.reset.update(container_ids)
+        await self._observe()
+        self._context.event(self.pod, "Normal", "RestartingAllContainers", "A container's exit matched a restart rule")
+        await self._report_in_turn(RETRY_SECONDS)
 
     def _must_adopt(self) -> bool:
         """Return whether the pod runs since before this agent. Its network and volumes are set up again, as in a start."""
@@ -334,7 +348,7 @@ class PodWorker:
 
     def _has_due_steps(self, plan: PodPlan) -> bool:
         can_start = self._mounted.ready and self._starter.due(plan.start)
-        return bool(can_start or plan.kill or plan.finished or plan.needs_sandbox)
+        return bool(can_start or plan.kill or plan.reset or plan.finished or plan.needs_sandbox)
 
     def _next_sync_seconds(self, plan: PodPlan) -> float | None:
         """Return the seconds until a back-off, a retry or the active deadline is due."""
@@ -360,7 +374,7 @@ class PodWorker:
             return
         policy = "OnFailure" if restart_limits(self.pod) else restart_policy(self.pod)
         try:
-            self._history.save("Never" if single_runs(self.pod) else policy)
+            self._history.save("Never" if single_runs(self.pod) or has_own_policies(self.pod["spec"]) else policy)
         except OSError as error:
             log.warning("pod_history_not_saved", pod_uid=self._uid, error=str(error))
 
@@ -443,6 +457,10 @@ class PodWorker:
         return await self._unless_interrupted(self._reporting_readiness(every(*map(self._kill_one, kills))))
 
     async def _kill_one(self, kill: ContainerKill) -> None:
+        if kill.container.id in self._history.reset:  # as in the kubelet: no grace period and no preStop hook
+            self._context.event(self.pod, "Normal", "Killing", kill.message, kill.container.name)
+            await self._context.runtime.stop_container(kill.container.id, 0)
+            return
         grace = pod_grace(self.pod) if kill.grace_seconds is None else float(kill.grace_seconds)
         deadline = Deadline(self._context.clock, grace)
         await self._terminator.stop(self.pod, kill.container, deadline, ip=self._ip, message=kill.message)

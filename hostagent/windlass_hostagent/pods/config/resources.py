@@ -56,7 +56,7 @@ def _protected_memory(spec: Obj, container: Obj) -> int:
         return (container_limits(declared) | container_requests(declared)).get("memory", 0)
 
     memory = requested(container)
-    if is_sidecar(container):
+    if is_sidecar(container):  # for a regular container that always restarts, this changes nothing
         memory = max(memory, min(map(requested, spec["containers"])))
     if total := container_requests(spec).get("memory"):
         claimed = pod_requests({**spec, "resources": None, "overhead": None}).get("memory", 0)

@@ -8,7 +8,7 @@ from pathlib import Path
 from windlass import Obj
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
-from windlass_hostagent.pod_fields import desired_resources
+from windlass_hostagent.pod_fields import POD_LEVEL, desired_resources
 from windlass_hostagent.pods.plan import status_entries
 
 FILE = "resources.json"
@@ -20,7 +20,7 @@ class Allocation:
     """`resources` has each container's field of that name, by its name.
 
     While a resize is in progress, `generation` is that of the spec which asked for it, and `outdated` has the actual
-    resources of the containers that are still to be changed, by their ids.
+    resources of the containers that are still to be changed, by their ids. In both, `POD_LEVEL` is the whole pod.
     """
 
     resources: dict[str, Obj]
@@ -35,12 +35,22 @@ def with_resources(pod: Obj, resources: Mapping[str, Obj]) -> Obj:
     spec = dict(pod["spec"])
     for key in spec.keys() & {"initContainers", "containers"}:
         spec[key] = [{**container, "resources": resources[container["name"]]} for container in spec[key]]
+    spec.pop("resources", None)
+    if resources.get(POD_LEVEL):
+        spec["resources"] = resources[POD_LEVEL]
     return {**pod, "spec": spec}
+
+
+def effective(resources: Mapping[str, Obj], name: str) -> Obj:
+    """Return a container's resources with the pod-level limits that it inherits. Pure."""
+    own = resources.get(name, {})
+    shared = resources.get(POD_LEVEL, {}).get("limits")
+    return {**own, "limits": shared | (own.get("limits") or {})} if shared else own
 
 
 def reported_allocation(pod: Obj) -> Allocation:
     """Return the allocation of a pod without a file: what its status shows, or else what its spec asks for. Pure."""
-    # A pod with pod-level resources is never resized, and its status shows more than its containers ask for.
+    # With pod-level resources, the status shows more than its containers ask for.
     entries = () if pod["spec"].get("resources") else status_entries(pod)
     shown = {entry["name"]: entry.get("resources") for entry in entries}
     return Allocation({name: shown.get(name) or desired for name, desired in desired_resources(pod).items()})

@@ -7,13 +7,13 @@ from windlass import Obj, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerResources, ContainerState, ContainerStatus
 from windlass.plugin.interfaces.runtime_features import Resizing
 from windlass_hostagent.failpoints import fail_point
-from windlass_hostagent.pod_fields import desired_resources
+from windlass_hostagent.pod_fields import POD_LEVEL, desired_resources
 from windlass_hostagent.pods.config.resources import container_resources, pod_resources
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import PodObservation
 from windlass_hostagent.pods.plan import spec_of
 from windlass_hostagent.pods.resize import allocation
-from windlass_hostagent.pods.resize.allocation import Allocation, with_resources
+from windlass_hostagent.pods.resize.allocation import Allocation, effective, with_resources
 from windlass_hostagent.pods.resize_queue import INFEASIBLE, Pending
 from windlass_hostagent.pods.status.conditions import RESIZE_IN_PROGRESS, RESIZE_PENDING, condition
 from windlass_hostagent.pods.steps.node_files import SIMULATED
@@ -58,6 +58,10 @@ class Resizer:
         self._path = context.data_dir / "pods" / self._uid / allocation.FILE if has_file else None
         stored = allocation.load(self._path) if self._path else None
         self._is_saved = stored is not None
+        if stored and pod["spec"].get("resources") and "resources" not in (pod.get("status") or {}):
+            # Version 0.4.0 neither stored, reported nor resized the pod's own resources.
+            stored.resources.setdefault(POD_LEVEL, pod["spec"]["resources"])
+            self._is_saved = False
         self._allocation = stored or allocation.reported_allocation(pod)
         self._view = pod, with_resources(pod, self._allocation.resources)
         self._pending: Pending | None = None
@@ -79,11 +83,16 @@ class Resizer:
             return observed
         outdated = self._allocation.outdated
         pod, running = self.allocated(pod), [container for container in observed.running() if container.id in outdated]
+        keys = {POD_LEVEL, *(container.id for container in running)}
         return observed._replace(
-            actual_resources={container.id: outdated[container.id] for container in running},
-            resized=frozenset(one.id for one in running if needs_restart(spec_of(pod, one.name), outdated[one.id])),
+            actual_resources={key: outdated[key] for key in keys & outdated.keys()},
+            resized=frozenset(one.id for one in running if self._needs_restart(pod, one)),
             resize_conditions=self._conditions(),
         )
+
+    def _needs_restart(self, pod: Obj, container: ContainerStatus) -> bool:
+        wanted = {**spec_of(pod, container.name), "resources": effective(self._allocation.resources, container.name)}
+        return needs_restart(wanted, self._allocation.outdated[container.id])
 
     def _conditions(self) -> list[Obj]:
         found = [condition(RESIZE_PENDING, True, *self._pending)] if self._pending else []
@@ -115,6 +124,10 @@ class Resizer:
         if observed.sandboxes and self._runtime() is None:
             message = f"the runtime {context.runtime_name} cannot resize pods on this node; recreate the pod instead"
             return Pending(INFEASIBLE, message)
+        if observed.sandboxes and container_limits(pod["spec"]) and not context.features.of().pod_limits:
+            return Pending(
+                INFEASIBLE, f"the runtime {context.runtime_name} cannot enforce pod-level limits on this node"
+            )
         return context.resizes.request(pod, self.requests, context.allocatable, self._wake)
 
     def _runtime(self) -> Resizing | None:
@@ -124,7 +137,13 @@ class Resizer:
     def _allocate(self, pod: Obj, observed: PodObservation) -> None:
         old, new = self._allocation, desired_resources(pod)
         live = (container for container in observed.containers if container.state is not ContainerState.EXITED)
-        changed = {one.id: old.resources[one.name] for one in live if old.resources.get(one.name) != new.get(one.name)}
+        changed = {
+            one.id: effective(old.resources, one.name)
+            for one in live
+            if effective(old.resources, one.name) != effective(new, one.name)
+        }
+        if observed.sandboxes and old.resources.get(POD_LEVEL) != new.get(POD_LEVEL):
+            changed[POD_LEVEL] = old.resources.get(POD_LEVEL, {})
         generation = pod["metadata"].get("generation", 0) if observed.sandboxes else None
         self._allocation = Allocation(new, changed | old.outdated, generation)
         self._view, self.requests = (pod, pod), pod_requests(pod["spec"])
@@ -162,7 +181,10 @@ class Resizer:
         if runtime is None:
             raise RuntimeDriverError(f"the runtime {context.runtime_name} can no longer resize pods")
         live = [one for one in observed.containers if one.id in outdated and one.state is not ContainerState.EXITED]
-        actual = with_resources(pod, self._allocation.resources | {one.name: outdated[one.id] for one in live})
+        before = {one.name: outdated[one.id] for one in live}
+        if POD_LEVEL in outdated:
+            before[POD_LEVEL] = outdated[POD_LEVEL]
+        actual = with_resources(pod, self._allocation.resources | before)
         updates = {
             container.id: container_resources(pod, spec_of(pod, container.name), context.capacity.memory_bytes)
             for container in live

@@ -48,6 +48,16 @@ def containers_ready_condition(phase: str, statuses: Sequence[Obj]) -> Obj:
     return condition("ContainersReady", False, "ContainersNotReady", message)
 
 
+def restarting_condition(phase: str, *, is_restarting: bool) -> Obj:
+    """Build `AllContainersRestarting`."""
+    kind = "AllContainersRestarting"
+    if phase in TERMINAL_PHASES:
+        return condition(kind, False, "PodCompleted" if phase == "Succeeded" else "PodFailed")
+    if is_restarting:
+        return condition(kind, True, "RestartAllContainersStarted", "a container's exit matched a restart rule")
+    return condition(kind, False)
+
+
 def ready_condition(containers_ready: Obj, gates: Sequence[str], existing: Mapping[str, Obj]) -> Obj:
     """Build `Ready` from `ContainersReady` and the pod's readiness gates."""
     if containers_ready["status"] != "True":

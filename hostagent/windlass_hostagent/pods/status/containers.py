@@ -17,7 +17,11 @@ from windlass_hostagent.pods.observation import (
     Waiting,
 )
 from windlass_hostagent.pods.restart import should_restart
+from windlass_kinds.rules.restart_rules import (
+    action_for,
+)
 
+RESTARTING_ALL = "RestartingAllContainers"
 EPOCH = "1970-01-01T00:00:00Z"
 """The start time that a kubelet reports for a container that could not be started."""
 
@@ -78,6 +82,8 @@ def build_container_status(
     name, scheme = container["name"], node.scheme
     history = observed.history(name)
     last = history[0] if history else None
+    if last is not None and (last.id in observed.reset or action_for(container, last.exit_code)):
+        policy = "Always"
     state, past = _state(last, _shown_waiting(observed.waiting.get(name), last, policy), default, scheme)
     running = last is not None and "running" in state
     health = observed.health_of(last) if last is not None else HEALTHY
@@ -88,12 +94,14 @@ def build_container_status(
         "name": name,
         "state": state,
         "lastState": terminated_state(previous, scheme) if previous else {},
-        "ready": running and health.started and health.ready,
+        "ready": running and health.started and health.ready and not (last and last.id in observed.reset),
         "restartCount": last.attempt if last else 0,
         "image": container["image"] if last is None else last.image,
         "imageID": "" if last is None else last.image_ref or last.image_id,
         "started": running and health.started,
     }
+    if previous and previous.id in observed.reset and previous.exit_code == KILLED and previous.reason != "OOMKilled":
+        entry["lastState"]["terminated"]["reason"] = RESTARTING_ALL
     if last is not None:
         entry["containerID"] = container_id(scheme, last)
         entry |= _resources(container, observed.actual_resources.get(last.id)) | _user(last)

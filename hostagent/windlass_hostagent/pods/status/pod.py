@@ -6,15 +6,27 @@ from functools import partial
 
 from windlass import Obj
 from windlass.apimachinery.meta import annotations_of, is_being_deleted, is_sidecar
-from windlass_hostagent.pod_fields import is_terminal, restart_policy
+from windlass_hostagent.pod_fields import declared_containers, is_terminal, restart_policy
 from windlass_hostagent.pods.observation import NodeFacts, PodObservation, Waiting
 from windlass_hostagent.pods.plan import has_init_failed, has_succeeded, pending_init
 from windlass_hostagent.pods.status import conditions
-from windlass_hostagent.pods.status.containers import build_container_status, has_run, lost_state, sorted_by_name
+from windlass_hostagent.pods.status.containers import (
+    RESTARTING_ALL,
+    build_container_status,
+    has_run,
+    lost_state,
+    sorted_by_name,
+)
+from windlass_hostagent.pods.status.resources import pod_resource_status
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
 from windlass_kinds.core.v1.pods.qos import pod_qos_class
 from windlass_kinds.objects.pods import COMPLETED, has_completed, restart_limits
 from windlass_kinds.rules.restart_limits import runs_once, single_runs
+from windlass_kinds.rules.restart_rules import (
+    can_restart_all,
+    has_own_policies,
+    policy_of,
+)
 
 QUEUED = "waiting for its turn to start: the node is starting other pods"
 """Only a message, because clients take an unknown reason for an error."""
@@ -45,6 +57,7 @@ def build_status(
         if before.get("conditions"):
             status["conditions"] = [one for one in before["conditions"] if one["type"] not in conditions.OWNED]
         return {**status, "phase": "Failed", "reason": cause.reason, "message": cause.message}
+    observed = _with_reset_waiting(observed) if observed.reset and not ending else observed
     init, apps, ephemeral = _container_statuses(pod, observed, node)
     phase = _phase(pod, observed, apps, ending)
     if cause and phase != "Succeeded":
@@ -61,6 +74,9 @@ def build_status(
         *_readiness(pod, phase, init, apps),
         conditions.condition("PodScheduled", True),
     ]
+    if can_restart_all(spec):
+        built.append(conditions.restarting_condition(phase, is_restarting=_is_restarting_all(pod, observed)))
+    status |= {} if status["qosClass"] == "BestEffort" else pod_resource_status(pod, observed)
     if ending:
         _terminate_waiting(init, apps, is_initialized=not init or any(map(has_run, apps)) or _was_initialized(before))
     status.update(
@@ -78,6 +94,23 @@ def build_status(
     if ips := node.host_ips if spec.get("hostNetwork") else observed.ips:
         status.update(podIP=ips[0], podIPs=[{"ip": ip} for ip in ips])
     return status
+
+
+def _with_reset_waiting(observed: PodObservation) -> PodObservation:
+    """Show the containers that wait for their turn in a restart of all containers."""
+    names = [one.name for one in observed.containers if one.id in observed.reset and one is observed.latest(one.name)]
+    return observed._replace(waiting={**dict.fromkeys(names, Waiting(RESTARTING_ALL)), **observed.waiting})
+
+
+def _is_restarting_all(pod: Obj, observed: PodObservation) -> bool:
+    """Return whether all containers have been reset, and none has started since."""
+    newest = (observed.latest(container["name"]) for container in declared_containers(pod["spec"]))
+    return bool(observed.reset) and all(last is None or last.id in observed.reset for last in newest)
+
+
+def _shown_init_policy(pod: Obj, container: Obj) -> str:
+    policy = restart_policy(pod) if is_sidecar(container) else policy_of(pod["spec"], container)
+    return "OnFailure" if policy == "Always" else policy
 
 
 def _was_stopped(pod: Obj, observed: PodObservation) -> bool:
@@ -105,13 +138,14 @@ def _container_statuses(pod: Obj, observed: PodObservation, node: NodeFacts) -> 
     reason = "PodInitializing" if spec.get("initContainers") else "ContainerCreating"
     default = Waiting(reason, QUEUED if observed.is_queued else "")
     policy = restart_policy(pod)
-    restarts_all = policy == "Always" and not (restart_limits(pod) or single_runs(pod))
+    restarts_all = policy == "Always" and not (restart_limits(pod) or single_runs(pod) or has_own_policies(spec))
     if observed.is_queued and observed.sandbox is None and restarts_all:  # after a reboot, they would look crashed
         observed = observed._replace(waiting={container["name"]: default for container in spec["containers"]})
-    init_policy = "OnFailure" if policy == "Always" else policy
     build = partial(build_container_status, observed=observed, default=default, node=node)
-    init = [build(container, policy=init_policy) for container in spec.get("initContainers") or ()]
-    apps = [build(container, policy=policy) for container in spec["containers"]]
+    init = [
+        build(container, policy=_shown_init_policy(pod, container)) for container in spec.get("initContainers") or ()
+    ]
+    apps = [build(container, policy=policy_of(spec, container)) for container in spec["containers"]]
     ephemeral = [build(container, policy=policy) for container in spec.get("ephemeralContainers") or ()]
     for container, entry in zip(spec.get("initContainers") or (), init, strict=True):
         if not is_sidecar(container):
@@ -146,7 +180,7 @@ def _phase(pod: Obj, observed: PodObservation, apps: Sequence[Obj], ending: PodT
     if not all(map(has_run, apps)):
         return "Failed" if reason else "Pending"
     if ending is None:
-        return "Pending" if pending_init(pod, observed) else "Running"
+        return "Pending" if pending_init(pod, observed) and not observed.reset else "Running"
     return "Succeeded" if all(has_succeeded(pod, observed, observed.latest(s["name"])) for s in apps) else "Failed"
 
 

@@ -12,6 +12,7 @@ from windlass.plugin.interfaces.pulls import ImageRequest, PullReporting, is_rat
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver
 from windlass_hostagent.pods.config.pull_secrets import credentials
 from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.pull_records import PullRecords
 from windlass_hostagent.pods.steps.image_pins import earlier_image
 
 Wanted = tuple[str, tuple[RegistryAuth, ...]]
@@ -44,7 +45,8 @@ class ImagePuller:
     Pods share a pull only if their credentials are equal, so that no pod gets an image with another pod's credentials.
     """
 
-    def __init__(self, runtime: RuntimeDriver, clock: Clock) -> None:
+    def __init__(self, runtime: RuntimeDriver, clock: Clock, records: PullRecords | None = None) -> None:
+        self.records = records
         self._runtime = runtime
         self._clock = clock
         self._pulls: dict[Wanted, asyncio.Future[float]] = {}
@@ -75,9 +77,10 @@ class ImagePuller:
     async def _pull(self, image: str, auths: Sequence[RegistryAuth]) -> None:
         """Try each of the credentials, and last the node's own, as the kubelet does. Raises the first attempt's error."""
         problems: list[RuntimeDriverError] = []
+        pull = self._runtime.pull_image if self.records is None else self.records.pull
         for auth in dict.fromkeys((*auths, None)):
             try:
-                await self._runtime.pull_image(image, auth)
+                await pull(image, auth)
             except RuntimeDriverError as error:
                 problems.append(error)
             else:
@@ -149,7 +152,8 @@ async def ensure_image(
     try:
         if context.image_providers.handles(name):
             return await _ensure_provided(context, pod, container)
-        if pull_policy(container) != "Always" and (earlier := await earlier_image(context, pod, container)):
+        earlier = await earlier_image(context, pod, container) if pull_policy(container) != "Always" else None
+        if earlier is not None and await _may_use(context, pod, name, earlier):
             return earlier.id, earlier
         found = await _ensure_image(context, pod, container, is_restart=is_restart)
         if found is not None:
@@ -158,6 +162,18 @@ async def ensure_image(
         context.event(pod, "Warning", "Failed", f"Error: {error.reason}", container["name"])
         raise
     return name, found
+
+
+async def _may_use(context: AgentContext, pod: Obj, name: str, image: Image) -> bool:
+    """Return whether a pod may use a local image without proving by a pull that it has access."""
+    records = context.images.records
+    uid = pod["metadata"]["uid"]
+    if records is None or await records.allows(name, image, uid):
+        return True
+    if not await records.allows(name, image, uid, await pull_credentials(context, pod, name)):
+        return False
+    await records.grant(name, image, uid)
+    return True
 
 
 async def _ensure_provided(context: AgentContext, pod: Obj, container: Obj) -> tuple[str, Image | None]:
@@ -189,7 +205,8 @@ async def _ensure_other_form(context: AgentContext, pod: Obj, container: Obj) ->
     """Ensure an image whose name is no OCI reference. A plugin's runtime may accept other forms, such as paths or URLs."""
     image, policy = container["image"], pull_policy(container)
     with suppress(RuntimeDriverError):
-        if policy != "Always" and (found := await context.images.status(image)) is not None:
+        found = await context.images.status(image) if policy != "Always" else None
+        if found is not None and await _may_use(context, pod, image, found):
             return found
         if policy != "Never":
             with context.starts.aside(pod):
@@ -222,7 +239,8 @@ async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_r
         return await _ensure_other_form(context, pod, container)
     policy = pull_policy(container)
     if policy != "Always":
-        if (found := await context.images.status(image)) is not None:
+        found = await context.images.status(image)
+        if found is not None and await _may_use(context, pod, image, found):
             if not is_restart:  # a restart must not wait for the API server
                 await pull_credentials(context, pod, image)  # report a missing Secret before another node needs it
             message = f'Container image "{image}" already present on machine'
@@ -241,5 +259,7 @@ async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_r
         context.event(pod, "Warning", "Failed", f'Failed to pull image "{image}": {error}', name)
         raise
     found = await context.images.status(image)
+    if found is not None and context.images.records is not None:
+        await context.images.records.grant(image, found, pod["metadata"]["uid"])
     context.event(pod, "Normal", "Pulled", _pulled_message(image, pull.result(), found), name)
     return found

@@ -8,9 +8,11 @@ the image is collected or the agent restarts. A copy is removed when no such rec
 import asyncio
 import hashlib
 from collections.abc import Awaitable, Callable
+from functools import partial
 from pathlib import Path
 from weakref import WeakValueDictionary
 
+from windlass.aio import offload
 from windlass.logs import get_logger
 from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
@@ -44,20 +46,20 @@ class ImageCopies:
         async with self.lock(key):
             if not copy.is_dir():
                 await self._create(copy, unpack)
-            await asyncio.to_thread(write_atomically, self._pods / uid / DIRECTORY / volume, key, sync=True)
+            await offload(partial(write_atomically, self._pods / uid / DIRECTORY / volume, key, sync=True))
         return copy
 
     async def _create(self, copy: Path, unpack: Callable[[str], Awaitable[None]]) -> None:
         self._root.mkdir(mode=0o700, parents=True, exist_ok=True)  # the node's users must not run set-user-ID files
-        partial = copy.with_suffix(PARTIAL)
-        await asyncio.to_thread(trees.remove, str(partial))
-        partial.mkdir()
-        partial.chmod(0o755)
+        unfinished = copy.with_suffix(PARTIAL)
+        await offload(trees.remove, str(unfinished))
+        unfinished.mkdir()
+        unfinished.chmod(0o755)
         try:
-            await unpack(str(partial))
-            partial.rename(copy)
+            await unpack(str(unfinished))
+            unfinished.rename(copy)
         finally:
-            await asyncio.to_thread(trees.remove, str(partial))
+            await offload(trees.remove, str(unfinished))
 
     async def release(self, uid: str) -> None:
         """End a pod's use of its copies. Safe to repeat. Raises OSError."""
@@ -71,15 +73,15 @@ class ImageCopies:
                 continue
             try:
                 async with self.lock(key):
-                    await asyncio.to_thread(self._remove_if_unused, key)
+                    await offload(self._remove_if_unused, key)
             except OSError as error:
                 log.warning("image_volume_kept", key=key, error=str(error))
 
     def _remove_if_unused(self, key: str) -> None:
         copy = self._root / key
-        partial = copy.with_suffix(PARTIAL)
-        trees.remove(str(partial))
+        unfinished = copy.with_suffix(PARTIAL)
+        trees.remove(str(unfinished))
         is_used = any(record.read_text() == key for record in self._pods.glob(f"*/{DIRECTORY}/[!.]*"))
         if copy.exists() and not is_used:
-            copy.rename(partial)
-            trees.remove(str(partial))
+            copy.rename(unfinished)
+            trees.remove(str(unfinished))

@@ -9,9 +9,13 @@ from windlass import Clock, Obj, RuntimeDriverError
 from windlass.objects import annotations_of
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import ContainerStatus, RuntimeDriver
+from windlass_hostagent.pods.plan import spec_of
 from windlass_hostagent.pods.volumes.remounting import remount
 from windlass_hostagent.pods.volumes.spares import Spare
 from windlass_hostagent.processes import pids_of
+from windlass_kinds.rules.restart_rules import (
+    policy_of,
+)
 
 POLL_SECONDS = 0.5
 RESTART_LIMITS = "windlass.dev/restart-limits"
@@ -88,7 +92,8 @@ class SpareSwitch:
         """Stop a container, but only if it is certain to be started again."""
         limits = dict(entry.partition("=")[::2] for entry in annotations_of(pod).get(RESTART_LIMITS, "").split())
         problem = f"the working directory of container {status.name} was removed"
-        if pod["spec"]["restartPolicy"] != "Always" or limits.get(status.name, "unlimited") != "unlimited":
+        policy = policy_of(pod["spec"], spec_of(pod, status.name))
+        if policy != "Always" or limits.get(status.name, "unlimited") != "unlimited":
             self._record_event(pod, "Warning", "FailedMount", f"{problem}; restart the container")
             return
         self._record_event(pod, "Normal", "Killing", f"{problem}, so it is restarted")

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from windlass import Obj, ObjView
 from windlass_diagnosis.wording import command
+from windlass_kinds.objects.pods import policy_after
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +55,11 @@ class Container:
     def last_exit(self) -> Obj:
         """The newest `terminated` state, which is empty if it has never exited."""
         return self.state("terminated") or (self.status.get("lastState") or {}).get("terminated") or {}
+
+    @property
+    def restart_policy(self) -> str:
+        """The policy for its newest exit: from a matching rule, or its own, or the pod's."""
+        return policy_after(self.pod["spec"], self.spec, self.last_exit.get("exitCode", 0))
 
     @property
     def memory_limit(self) -> str:

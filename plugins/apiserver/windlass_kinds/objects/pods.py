@@ -17,3 +17,4 @@ from windlass_kinds.rules.restart_limits import (
     restart_limits,
     runs_once,
 )
+from windlass_kinds.rules.restart_rules import policy_after

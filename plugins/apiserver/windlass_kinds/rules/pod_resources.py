@@ -97,10 +97,21 @@ def reserved_spec(pod: Mapping[str, Any]) -> Mapping[str, Any]:
         return container if actual is None else _with_actual(container, actual, is_infeasible=is_infeasible)
 
     containers = [reserved(container) for container in spec["containers"]]
-    init = [reserved(one) if is_sidecar(one) else one for one in spec.get("initContainers") or ()]
+    init = [reserved(one) for one in spec.get("initContainers") or ()]
+    if spec.get("resources") and status.get("resources"):
+        spec = _with_actual(spec, _pod_level_status(spec, status), is_infeasible=is_infeasible)
     if containers == spec["containers"] and init == (spec.get("initContainers") or []):
         return spec
     return {**spec, "containers": containers, "initContainers": init}
+
+
+def _pod_level_status(spec: Mapping[str, Any], status: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the actual amounts of the resources that are set at the pod's level. The others are sums."""
+    resources = {}
+    for field in ("requests", "limits"):
+        actual = container_amounts(status, field)
+        resources[field] = {name: actual[name] for name in container_amounts(spec, field) if name in actual}
+    return {"resources": resources}
 
 
 def _with_actual(container: Mapping[str, Any], status: Mapping[str, Any], *, is_infeasible: bool) -> Mapping[str, Any]:

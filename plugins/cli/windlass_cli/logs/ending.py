@@ -46,7 +46,11 @@ def _has_exited(pod: Obj, container: str, state: Obj) -> bool:
         return False
     spec = pod["spec"]
     policy = spec.get("restartPolicy", "Always")
-    for init in spec.get("initContainers") or ():
-        if init["name"] == container:
-            policy = init.get("restartPolicy") or ("Never" if policy == "Never" else "OnFailure")
+    for declared in (*(spec.get("initContainers") or ()), *spec["containers"]):
+        rules = declared.get("restartPolicyRules") or ()
+        if any(declared["name"] == container or rule["action"] == "RestartAllContainers" for rule in rules):
+            return False  # the pod's phase shows when it has finished
+        if declared["name"] == container:
+            is_init = declared not in spec["containers"]
+            policy = declared.get("restartPolicy") or ("OnFailure" if is_init and policy == "Always" else policy)
     return bool(policy == "Never" or (policy == "OnFailure" and state["terminated"].get("exitCode") == 0))

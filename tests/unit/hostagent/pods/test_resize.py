@@ -8,6 +8,7 @@ from tests.support.agent import make_pod
 from windlass.apis.resources import PODS
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
+from windlass_kinds.rules.pod_resources import reserved_spec
 
 MI = 1 << 20
 RESTART_FOR_MEMORY = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]
@@ -212,3 +213,37 @@ async def test_a_deleted_pod_leaves_no_file(box, tmp_path):
     await box.api.delete(PODS, "web", "default", grace_period_seconds=0)
     await box.node.settle()
     assert list((tmp_path / "pods").iterdir()) == []
+
+
+async def test_pod_level_resources_reach_the_containers_that_inherit_them_and_survive_the_agent(box):
+    await box.start(sized(container={"resources": {}}, resources=amounts()))
+    pod = copy.deepcopy(box.api.stored("pods", "web"))
+    pod["spec"]["resources"] = amounts("300m", "32Mi")
+    box.failing = "pod"
+    box.api.put(PODS, pod)
+    await box.node.settle()
+    assert box.status()["resources"] == amounts()
+    assert box.status()["allocatedResources"] == {"cpu": "300m", "memory": "32Mi"}
+    assert reserved_spec(box.api.stored("pods", "web"))["resources"] == amounts("300m", "64Mi")
+    box.failing = ""
+    await box.restart()
+    assert box.updates == [("pod", 300, 64), ("container", 300, 32), ("pod", 300, 32)]
+    assert box.status()["resources"] == amounts("300m", "32Mi")
+    assert (box.resizing(), box.main()["restartCount"]) == ({}, 0)
+
+
+async def test_an_allocation_of_0_4_0_without_the_pods_resources_is_no_resize(box, tmp_path):
+    await box.start(sized(container={"resources": {}, "resizePolicy": RESTART_FOR_MEMORY}, resources=amounts()))
+    (tmp_path / "pods/uid-web/resources.json").write_text('{"resources": {"main": {}}}')
+    del box.status()["resources"]
+    await box.restart()
+    await box.restart()
+    assert (box.updates, box.main()["restartCount"]) == ([], 0)
+
+
+async def test_a_running_init_container_is_resized(box):
+    init = {"name": "init", "image": "app:1", "resources": amounts()}
+    await box.start(sized(initContainers=[init], annotations={"hollow.windlass.dev/run-seconds.init": "60"}))
+    await box.resize(key="initContainers", cpu="300m")
+    assert ("container", 300, 64) in box.updates
+    assert box.status()["initContainerStatuses"][0]["resources"] == amounts("300m")

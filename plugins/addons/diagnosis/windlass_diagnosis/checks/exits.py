@@ -24,7 +24,7 @@ MORE_MEMORY = "Raise `resources.limits.memory`, or make the program use less."
 MIN_MEMORY_BYTES = 2**20
 KILLED_CODES = (0, 137, 143)
 """The exit codes of a container that was stopped."""
-NOT_ITS_FAULT = ("ContainerStatusUnknown", "Unknown")
+NOT_ITS_FAULT = ("ContainerStatusUnknown", "Unknown", "RestartingAllContainers")
 """The reasons of exits that come from a reboot of the node."""
 
 
@@ -41,7 +41,7 @@ def is_crashing(container: Container, cluster: ClusterReader) -> bool:
     if not last or last.get("reason") in NOT_ITS_FAULT or container.state("waiting"):
         return False
     if container.state("terminated"):
-        is_done = container.is_init or container.pod["spec"].get("restartPolicy") != "Always"
+        is_done = container.is_init or container.restart_policy != "Always"
         is_done = is_done or container.name in restart_limits(container.pod)
         return container.restarts >= 1 and not (is_done and last["exitCode"] == 0)
     last_run = abs(cluster.seconds_since(last.get("startedAt")) - cluster.seconds_since(last.get("finishedAt")))
@@ -175,7 +175,7 @@ def classify(container: Container) -> Problem:
         fix = f"Fix the error in its log. {command('logs', container.pod, f'-c {container.name} --previous')} prints all of it."
     if code == 128 + signal.SIGKILL and (limit := container.memory_limit):  # Docker can miss an OOM kill
         fix = f"It may have exceeded its memory limit of {limit}. Otherwise: {fix}"
-    is_restarted = container.pod["spec"].get("restartPolicy") != "Never" and "record" not in container.pod
+    is_restarted = container.restart_policy != "Never" and "record" not in container.pod
     is_restarted = is_restarted and not has_failed_for_good(container.pod, container.status)
     reason = "CrashLoop" if is_restarted else "ContainerFailed"
     if container.is_init:

@@ -2,6 +2,7 @@
 
 import re
 from contextlib import suppress
+from dataclasses import replace
 
 from windlass.apis.resources import SECRETS
 from windlass.plugin.interfaces.pulls import is_rate_limit
@@ -32,7 +33,18 @@ async def unavailable(container: Container, cluster: ClusterReader) -> Problem:
 
 
 def explain(container: Container, absent_secrets: list[str]) -> Problem:
-    """Classify the runtime's message. Pure."""
+    """Classify the runtime's message, which is about the container's image or that of a volume. Pure."""
+    for volume in container.pod["spec"].get("volumes") or ():
+        source = volume.get("image")
+        if source and f'image volume "{volume["name"]}": ' in container.waiting_message:
+            spec = {**container.spec, "image": source["reference"], "imagePullPolicy": source.get("pullPolicy")}
+            problem = _classify(replace(container, spec=spec), absent_secrets)
+            cause = f'Volume "{volume["name"]}": {problem.cause}'.replace("`imagePullPolicy", "`pullPolicy")
+            return replace(problem, cause=cause, fix=problem.fix.replace("`imagePullPolicy", "`pullPolicy"))
+    return _classify(container, absent_secrets)
+
+
+def _classify(container: Container, absent_secrets: list[str]) -> Problem:
     image, message = container.spec["image"], container.waiting_message
     detail = message.replace(image, "")  # the name itself may contain any of the words
 

@@ -157,7 +157,7 @@ async def _container_problems(container: Container, owners: Sequence[Obj], clust
         stopped = await probes.killed(container, cluster) or await exits.failed_hook(container, cluster)
         problem = stopped or await exits.explain(container, cluster)
         return [replace(problem, grace_seconds=None, restarts=container.restarts)]
-    if container.state("terminated").get("exitCode") and container.pod["spec"].get("restartPolicy") == "Never":
+    if container.state("terminated").get("exitCode") and container.restart_policy == "Never":
         return [await exits.explain(container, cluster)]  # another container keeps the pod from failing
     if not container.state("running"):
         awaited = await devices.awaited_devices(container.pod, container.waiting_message, cluster)

@@ -61,7 +61,7 @@ def outliving(containers: Sequence[Container], cluster: ClusterReader) -> list[P
     """Report containers that keep a pod from completing after another has finished. They may be workers too."""
     main = [container for container in containers if not container.is_init]
     done = [container for container in main if container.state("terminated").get("exitCode") == 0]
-    if not done or done[0].pod["spec"].get("restartPolicy") == "Always":
+    if not done or "Always" in (done[0].pod["spec"].get("restartPolicy"), done[0].restart_policy):
         return []
     seconds = min(cluster.seconds_since(container.last_exit.get("finishedAt")) for container in done)
     problems = []

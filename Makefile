@@ -48,7 +48,7 @@ check-format: setup-venv
 	$(BIN)/ruff format --check .
 
 check-imports: setup-venv
-	PYTHONPATH=tests/extensions $(BIN)/lint-imports
+	$(BIN)/python -m tests.meta.import_contracts
 
 check-types: setup-venv
 	$(BIN)/mypy

@@ -37,6 +37,17 @@ def _metadata() -> dict[str, Any]:
     return {"install_requires": sorted(requirements, key=str.lower), "entry_points": lines}
 
 
+def _package_data() -> dict[str, list[str]]:
+    tables = [_read(path)["tool"]["setuptools"] for path in PARTS]
+    tables.append(_read(Path("pyproject.toml"))["tool"]["windlass"])
+    merged = defaultdict(list)
+    for table in tables:
+        for package, patterns in table.get("package-data", {}).items():
+            key = "" if package == "*" else package  # how `setup` spells "every package"
+            merged[key] += [pattern for pattern in patterns if pattern not in merged[key]]
+    return dict(merged)
+
+
 def _write_commit(package: Path) -> None:
     package.mkdir(parents=True, exist_ok=True)
     (package / VERSION["COMMIT_FILE"]).write_text(VERSION["commit"]())
@@ -56,4 +67,4 @@ class _Sdist(sdist):
         _write_commit(Path(base_dir, "core", "windlass"))
 
 
-setup(cmdclass={"build_py": _BuildPy, "sdist": _Sdist}, **_metadata())
+setup(cmdclass={"build_py": _BuildPy, "sdist": _Sdist}, package_data=_package_data(), **_metadata())

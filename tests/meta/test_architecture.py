@@ -2,23 +2,22 @@
 
 import ast
 import re
-import tomllib
 from graphlib import TopologicalSorter
 from pathlib import Path
 
 import grimp
 
+from tests.meta.import_contracts import PACKAGES, read_contracts
 from windlass.plugin.loading.dependencies import ESSENTIAL
 from windlass.registry.plugin import register_kinds
 
 ROOT = Path(__file__).parents[2]
 PACKAGE_FILES = [f"{part}/windlass*/__init__.py" for part in ("core", "hostagent", "plugins/*", "plugins/addons/*")]
-FORMER_NAMES = {"windlass_apps", "windlass_extensions"}
 ROW = re.compile(r"^\| (\d+) \| ((?:`\w+`(?:, )?)+) \|", re.MULTILINE)
 
 
 def test_the_page_and_the_linter_have_the_same_layers():
-    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
+    contracts = read_contracts()
     held = next(contract["layers"] for contract in contracts if contract["name"].startswith("core's layers"))
     rows = ROW.findall((ROOT / "docs/reference/architecture.md").read_text())
     assert [number for number, _ in rows] == [str(number) for number in range(len(held), 0, -1)]
@@ -38,8 +37,7 @@ def test_the_page_names_the_essential_plugins_and_kinds():
 
 def test_modules_form_no_import_cycle():
     """The graph includes imports inside functions and under TYPE_CHECKING."""
-    packages = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["root_packages"]
-    graph = grimp.build_graph(*packages, cache_dir=None)
+    graph = grimp.build_graph(*PACKAGES, cache_dir=None)
     imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
     assert len(list(TopologicalSorter(imports).static_order())) == len(imports)  # a CycleError names the modules
 
@@ -51,9 +49,8 @@ def test_the_page_and_the_linter_have_every_package():
         set(re.findall(r"`(windlass(?:_[a-z]+)?)`", (ROOT / "docs/reference/architecture.md").read_text()))
         == found - add_ons
     )
-    tools = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]
-    assert set(tools["mypy"]["packages"]) == found
-    assert set(tools["importlinter"]["root_packages"]) == found - FORMER_NAMES
+    layers = read_contracts()[0]["layers"]
+    assert set(re.findall(r"\w+", " ".join(layers))) == set(PACKAGES)
 
 
 def test_a_package_docstring_names_only_files_that_exist():

@@ -71,3 +71,9 @@ def test_an_addon_declares_the_others_that_it_imports(name):
 def test_every_addon_has_a_project_and_a_readme():
     assert sorted(folder.name for folder in ADDONS.iterdir() if folder.is_dir()) == NAMES
     assert [name for name in NAMES if not (ADDONS / name / "README.md").is_file()] == []
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_the_root_packages_exactly_the_built_in_addons(name):
+    folders = project_of(ROOT)["tool"]["setuptools"]["packages"]["find"]["where"]
+    assert (f"plugins/addons/{name}" in folders) == settings_of(project_of(ADDONS / name)).get("built-in", True)

@@ -2,12 +2,12 @@
 
 import json
 import re
-import tomllib
 from pathlib import Path
 
 import pytest
 
 from tests.meta import public_surface
+from tests.meta.import_contracts import read_contracts
 from windlass.plugin.introspection import methods_of
 from windlass.plugin.isolation.contracts import KINDS
 from windlass.plugin.loading.contract import COMPLETE_DRIVERS
@@ -99,7 +99,7 @@ def test_released_drivers_need_no_new_method_or_parameter(hook):
 
 
 def public_modules():
-    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
+    contracts = read_contracts()
     (allowed,) = (one["allowed_imports"] for one in contracts if "public modules" in one["name"])
     for_all = (one.removeprefix("** -> ") for one in allowed if one.startswith("** -> "))
     return {one.removesuffix(".*") for one in for_all} | {

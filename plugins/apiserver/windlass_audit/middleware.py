@@ -106,6 +106,8 @@ class Audit:
         }
         if context.impersonator is not None:
             event["impersonatedUser"] = _user(request.user)
+        if context.impersonation_mode:
+            event["authenticationMetadata"] = {"impersonationConstraint": f"impersonate:{context.impersonation_mode}"}
         if authorized or status["code"] == 403:
             event["annotations"] = {"authorization.k8s.io/decision": "allow" if authorized else "forbid"}
         if request.resource:

@@ -7,8 +7,8 @@ from typing import Any
 
 import falcon.asgi
 
-from windlass.api.filters import impersonation
-from windlass.api.http.context import PARENT
+from windlass.api.filters import constrained_impersonation, impersonation
+from windlass.api.http.context import PARENT, ApiContext
 from windlass.api.http.request import ApiRequest
 from windlass.auth.chain import ADMIN_GROUP, AuthorizerChain
 from windlass.errors import ErrorDetails, ForbiddenError, UnauthorizedError
@@ -32,6 +32,10 @@ class Authorization:
         if req.parsed_path.plural or not f"{req.path}/".startswith(self.delegated):
             self.check(req.context.attributes)
 
+    def allows(self, attributes: Attributes) -> bool:
+        """Return whether the authorizers allow the action."""
+        return bool(self._authorizers.decide(attributes).allowed)
+
     def check(self, attributes: Attributes) -> None:
         """Raise 403 unless the authorizers allow the action."""
         decision = self._authorizers.decide(attributes)
@@ -53,21 +57,57 @@ class Authentication:
         context, parent = req.context, req.scope.get(PARENT)
         if parent is not None and parent.user is not ANONYMOUS:
             context.user, context.impersonator = parent.user, parent.impersonator
+            if parent.impersonation_mode:  # otherwise a route that acts for its caller would lift the constraint
+                context.impersonation_mode = parent.impersonation_mode
+                self._check_constraint(context.attributes, parent.impersonator, parent.impersonation_mode)
         else:
             try:
                 context.user = self.identify(_credentials(req, self.challenges))
             except UnauthorizedError:
                 if not _may_be_anonymous(req):
                     raise
-        if req.has_header_with(impersonation.PREFIX) and (wanted := impersonation.requested(req.scope["headers"])):
-            for attributes in impersonation.permissions(context.user, wanted):
-                self._authorization.check(attributes)
-            context.user, context.impersonator = impersonation.complete(wanted), context.impersonator or context.user
+        if req.has_header_with(impersonation.PREFIX):
+            wanted = impersonation.requested(req.scope["headers"])
+            if wanted is not None:
+                self._impersonate(context, wanted)
         if req.malformed is not None:
             raise req.malformed
         link, user = link_of(req.scope), context.user
         if link is not None and user is not ANONYMOUS:  # or the connection would be closed as unauthenticated
             link.identify(None if ADMIN_GROUP in user.groups else user.name)
+
+    def _impersonate(self, context: ApiContext, wanted: UserInfo) -> None:
+        if context.impersonation_mode:
+            raise ForbiddenError("a request under constrained impersonation cannot impersonate another user")
+        try:
+            for attributes in impersonation.permissions(context.user, wanted):
+                self._authorization.check(attributes)
+        except ForbiddenError as denial:
+            mode = self._constrained_mode(context, wanted, denial)
+            context.impersonation_mode = mode.name
+            wanted = mode.user
+        context.impersonator = context.impersonator or context.user
+        context.user = impersonation.complete(wanted)
+
+    def _constrained_mode(
+        self, context: ApiContext, wanted: UserInfo, denial: ForbiddenError
+    ) -> constrained_impersonation.Mode:
+        """Return the first mode that allows the request. Raises `denial` if no mode allows even the identity."""
+        if context.impersonator is not None:  # subrequests would be checked against the first sender's constraints
+            raise denial
+        for mode in constrained_impersonation.modes(context.user, wanted):
+            if not all(map(self._authorization.allows, mode.permissions)):
+                continue
+            try:
+                self._check_constraint(context.attributes, context.user, mode.name)
+            except ForbiddenError as error:
+                denial = error
+            else:
+                return mode
+        raise denial
+
+    def _check_constraint(self, request: Attributes, sender: UserInfo, mode: str) -> None:
+        self._authorization.check(constrained_impersonation.permission_for(request, sender, mode))
 
     def identify(self, credentials: Credentials) -> UserInfo:
         """Return the user from the first authenticator that recognizes the credentials. Raises 401."""

@@ -24,6 +24,8 @@ class ApiContext(falcon.Context):
     """The user that the request is authorized as."""
     impersonator: UserInfo | None = None
     """The authenticated user, if the request impersonates `user`."""
+    impersonation_mode: str = ""
+    """A mode such as `user-info`, if `impersonator` may make only certain requests as `user`."""
     verb: str = ""
     """The Kubernetes verb: get, list, watch, create, update, patch, delete or deletecollection."""
     audit_id: str = ""

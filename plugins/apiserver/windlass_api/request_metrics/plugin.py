@@ -1,4 +1,4 @@
-"""The built-in plugin `windlass-api-metrics`: middleware that counts requests, and the route `/metrics`.
+"""The built-in plugin `windlass-api-metrics`: middleware that counts requests, and the routes for monitoring.
 
 Every label value comes from a closed set, so clients cannot increase the number of series.
 """
@@ -22,6 +22,7 @@ from windlass.caches import transient
 from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.hookspecs import hookimpl
 from windlass.plugin.registration import DriverRegistration
+from windlass_kinds.registration import part
 
 if TYPE_CHECKING:  # every Windlass process loads plugins, but only the API server needs Falcon
     from falcon.asgi import Response
@@ -186,9 +187,13 @@ def register_middleware() -> Sequence[ServerRegistration[RequestMetrics]]:
 
 
 @hookimpl
-def register_routes() -> Sequence[DriverRegistration]:
-    """Register `/metrics`."""
-    return [DriverRegistration("metrics", _build_exposition, "/metrics")]
+def register_routes() -> Sequence[DriverRegistration | ServerRegistration[Any]]:
+    """Register `/metrics`, `/statusz` and `/flagz`."""
+    return [
+        DriverRegistration("metrics", _build_exposition, "/metrics"),
+        part("statusz", "windlass_api.request_metrics.status_pages:status_route", "/statusz"),
+        part("flagz", "windlass_api.request_metrics.status_pages:flags_route", "/flagz"),
+    ]
 
 
 @hookimpl

@@ -122,3 +122,15 @@ async def test_metric_series_do_not_grow_with_what_clients_send(api):
         if number == 0:
             before = await series()
     assert await series() == before
+
+
+async def test_statusz_and_flagz(api):
+    accept = "application/json;v=v1beta1;g=config.k8s.io;as="
+    status = (await api.call("GET", "/statusz", headers={"accept": f"{accept}Statusz"})).json
+    assert f"v{status['binaryVersion']}" == (await api.get("/version"))["gitVersion"]
+    flags = (await api.call("GET", "/flagz", headers={"accept": f"{accept}Flagz"})).json["flags"]
+    assert flags["max_body_bytes"] == "3145728"
+    assert not flags.keys() & {"agent_key", "pki_dir", "store_authorities"}
+    assert b"\nmax_body_bytes: 3145728\n" in (await api.call("GET", "/flagz")).body
+    for path in ("/statusz", "/flagz"):
+        assert (await api.call("GET", path, user="eve", groups=())).status == 403

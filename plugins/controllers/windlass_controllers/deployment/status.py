@@ -30,12 +30,15 @@ def counts(deployment: Mapping[str, Any], new: Obj | None, all_sets: Sequence[Ob
         "updatedReplicas": total([new], "replicas") if new is not None else 0,
         "readyReplicas": total(all_sets, "readyReplicas"),
         "availableReplicas": available,
+        "terminatingReplicas": total(all_sets, "terminatingReplicas"),
         "unavailableReplicas": max(0, sum(map(wanted_replicas, all_sets)) - available),
     }
     collisions = (deployment.get("status") or {}).get("collisionCount")
     if collisions:
         status["collisionCount"] = collisions
-    return {key: value for key, value in status.items() if value or key == "observedGeneration"}
+    return {
+        key: value for key, value in status.items() if value or key in ("observedGeneration", "terminatingReplicas")
+    }
 
 
 def is_complete(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> bool:

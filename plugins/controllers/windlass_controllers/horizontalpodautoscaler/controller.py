@@ -22,6 +22,7 @@ from windlass_controllers.horizontalpodautoscaler.plan import (
     decide_by_limits,
     status_of,
 )
+from windlass_controllers.horizontalpodautoscaler.replica_calculator import tolerance_of
 from windlass_controllers.scales import Scales
 
 PERIOD_SECONDS = 15.0
@@ -109,7 +110,8 @@ class HorizontalPodAutoscalerController(KeyedController):
             condition: Condition = ("ScalingActive", "False", reason, message)
             return Decision(None, conditions=[condition])
         replicas = scale["spec"].get("replicas") or 0
-        target = Target(namespace, selector, pods, replicas, (scale.get("status") or {}).get("replicas") or 0)
+        observed = (scale.get("status") or {}).get("replicas") or 0
+        target = Target(namespace, selector, pods, replicas, observed, tolerance_of(autoscaler["spec"]))
         results = [await self._reader.read(metric, target) for metric in autoscaler["spec"]["metrics"]]
         failures = [result for result in results if isinstance(result, Failure)]
         for failure in failures:

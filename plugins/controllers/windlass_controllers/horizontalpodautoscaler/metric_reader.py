@@ -17,9 +17,11 @@ from windlass.objects import format_label_selector, parse_duration
 from windlass.plugin.interfaces.metrics import MetricQuery, MetricsSource
 from windlass_controllers.horizontalpodautoscaler.plan import Failure, Proposal
 from windlass_controllers.horizontalpodautoscaler.replica_calculator import (
+    DEFAULT_TOLERANCE,
     AverageValue,
     MetricError,
     Sample,
+    Tolerance,
     Utilization,
     quantity,
     replicas_by_pods,
@@ -45,6 +47,7 @@ class Target:
     pods: Sequence[Obj]
     replicas: int
     observed: int
+    tolerance: Tolerance = DEFAULT_TOLERANCE
 
 
 class MetricReader:
@@ -78,7 +81,7 @@ class MetricReader:
             )
             propose = partial(replicas_by_pods, is_cpu=resource == "cpu")
             replicas, current = await compute(
-                propose, target.pods, samples, metric_target, target.replicas, self._clock.now()
+                propose, target.pods, samples, metric_target, target.replicas, self._clock.now(), target.tolerance
             )
         except (ApiError, MetricError) as error:
             raise MetricError(f"failed to get {resource} {'usage' if is_amount else 'utilization'}: {error}") from error
@@ -109,7 +112,7 @@ class MetricReader:
         samples = {name: Sample(round(value * 1000)) async for name, value in each(list(found.items()), SAMPLE_COST)}
         metric_target = AverageValue(thousandths(source["target"]["averageValue"]))
         replicas, current = await compute(
-            replicas_by_pods, target.pods, samples, metric_target, target.replicas, self._clock.now()
+            replicas_by_pods, target.pods, samples, metric_target, target.replicas, self._clock.now(), target.tolerance
         )
         return replicas, f"pods metric {query.name}", current
 
@@ -155,9 +158,11 @@ def _query(source: Part, target: Target) -> MetricQuery:
 async def _by_value(wanted: Part, value: int, target: Target) -> tuple[int, Obj]:
     """Compare an aggregate metric with its total or per-pod target."""
     if wanted.get("averageValue") is None:
-        replicas = await compute(replicas_by_total, target.pods, value, thousandths(wanted["value"]), target.replicas)
+        replicas = await compute(
+            replicas_by_total, target.pods, value, thousandths(wanted["value"]), target.replicas, target.tolerance
+        )
         return replicas, {"value": quantity(value)}
-    replicas, share = replicas_by_share(value, thousandths(wanted["averageValue"]), target.observed)
+    replicas, share = replicas_by_share(value, thousandths(wanted["averageValue"]), target.observed, target.tolerance)
     return replicas, {"averageValue": quantity(share)}
 
 

@@ -40,6 +40,31 @@ class Sample:
     window: timedelta = timedelta(0)
 
 
+@dataclass(frozen=True, slots=True)
+class Tolerance:
+    """How far below and above its target a metric may be without causing scaling, as fractions of the target."""
+
+    down: float = TOLERANCE
+    up: float = TOLERANCE
+
+    def covers(self, ratio: float) -> bool:
+        """Return whether a ratio of the current value to the target causes no scaling."""
+        return 1 - self.down <= ratio <= 1 + self.up
+
+
+DEFAULT_TOLERANCE = Tolerance()
+
+
+def tolerance_of(spec: Mapping[str, Any]) -> Tolerance:
+    """Return the tolerance in an autoscaler's `behavior`."""
+
+    def read(direction: str) -> float:
+        declared = ((spec.get("behavior") or {}).get(direction) or {}).get("tolerance")
+        return TOLERANCE if declared is None else thousandths(declared) / 1000
+
+    return Tolerance(down=read("scaleDown"), up=read("scaleUp"))
+
+
 class MetricTarget(Protocol):
     """The target of a per-pod metric."""
 
@@ -160,12 +185,13 @@ def _is_starting(pod: Pod, sample: Sample, now: datetime) -> bool:
     return is_unready and started + INITIAL_READINESS > changed
 
 
-def replicas_by_pods(
+def replicas_by_pods(  # noqa: PLR0913 - the inputs of Kubernetes' algorithm
     pods: Sequence[Pod],
     samples: Mapping[str, Sample],
     metric_target: MetricTarget,
     replicas: int,
     now: datetime,
+    tolerance: Tolerance = DEFAULT_TOLERANCE,
     *,
     is_cpu: bool = False,
 ) -> tuple[int, Obj]:
@@ -179,7 +205,7 @@ def replicas_by_pods(
     ratio, current = metric_target.compare(values)
     scales_up = ratio > 1
     if not groups.missing and not (groups.unready and scales_up):
-        return (replicas if is_within_tolerance(ratio) else math.ceil(ratio * len(values))), current
+        return (replicas if tolerance.covers(ratio) else math.ceil(ratio * len(values))), current
     if ratio != 1:
         values |= {name: 0 if scales_up else metric_target.fallback_usage(name) for name in groups.missing}
     if scales_up:
@@ -188,25 +214,24 @@ def replicas_by_pods(
     adjusted_ratio, _ = metric_target.compare(values)
     proposed = math.ceil(adjusted_ratio * len(values))
     reverses = (adjusted_ratio > 1) != scales_up or (proposed < replicas if scales_up else proposed > replicas)
-    return (replicas if is_within_tolerance(adjusted_ratio) or reverses else proposed), current
+    return (replicas if tolerance.covers(adjusted_ratio) or reverses else proposed), current
 
 
-def replicas_by_total(pods: Sequence[Pod], value: int, target: int, replicas: int) -> int:
+def replicas_by_total(
+    pods: Sequence[Pod], value: int, target: int, replicas: int, tolerance: Tolerance = DEFAULT_TOLERANCE
+) -> int:
     """Return the replica count that an aggregate metric proposes for the target value `target`."""
     ratio = value / target
     if not replicas:
         return math.ceil(ratio)
-    if is_within_tolerance(ratio):
+    if tolerance.covers(ratio):
         return replicas
     return math.ceil(ratio * sum(phase_of(pod) == "Running" and is_ready(pod) for pod in pods))
 
 
-def replicas_by_share(value: int, target: int, replicas: int) -> tuple[int, int]:
+def replicas_by_share(
+    value: int, target: int, replicas: int, tolerance: Tolerance = DEFAULT_TOLERANCE
+) -> tuple[int, int]:
     """Return the replica count for a per-replica target of `target`, and the current value per replica."""
-    near = replicas and is_within_tolerance(value / (target * replicas))
+    near = replicas and tolerance.covers(value / (target * replicas))
     return (replicas if near else math.ceil(value / target)), math.ceil(value / max(1, replicas))
-
-
-def is_within_tolerance(ratio: float) -> bool:
-    """Return whether a ratio is within the tolerance that prevents scaling."""
-    return abs(1 - ratio) <= TOLERANCE

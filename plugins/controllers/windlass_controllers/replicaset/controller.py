@@ -10,7 +10,14 @@ from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batch_timers import FEW_PODS, BatchTimers
 from windlass_controllers.ownership import candidates_for, claim_dependents
-from windlass_controllers.replicaset.plan import ReplicaPlan, is_partial_progress, new_pod, plan_replicas, plan_status
+from windlass_controllers.replicaset.plan import (
+    ReplicaPlan,
+    is_partial_progress,
+    is_partial_termination,
+    new_pod,
+    plan_replicas,
+    plan_status,
+)
 from windlass_controllers.workloads import WorkloadController
 
 
@@ -35,8 +42,12 @@ class ReplicaSetController(WorkloadController):
 
     def _status_delay(self, key: str, stored: Obj, status: Obj) -> float:
         """Return how long a status may wait. Each write makes a Deployment take a step, which costs several more."""
-        can_wait = status["replicas"] > FEW_PODS and is_partial_progress(stored.get("status") or {}, status)
-        delay = self._timers.seconds_left(key, status["replicas"]) if can_wait else 0.0
+        before = stored.get("status") or {}
+        delay = 0.0
+        if status["replicas"] > FEW_PODS and is_partial_progress(before, status):
+            delay = self._timers.seconds_left(key, status["replicas"])
+        elif is_partial_termination(before, status):
+            delay = self._timers.seconds_left(key, status["replicas"] + before["terminatingReplicas"])
         if not delay:
             self._timers.stop(key)
         return delay
@@ -53,6 +64,8 @@ class ReplicaSetController(WorkloadController):
         problem = (failure[0], str(failure[1])) if failure is not None else None
         now, age = self._clock.now(), self._ages.of(key)
         status, again = await compute(plan_status, replica_set, owned + created, now, problem, age)
+        if self._resource != REPLICASETS:
+            del status["terminatingReplicas"]  # a ReplicationController has no such field
         delay = self._status_delay(key, stored, status)
         if delay:
             again = min(delay, again or delay)

@@ -10,6 +10,7 @@ from typing import Any
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
 from windlass.clock import Age, rfc3339, wall_age
+from windlass.controllers.keyed import is_same_status
 from windlass.objects import (
     annotations_of,
     find_condition,
@@ -70,6 +71,10 @@ def completed_pods(replica_set: Mapping[str, Any], owned: Sequence[Obj]) -> list
 
 def _is_result(pod: Pod) -> bool:
     return has_completed(pod) and not is_being_deleted(pod)
+
+
+def _is_terminating(pod: Pod) -> bool:
+    return is_being_deleted(pod) and phase_of(pod) not in ("Succeeded", "Failed")
 
 
 def rank_for_deletion(pods: Sequence[Obj], now: datetime, limit: int = BURST) -> list[Obj]:
@@ -148,6 +153,7 @@ def plan_status(
         "fullyLabeledReplicas": len(completed) + sum(template_labels.items() <= labels_of(p).items() for p in active),
         "readyReplicas": sum(wait is not None for wait in waits),
         "availableReplicas": sum(wait == 0 for wait in waits),
+        "terminatingReplicas": sum(map(_is_terminating, owned)) if len(active) < len(owned) else 0,
         "observedGeneration": replica_set["metadata"].get("generation", 0),
     }
     conditions = remove_condition(before.get("conditions"), "ReplicaFailure")
@@ -178,3 +184,11 @@ def is_partial_progress(before: Mapping[str, Any], after: Mapping[str, Any]) -> 
         return False
     gains = [int(after[name] - before.get(name, 0)) for name in ("readyReplicas", "availableReplicas")]
     return min(gains) >= 0 and max(gains) > 0
+
+
+def is_partial_termination(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
+    """Return whether a status only counts fewer terminating pods, and some remain."""
+    remaining = after.get("terminatingReplicas", 0)
+    if not 0 < remaining < before.get("terminatingReplicas", 0):
+        return False
+    return is_same_status({**before, "terminatingReplicas": remaining}, after)

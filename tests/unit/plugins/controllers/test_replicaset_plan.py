@@ -6,8 +6,15 @@ from hypothesis import strategies as st
 
 from tests.support.pods import build_pod, ready_condition
 from windlass.clock import rfc3339
+from windlass_controllers.deployment.status import counts
 from windlass_controllers.pods import is_active
-from windlass_controllers.replicaset.plan import new_pod, plan_replicas, plan_status, rank_for_deletion
+from windlass_controllers.replicaset.plan import (
+    is_partial_termination,
+    new_pod,
+    plan_replicas,
+    plan_status,
+    rank_for_deletion,
+)
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 
@@ -103,6 +110,7 @@ def test_status_counts_availability_by_min_ready_seconds_and_requeues():
         "fullyLabeledReplicas": 3,
         "readyReplicas": 2,
         "availableReplicas": 1,
+        "terminatingReplicas": 0,
         "observedGeneration": 2,
     }
     assert again == 20
@@ -124,3 +132,18 @@ def test_pod_names_fit_and_name_their_owner(name):
     assert len(made["metadata"]["name"]) <= 63
     assert made["metadata"]["name"].endswith("abcde")
     assert made["metadata"]["ownerReferences"][0]["controller"] is True
+
+
+def test_terminating_pods_are_counted_until_they_exit():
+    owned = [pod("a"), pod("b", deleting=True), pod("c", deleting=True, phase="Failed")]
+    status, _ = plan_status(replica_set(1), owned, NOW, None)
+    assert (status["replicas"], status["terminatingReplicas"]) == (1, 1)
+    assert counts({"metadata": {}}, None, [{**replica_set(1), "status": status}] * 2)["terminatingReplicas"] == 2
+
+
+@pytest.mark.parametrize(
+    ("replicas", "terminating", "may_wait"), [(1, 2, True), (1, 0, False), (1, 4, False), (0, 2, False)]
+)
+def test_only_a_partial_termination_is_reported_late(replicas, terminating, may_wait):
+    after = {"replicas": replicas, "terminatingReplicas": terminating}
+    assert is_partial_termination({"replicas": 1, "terminatingReplicas": 3}, after) is may_wait

@@ -94,3 +94,12 @@ def test_an_autoscaler_whose_target_is_deleted_is_not_ambiguous(windlass_module_
     cluster.wait_for(HPAS, "old", says("AbleToScale", "FailedGetScale"), seconds=60)
     cluster.apply(deployment("new", 300), autoscaler("new"))
     cluster.wait_for("deployments", "new", lambda it: it["spec"]["replicas"] == 7, seconds=300)
+
+
+def test_a_lower_tolerance_reacts_to_a_small_excess(windlass_module_cluster):
+    cluster = windlass_module_cluster
+    cluster.apply(deployment("near", 84), autoscaler("near", maxReplicas=3))
+    steady = cluster.wait_for(HPAS, "near", says("ScalingActive", "ValidMetricFound"), seconds=600)
+    assert steady["status"]["desiredReplicas"] == 2
+    cluster.apply(autoscaler("near", maxReplicas=3, behavior={"scaleUp": {"tolerance": "0.01"}}))
+    cluster.wait_for("deployments", "near", lambda it: it["spec"]["replicas"] == 3, seconds=60)

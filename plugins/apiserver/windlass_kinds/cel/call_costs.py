@@ -11,6 +11,7 @@ UNKNOWN = (1 << 64) - 1
 """The size of a value that has no known limit."""
 _PER_CHARACTER, _PER_PATTERN_CHARACTER = 0.1, 0.25
 _ADDRESS_BYTES, _LONGEST_FORMAT_PATTERN, _LONGEST_FORMAT_NAME = 16, 128, 64
+_LIST_CALL = 11
 _AUTHORIZATION_CHECK = 350_000
 
 
@@ -137,6 +138,32 @@ def _join(items: Operand, separator: Operand | None = None) -> Estimate:
     return Estimate(_scan(size), size)
 
 
+def _new_list(size: int, cost_per_item: float = 1) -> Estimate:
+    return Estimate(math.ceil(size * cost_per_item) + _LIST_CALL, size)
+
+
+def _count(operand: Operand, unknown: int) -> int:
+    return max(0, operand.literal) if type(operand.literal) is int else unknown
+
+
+def _slice(items: Operand, start: Operand, end: Operand) -> Estimate:
+    return _new_list((_count(end, items.size) - _count(start, 0)) % (UNKNOWN + 1))
+
+
+def _flatten(items: Operand, depth: Operand | None = None) -> Estimate:
+    return _new_list(items.size, 1 if depth is None else _count(depth, UNKNOWN))
+
+
+def estimate_sorting(size: int, key: Type) -> Estimate:
+    """Return the estimate for comparing all pairs of keys. Kubernetes takes their number for the result's size."""
+    may_be_text = key.is_dynamic or key.name in ("string", "bytes")
+    return _new_list(size * size, 2 + _PER_CHARACTER if may_be_text else 2)
+
+
+def _sort(items: Operand) -> Estimate:
+    return estimate_sorting(items.size, items.type.parameters[0] if items.type.parameters else items.type)
+
+
 _CONTAINS_IP = _scan(2 * _ADDRESS_BYTES)
 _CONTAINS_CIDR = _CONTAINS_IP + _scan(_ADDRESS_BYTES) + 1
 _RULES: dict[str, Callable[..., Estimate]] = {
@@ -163,6 +190,12 @@ _RULES: dict[str, Callable[..., Estimate]] = {
     ".replace": _replacement,
     ".split": _split,
     ".join": _join,
+    ".slice": _slice,
+    ".flatten": _flatten,
+    ".sort": _sort,
+    ".distinct": lambda items: _new_list(items.size * items.size, 2),
+    ".reverse": lambda items: _new_list(items.size),
+    "lists.range": lambda count: _new_list(_count(count, UNKNOWN)),
     ".validate": lambda _format, text: Estimate(math.ceil(_scan(text.size) * _LONGEST_FORMAT_PATTERN * _PER_PATTERN_CHARACTER)),
     ".containsIP": lambda *_operands: Estimate(_CONTAINS_IP),
     ".containsIP(net.CIDR, string)": lambda _cidr, text: Estimate(_CONTAINS_IP + _scan(text.size)),

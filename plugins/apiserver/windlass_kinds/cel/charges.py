@@ -64,6 +64,11 @@ def _pairs(budget: Budget, values: Sequence[Any], *, both_ways: bool = False) ->
                 budget.spend_membership(item, items)
 
 
+def _range(budget: Budget, values: Sequence[Any]) -> None:
+    """Charge for the items of `lists.range` before they take memory."""
+    budget.spend(sum(max(0, count) for count in values if type(count) is int))
+
+
 def _format(budget: Budget, values: Sequence[Any]) -> None:
     _parsing(budget, values[:1], times=2)
     _contents(budget, values[1:], times=16)
@@ -85,6 +90,10 @@ _CHARGES: dict[str, Charge] = {
     **_each("sets.contains sets.intersects", _pairs),
     "sets.equivalent": partial(_pairs, both_ways=True),
     **_each("isSorted min max sum", partial(_contents, times=3)),
+    "sort": partial(_contents, times=16),
+    "flatten": partial(_contents, times=4),
+    "distinct": lambda budget, values: _pairs(budget, [*values, *values]),
+    "lists.range": _range,
     "format": _format,
     **_each("lowerAscii upperAscii strings.quote trim int uint", partial(_lengths, times=4)),
     **_each("validate url isURL double serviceAccount", partial(_parsing, fixed=8)),

@@ -7,6 +7,7 @@ from windlass.aio.fairness import spend
 from windlass_kinds.cel.errors import CompileError
 from windlass_kinds.cel.inference import Inference, more_general
 from windlass_kinds.cel.library import FUNCTIONS, Overload, Use, overloads_of
+from windlass_kinds.cel.library.operators import ORDERED
 from windlass_kinds.cel.library.patches import ESCAPE_KEY, is_object_name, patch_type
 from windlass_kinds.cel.syntax import RESERVED, Node, parse
 from windlass_kinds.cel.types import BOOL, DYN, INT, Type, list_of, map_of, optional_of
@@ -200,6 +201,10 @@ class _Checker:
                 return map_of(types[0], result)
             case "transformMapEntry":
                 return self._expect(body, result, map_of(self._inference.variable(), self._inference.variable()))
+            case "sortBy":
+                if result.name not in ORDERED and not (result.is_dynamic or result.is_variable):
+                    raise self._error(body, f"cannot sort by a key of type '{result}'")
+                return self._expect(target, items, list_of(types[0]))
             case "optMap":
                 return optional_of(result)
             case "optFlatMap":

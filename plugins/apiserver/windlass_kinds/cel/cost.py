@@ -6,7 +6,15 @@ one would reject a CRD that Kubernetes accepts. The unit is roughly one operatio
 
 from collections.abc import Callable, Mapping
 
-from windlass_kinds.cel.call_costs import UNKNOWN, Entries, Estimate, Operand, estimate_call, merged_entries
+from windlass_kinds.cel.call_costs import (
+    UNKNOWN,
+    Entries,
+    Estimate,
+    Operand,
+    estimate_call,
+    estimate_sorting,
+    merged_entries,
+)
 from windlass_kinds.cel.checker import Checked
 from windlass_kinds.cel.errors import CompileError
 from windlass_kinds.cel.syntax import Node
@@ -21,6 +29,7 @@ _APPEND = 2 + _NEW_LIST
 _LOOP_COSTS = {
     "all": (1, 3), "exists": (1, 4), "exists_one": (2, 2), "existsOne": (2, 2),
     "map": (1 + _NEW_LIST, _APPEND), "transformList": (1 + _NEW_LIST, _APPEND), "filter": (1 + _NEW_LIST, _APPEND + 1),
+    "sortBy": (2 * _NEW_LIST + 3, _APPEND),
     "transformMap": (1 + _NEW_MAP, 3), "transformMapEntry": (1 + _NEW_MAP, 2),
 }  # fmt: skip
 """What a macro costs once and for each item, apart from its arguments."""
@@ -149,6 +158,9 @@ class _Estimator:
         bodies = [self.estimate(part, inner) for part in node.parts[1:]]
         once, each = _LOOP_COSTS[node.value]
         cost = items.cost + once + items.max_size * (each + sum(body.cost for body in bodies))
+        if node.value == "sortBy":
+            sorting = estimate_sorting(items.max_size, self._checked.types[node.parts[1]])
+            return Estimate(cost + sorting.cost, sorting.size)
         result = self._checked.types[node]
         if result.name != "list":
             return Estimate(cost, items.max_size if result.name == "map" else 1)

@@ -3,7 +3,9 @@
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from windlass_kinds.cel.charges import charge_for
 from windlass_kinds.cel.errors import EvaluationError, no_overload
+from windlass_kinds.cel.library.lists import sorted_by
 from windlass_kinds.cel.syntax import Node
 from windlass_kinds.cel.values import NONE, Optional, truth
 
@@ -73,6 +75,8 @@ def build_loop(node: Node, parts: list[Run], steps: int) -> Run:
     items, *bodies = parts
     if node.value in ("optMap", "optFlatMap"):
         return _optional_map(items, node.variables[0], bodies[0], wraps=node.value == "optMap")
+    if node.value == "sortBy":
+        return _sorting(_looping(_only_list(items), node.variables, steps), bodies[0])
     loop = (_looping if len(node.variables) == 1 else _looping_in_pairs)(items, node.variables, steps)
     if len(bodies) > 1:
         loop = _filtered(loop, bodies[0])
@@ -138,6 +142,29 @@ def _exactly_one(loop: Loop, test: Run) -> Run:
 
 def _mapping(loop: Loop, body: Run) -> Run:
     return lambda variables: [body(inner) for inner, _ in loop(variables)]
+
+
+def _only_list(items: Run) -> Run:
+    def run(variables: Scope) -> list[Any]:
+        value = items(variables)
+        if not isinstance(value, list):
+            raise no_overload()
+        return value
+
+    return run
+
+
+def _sorting(loop: Loop, key: Run) -> Run:
+    def run(variables: Scope) -> list[Any]:
+        items = []
+        keys = []
+        for inner, item in loop(variables):
+            items.append(item)
+            keys.append(key(inner))
+        charge_for("sort")(variables[BUDGET], [keys])
+        return sorted_by(items, keys)
+
+    return run
 
 
 def _merging(loop: Loop, body: Run) -> Run:

@@ -26,7 +26,7 @@ _PRECEDENCE = {
 _MACROS: dict[str, dict[int, int]] = {
     **{name: {2: 1, 3: 2} for name in ("all", "exists", "exists_one", "existsOne")},
     **{name: {3: 2, 4: 2} for name in ("transformList", "transformMap", "transformMapEntry")},
-    **{name: {2: 1} for name in ("filter", "optMap", "optFlatMap")},
+    **{name: {2: 1} for name in ("filter", "optMap", "optFlatMap", "sortBy")},
     "map": {2: 1, 3: 1},
 }
 """For each macro, the number of its variables by the number of its arguments."""

@@ -1,6 +1,6 @@
 """The functions on lists, and those that treat lists as sets."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial, reduce
 from itertools import pairwise
 from typing import Any
@@ -84,3 +84,49 @@ def _equivalent(items: list[Any], others: list[Any]) -> bool:
 @overload("sets.intersects(list(T), list(T)) -> bool")
 def _intersects(items: list[Any], others: list[Any]) -> bool:
     return any(is_in(other, items) for other in others)
+
+
+@overload("slice(int, int) -> list(T)", on="list(T)")
+def _slice(items: list[Any], start: int, end: int) -> list[Any]:
+    if not 0 <= start <= end <= len(items):
+        raise EvaluationError(f"cannot slice({start}, {end}) a list of {len(items)} items")
+    return items[start:end]
+
+
+@overload("flatten() -> list(T)", on="list(list(T))")
+@overload("flatten(int) -> list(dyn)", on="list(dyn)")
+def _flatten(items: list[Any], depth: int = 1) -> list[Any]:
+    if depth < 0:
+        raise EvaluationError("level must be non-negative")
+    return list(_leaves(items, depth))
+
+
+def _leaves(items: list[Any], depth: int) -> Iterator[Any]:
+    for item in items:
+        if depth and isinstance(item, list):
+            yield from _leaves(item, depth - 1)
+        else:
+            yield item
+
+
+@overload("distinct() -> list(T)", on="list(T)")
+def _distinct(items: list[Any]) -> list[Any]:
+    found: list[Any] = []
+    for item in items:
+        if not is_in(item, found):
+            found.append(item)
+    return found
+
+
+def sorted_by(items: list[Any], keys: list[Any]) -> list[Any]:
+    """Return the items in the order of their keys. Raises EvaluationError unless all keys have one ordered type."""
+    types = {static_name(kind) for kind in set(map(type, keys))}
+    if len(types) > 1 or not types.issubset(ORDERED):
+        raise EvaluationError("list elements must be comparable and have the same type")
+    return [items[index] for index in sorted(range(len(items)), key=keys.__getitem__)]
+
+
+declare("reverse() -> list(T)", lambda items: items[::-1], on="list(T)")
+declare("lists.range(int) -> list(int)", lambda count: list(range(count)))
+for _item in ORDERED:
+    declare(f"sort() -> list({_item})", lambda items: sorted_by(items, items), on=f"list({_item})")

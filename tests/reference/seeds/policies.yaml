@@ -65,6 +65,32 @@
   - {spec.validationActions: [Deny, Warn]}
   - {spec.validationActions: [Warn, Audit]}
   - {spec.paramRef: {name: a, selector: {}, parameterNotFoundAction: Deny}}
+- base:
+    apiVersion: admissionregistration.k8s.io/v1
+    kind: MutatingAdmissionPolicy
+    spec: {reinvocationPolicy: Never, matchConstraints: {resourceRules: [{apiGroups: [unused.example.com], apiVersions: [v1], operations: [CREATE], resources: [things]}]}, mutations: [{patchType: ApplyConfiguration, applyConfiguration: {expression: "Object{}"}}]}
+  intrusive: true
+  variants:
+  - {spec.failurePolicy: Ignore, spec.paramKind: {apiVersion: v1, kind: ConfigMap}, spec.variables: [{name: one, expression: "1"}], spec.matchConditions: [{name: always, expression: "true"}]}
+  - {spec.mutations: [{patchType: JSONPatch, jsonPatch: {expression: "[JSONPatch{op: 'remove', path: jsonpatch.escapeKey('a')}]"}}]}
+  examples:
+  - {spec.matchConstraints.resourceRules.0.operations: [DELETE]}
+  - {spec.mutations.0.jsonPatch: {expression: "[JSONPatch{}]"}}
+  - {spec.mutations.0.applyConfiguration.expression: object}
+  - {spec.mutations.0.applyConfiguration.expression: "Object.spec{}"}
+  - {spec.mutations.0.applyConfiguration.expression: "Object{a: Other{}}"}
+  - {spec.mutations.0.applyConfiguration.expression: "Object{a: {'b': 1, 'c': 'd'}}"}
+  - {spec.mutations.0.applyConfiguration.expression: "Object{namespace: Object.spec{b: 1}.b}"}
+  - {spec.mutations: [{patchType: JSONPatch, jsonPatch: {expression: "[]"}}]}
+  - {spec.mutations: [{patchType: JSONPatch, jsonPatch: {expression: "has(object.a) ? [] : [JSONPatch{}]"}}]}
+  - {spec.mutations: [{patchType: JSONPatch, jsonPatch: {expression: "object.a.map(x, JSONPatch{path: x})"}}]}
+  - {spec.variables: [{name: a, expression: "Object{}"}]}
+  - {spec.variables: [{name: a, expression: "jsonpatch.escapeKey('a')"}]}
+- base: {apiVersion: admissionregistration.k8s.io/v1, kind: MutatingAdmissionPolicyBinding, spec: {policyName: unused}}
+  intrusive: true
+  include: [{set: match-resources, at: spec.matchResources}]
+  variants:
+  - {spec.paramRef: {name: settings, namespace: other, parameterNotFoundAction: Allow}}
 - base: {apiVersion: apiregistration.k8s.io/v1, kind: APIService, metadata: {name: v1.unused.example.com}, spec: {group: unused.example.com, version: v1, groupPriorityMinimum: 100, versionPriority: 10}}
   intrusive: true
   settled: Available

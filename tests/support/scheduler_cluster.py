@@ -114,7 +114,7 @@ class FakeCluster:
         assert (resource, patch_type, subresource) == (PODS, "application/strategic-merge-patch+json", "status")
         if (namespace, name) not in self.pods.objects:
             raise NotFoundError("gone")
-        self.patches.append((name, patch["status"]["conditions"][0]))
+        self.patches += [(name, condition) for condition in patch["status"].get("conditions", ())]
         pod = copy.deepcopy(self.pods.objects[namespace, name])
         pod["status"] |= patch["status"]
         self.pods.put(pod)

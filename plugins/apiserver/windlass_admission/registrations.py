@@ -2,6 +2,7 @@
 
 from windlass import DriverRegistration
 from windlass_admission.certificates import CertificateSubjectRestriction
+from windlass_admission.declared_features import NodeDeclaredFeatureValidator
 from windlass_admission.ingress_class import DefaultIngressClass
 from windlass_admission.limit_ranger import LimitRanger
 from windlass_admission.namespace_lifecycle import NamespaceLifecycle
@@ -31,6 +32,11 @@ PLUGINS = (
         "CertificateSubjectRestriction",
         lambda _: CertificateSubjectRestriction(),
         "records the requester and denies certificates for system:masters",
+    ),
+    DriverRegistration(
+        NodeDeclaredFeatureValidator.name,
+        lambda _: NodeDeclaredFeatureValidator(),
+        "denies pods whose node lacks a feature",
     ),
     DriverRegistration("LimitRanger", lambda _: LimitRanger(), "applies and enforces LimitRanges"),
     DriverRegistration("DefaultStorageClass", lambda _: DefaultStorageClass(), "sets the default class on claims"),

@@ -9,6 +9,7 @@ from windlass_scheduler.dynamic_resources import DynamicResources
 from windlass_scheduler.image_locality import ImageLocality
 from windlass_scheduler.interpod_affinity import InterPodAffinity
 from windlass_scheduler.node_affinity import NodeAffinity
+from windlass_scheduler.node_declared_features import NodeDeclaredFeatures
 from windlass_scheduler.node_ports import NodePorts
 from windlass_scheduler.node_resources import NodeResourcesBalancedAllocation, NodeResourcesFit
 from windlass_scheduler.node_unschedulable import NodeUnschedulable
@@ -86,6 +87,7 @@ REGISTRATIONS = (
     _plain("PodTopologySpread", PodTopologySpread, weight=2.0),
     _plain("InterPodAffinity", InterPodAffinity, weight=2.0),
     _plain("DynamicResources", DynamicResources),
+    _plain("NodeDeclaredFeatures", NodeDeclaredFeatures),
     _plain("DefaultPreemption", DefaultPreemption),
     _with_options("NodeResourcesBalancedAllocation", NodeResourcesBalancedAllocation, {"resources": _NAMES}),
     _plain("SelectorSpread", SelectorSpread, weight=2.0),

@@ -21,4 +21,4 @@ class Sharing(Enum):
 def shape_of(pod: PodRequirements) -> str:
     """Return a key that is equal for pods of one shape."""
     parts = pod.requests, pod.nonzero_requests, pod.node_selector, pod.node_affinity, pod.tolerations, pod.host_ports
-    return repr((*parts, pod.device_share))
+    return repr((*parts, pod.device_share, pod.node_features))

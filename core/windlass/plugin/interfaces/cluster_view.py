@@ -101,6 +101,8 @@ class PodRequirements:
     """The requirements shared by pods that differ only in their claims. None if the pod has no claims."""
     device_share: DeviceShare | None = None
     """The part of one device that the pod needs. `requests` then lacks that resource."""
+    node_features: tuple[str, ...] = ()
+    """What a node must have in `status.declaredFeatures`. Empty for a bound pod."""
 
     @property
     def row_class(self) -> PodRequirements:

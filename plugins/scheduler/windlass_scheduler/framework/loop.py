@@ -136,6 +136,8 @@ class Scheduler:
         parser = PodParser(self.profiles.equivalence_keys, self.profiles.shares_devices)
         self._simulations = Simulations(self.table, self.queue, self.profiles, parser, self._start_binding)
         self._budgets = self._informers.informer(PODDISRUPTIONBUDGETS)
+        self._announced: set[str] = set()
+        """The pods in a binding cycle whose status names their node."""
         self._nominations = Nominations(self.table, lambda uid: self.queue.get(uid) is not None)
         self._tracker = ClusterTracker(
             self.table,
@@ -444,6 +446,8 @@ class Scheduler:
     def _end_cycle(self, reserved: _Reserved, status: PluginStatus) -> None:
         queued, node_name, skipped, _ = reserved
         pod, framework = reserved.pod, self.profiles.of(queued.pod).framework
+        was_announced = pod.uid in self._announced
+        self._announced.discard(pod.uid)
         if status.code is Code.SUCCESS:
             metrics.SCHEDULED.inc()
             metrics.POD_SECONDS.observe(self._clock.monotonic() - queued.admitted_at)
@@ -457,6 +461,8 @@ class Scheduler:
             self.table.forget(pod.uid)
             if self._nominations.reserve(pod.uid) != row:
                 self._tracker.record_row_change(row)
+                if was_announced:
+                    self._reporter.nominated(pod, None)
         framework.unreserve(pod, node_name, skipped)
         if self.queue.get(pod.uid) is queued:
             self._reject(queued, status)
@@ -474,8 +480,19 @@ class Scheduler:
     def _report_waiting(self) -> None:
         for queued in self.queue.held(WAITING_REPORT_SECONDS):
             message = self.profiles.of(queued.pod).framework.waits_for(queued.pod)
+            node_name = self._announce_node(queued.pod)
             if message:
-                self._reporter.pending(queued, WAITING_FOR_BINDING, message)
+                self._reporter.pending(queued, WAITING_FOR_BINDING, message, node_name)
+            elif node_name:
+                self._reporter.nominated(queued.pod, node_name)
+
+    def _announce_node(self, pod: PodInfo) -> str | None:
+        """Return a waiting pod's node once, as its nomination. Autoscalers and the next leader then respect it."""
+        row = self.table.placements.row_of(pod.uid)
+        if row is None or pod.uid in self._announced:
+            return None
+        self._announced.add(pod.uid)
+        return self.table.names[row]
 
 
 def scheduler_factory(

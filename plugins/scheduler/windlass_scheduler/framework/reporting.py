@@ -76,6 +76,10 @@ class Reporter:
         if nominated_node_name is not None or not (is_current and _has_condition(pod, reason, message)):
             self._submit(partial(self._write_unscheduled, pod, reason, message, nominated_node_name))
 
+    def nominated(self, pod: PodInfo, node_name: str | None) -> None:
+        """Report the node on which a pod is expected. None withdraws it."""
+        self._submit(partial(self._write, pod, {"nominatedNodeName": node_name}, "Nominated"))
+
     def gated(self, queued: QueuedPod) -> None:
         """Report what keeps a pod out of the queue, if anything does."""
         has_reason = queued.place is Place.GATED and queued.message

@@ -126,3 +126,38 @@ async def test_disabled_plugins_do_not_take_part(cluster):
         cluster.pod("p")
         await settle(scheduler)
         assert cluster.where("p") == "n0"
+
+
+async def test_a_pod_waits_until_a_node_declares_its_features(cluster, build):
+    node = build.node("n0")
+    node["status"]["nodeInfo"] = {"kubeletVersion": "v1.36.0+windlass.0.5.0"}
+    cluster.nodes.put(node)
+    special = build.pod("special")
+    special["spec"]["hostnameOverride"] = "db"
+    async with running(cluster) as scheduler:
+        cluster.pod("before")
+        cluster.pods.put(special)
+        cluster.pod("after")
+        await settle(scheduler)
+        assert [bool(cluster.where(name)) for name in ("before", "special", "after")] == [True, False, True]
+        cluster.nodes.put({**node, "status": {**node["status"], "declaredFeatures": ["HostnameOverride"]}})
+        await settle(scheduler, 2)
+        assert cluster.where("special") == "n0"
+
+
+async def test_a_pod_names_its_node_while_its_binding_waits(cluster):
+    decided = asyncio.Event()
+
+    class Slow:
+        async def permit(self, _pod, _node_name):
+            await decided.wait()
+            return PluginStatus(Code.UNSCHEDULABLE, "not today")
+
+    cluster.node("n0")
+    async with running(cluster, (*REGISTRATIONS, SchedulerPluginRegistration("Slow", lambda _: Slow()))) as scheduler:
+        cluster.pod("p")
+        await settle(scheduler, 15)
+        assert cluster.pods.get("default", "p")["status"]["nominatedNodeName"] == "n0"
+        decided.set()
+        await settle(scheduler)
+        assert not cluster.pods.get("default", "p")["status"].get("nominatedNodeName")

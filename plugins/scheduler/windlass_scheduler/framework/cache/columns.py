@@ -177,6 +177,8 @@ class NodeTable:
         return bool(
             old.get("spec") == obj.get("spec")
             and old["metadata"].get("labels") == obj["metadata"].get("labels")
+            and old_status.get("declaredFeatures") == status.get("declaredFeatures")
+            and old_status.get("nodeInfo") == status.get("nodeInfo")  # the version implies features
             and old_status.get("allocatable") == status.get("allocatable")
             and (status.get("allocatable") or old_status.get("capacity") == status.get("capacity"))
         )

@@ -17,7 +17,7 @@ from windlass.plugin.interfaces.cluster_view import (
     Toleration,
 )
 from windlass_kinds.core.v1.nodes.devices import device_number, device_share
-from windlass_kinds.objects.pods import CPU, is_sidecar, pod_requests, reserved_spec
+from windlass_kinds.objects.pods import CPU, is_sidecar, pod_requests, required_for_scheduling, reserved_spec
 from windlass_kinds.objects.volumes import claims_of
 
 MEMORY = "memory"
@@ -72,6 +72,11 @@ def _scheduling_parts(container: Mapping[str, Any]) -> tuple[Any, ...]:
         container.get("restartPolicy"),
         container.get("image"),
     )
+
+
+def _node_features(spec: Mapping[str, Any]) -> tuple[str, ...]:
+    # Most events are about bound pods, which are not filtered again.
+    return () if spec.get("nodeName") else tuple(sorted(required_for_scheduling(spec)))
 
 
 def _key(value: Any) -> str:
@@ -145,6 +150,7 @@ class PodParser:
                 get("overhead"),
                 get("hostNetwork"),
                 bool(claims),
+                _node_features(spec),
                 share and list(share),
                 get("schedulerName"),
                 self._equivalence_keys(obj),
@@ -201,4 +207,5 @@ def _read_requirements(
         ),
         scheduler_name=spec.get("schedulerName") or DEFAULT_SCHEDULER_NAME,
         device_share=share,
+        node_features=_node_features(spec),
     )

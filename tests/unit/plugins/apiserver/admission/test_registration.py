@@ -19,7 +19,8 @@ ADD_ONS = [
 DEFAULT_ORDER = [
     "NamespaceLifecycle", "NodeRestriction", "TaintNodesByCondition", "ServiceAccount", "Priority", "RuntimeClass",
     "DefaultTolerationSeconds",
-    "CertificateSubjectRestriction", "LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize",
+    "CertificateSubjectRestriction", "NodeDeclaredFeatureValidator",
+    "LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize",
     "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ResourceClaimAdminAccess",
     "windlass-topology-labels", "windlass-strict-validation",
     *ADD_ONS, "MutatingAdmissionPolicy", "ValidatingAdmissionPolicy", "NodeEncryption", "PodSecurity",

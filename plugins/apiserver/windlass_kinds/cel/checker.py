@@ -202,7 +202,7 @@ class _Checker:
             case "transformMapEntry":
                 return self._expect(body, result, map_of(self._inference.variable(), self._inference.variable()))
             case "sortBy":
-                if result.name not in ORDERED and not (result.is_dynamic or result.is_variable):
+                if result.name not in (*ORDERED, "null") and not (result.is_dynamic or result.is_variable):
                     raise self._error(body, f"cannot sort by a key of type '{result}'")
                 return self._expect(target, items, list_of(types[0]))
             case "optMap":

@@ -88,17 +88,20 @@ def _merged(obj: Obj, patch: Any, kind: KindDefinition | None) -> Obj:
 
 def _unmergeable(shape: Typed, value: Any, path: str) -> Iterator[str]:
     """Yield the errors for values that would replace what the user wrote, instead of adding to it."""
-    if shape is None and isinstance(value, dict | list):
+    if value is None:
+        yield f"{path}: null does not remove a field (use a JSONPatch)"
+    elif shape is None and isinstance(value, dict | list):
         yield f"may not mutate atomic arrays, maps or structs: {path} (use a JSONPatch)"
     elif isinstance(value, list) and isinstance(shape, ItemsShape):
         for index, item in enumerate(value):
             if all(key is None for key in shape.keys_of(item)):
                 yield f"{path}[{index}]: set {' and '.join(shape.names)} to identify the item"
             yield from _unmergeable(shape.item, item, f"{path}[{index}]")
-    elif isinstance(value, dict) and isinstance(shape, FieldsShape) and not isinstance(shape, KeysShape):
+    elif isinstance(value, dict) and isinstance(shape, FieldsShape):
         for name, item in value.items():
             field = shape.typed(name)
-            if field is not None:
+            # As in Kubernetes, the value of a key in a map may be atomic.
+            if field is not None and (item is None or not isinstance(shape, KeysShape)):
                 yield from _unmergeable(field[1], item, f"{path}.{name}")
 
 

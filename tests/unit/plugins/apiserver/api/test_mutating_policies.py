@@ -1,7 +1,9 @@
 """MutatingAdmissionPolicies change what is written once they are bound."""
 
 import pytest
+import yaml
 
+from tests.support import repository
 from windlass_api.webhooks import dispatcher
 from windlass_api.webhooks.review import Response
 
@@ -97,6 +99,7 @@ async def test_lists_merge_by_key_and_later_mutations_see_defaults(api):
         (with_container("image: 'other'"), "containers"),
         ("Object{metadata: Object.spec{}}", 'unexpected type name "Object.spec"'),
         ("Object{metadata: Object.metadata{namespace: 'other'}}", "cannot change metadata.namespace"),
+        (labelling("{'trace': null}"), "null does not remove a field"),
         (labelling("{1: 'a'}"), "must be strings"),
         ("[JSONPatch{op: 'remove', path: '/absent'}]", "JSON Patch"),
         ("[JSONPatch{op: 'add', path: '/colour', value: 1}]", "field not declared in schema"),
@@ -217,3 +220,11 @@ async def test_a_custom_resource_merges_by_its_schema(api):
 async def test_an_invalid_policy_is_rejected(api, declared, field):
     rejected = await api.call("POST", POLICIES, declared)
     assert [cause["field"] for cause in rejected.json["details"]["causes"]] == [field]
+
+
+async def test_the_example_in_the_manual(api):
+    section = (repository.ROOT / "docs/operate/security.md").read_text().partition("## Set defaults with a policy")[2]
+    declared, binding = yaml.safe_load_all(section.split("```")[1].removeprefix("yaml"))
+    await bind(api, declared, **binding["spec"])
+    pod = await api.ok("POST", "/api/v1/namespaces/default/pods", {"metadata": {"name": "a"}, **TEMPLATE["template"]})
+    assert pod["spec"]["securityContext"] == {"seccompProfile": {"type": "RuntimeDefault"}}

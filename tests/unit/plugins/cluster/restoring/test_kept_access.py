@@ -75,6 +75,7 @@ REPLACED = [
     tuple(
         item(api.VALIDATINGADMISSIONPOLICYBINDINGS, "p", spec={"validationActions": [one]}) for one in ("Warn", "Deny")
     ),
+    tuple(item(api.MUTATINGADMISSIONPOLICIES, "p", spec={"failurePolicy": one}) for one in ("Ignore", "Fail")),
 ]
 
 

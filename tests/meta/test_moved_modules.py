@@ -1,8 +1,10 @@
 """The modules that have moved can be imported by their released names."""
 
+import json
 import subprocess
 import sys
 from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -15,6 +17,22 @@ FORMER = [f"windlass.{name}" for name in Path(__file__).with_name("moved_modules
 def test_a_former_name_gives_the_module_itself():
     for former in FORMER:
         assert import_module(former) is import_module(current_name(former)), former
+
+
+def test_type_checkers_find_every_released_public_module():
+    """They run no finder, so a former name needs a stub. They also ignore a package without `py.typed`."""
+    surface = json.loads(Path(__file__).with_name("public_surface.json").read_text())
+    modules = {key.removeprefix("import ").partition(":")[0] for key in surface if key.startswith("import ")}
+    assert "windlass.objects.pods" in modules
+    for module in modules:
+        package, *parts = module.split(".")
+        root = Path(find_spec(package).origin).parent
+        path = root.joinpath(*parts)
+        assert (root / "py.typed").exists(), package
+        if current := current_name(module):
+            assert f"from {current} import *" in path.with_suffix(".pyi").read_text()
+        else:
+            assert path.with_suffix(".py").exists() or (path / "__init__.py").exists(), module
 
 
 def test_a_former_name_works_as_the_first_import():

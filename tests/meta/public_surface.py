@@ -41,6 +41,7 @@ MODULES += [
 PLUGIN_MODULES = ["windlass_dashboard", "windlass_diagnosis", "windlass_scheduler.offline", "windlass_hostlib.kubelet"]
 PLUGIN_MODULES += ["windlass_cluster.backup_contents", "windlass_images.public", "windlass_cli.public"]
 PLUGIN_MODULES += ["windlass_oci.content", "windlass_oci.platforms", "windlass_oci.pulls", "windlass_hostlib.workers"]
+PLUGIN_MODULES += ["windlass_runtime.executor"]
 REEXPORTING = ("windlass.objects", "windlass_kinds.objects")
 INTERNAL = {
     ("windlass.aio", "heartbeat"),
@@ -63,7 +64,7 @@ INTERNAL = {
 """Names in public modules that only built-in code uses. They are neither documented nor frozen."""
 REFERENCE_PAGES = ("docs/reference/plugin_types.md", "docs/reference/supporting_names.md")
 SHOWN_IMPORT = re.compile(
-    r"^\s*from (windlass(?:(?:_kinds|_hostlib|_oci|_scheduler|_cluster|_cli|_images)?\.[\w.]+|_dashboard|_diagnosis)?) import (\([^)]*\)|.*)",
+    r"^\s*from (windlass(?:(?:_kinds|_hostlib|_oci|_runtime|_scheduler|_cluster|_cli|_images)?\.[\w.]+|_dashboard|_diagnosis)?) import (\([^)]*\)|.*)",
     re.MULTILINE,
 )
 

@@ -260,7 +260,7 @@ def register_runtimes() -> Sequence[DriverRegistration]:
     `build` receives a `NodeContext`. A runtime may also implement `CpuWeighting`, `EarlyAttaching`, `PullReporting`
     and `VolumeNaming`.
 
-    Built-in: `windlass_runtime.{docker,cri,process,hollow}.plugin`. Example: `examples/plugins/chroot-runtime`.
+    Built-in: `windlass_runtime.{docker,cri,process,hollow}.plugin`. Example: `examples/plugins/oci-runtime`.
     """
 
 

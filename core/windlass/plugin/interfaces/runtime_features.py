@@ -6,12 +6,33 @@ reports it. Otherwise the pod does not start, or is not resized, and its status 
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import Protocol, runtime_checkable
 
 from windlass.plugin.interfaces.runtime import ContainerConfig, ContainerResources
 
 IDS_PER_POD = 65_536
 """The number of user IDs, and of group IDs, in a pod's user namespace."""
+
+
+class Restriction(StrEnum):
+    """A limit or a security setting that a runtime may enforce. The value is its name in a pod's Event.
+
+    `USER` includes the groups and the image's user. `RUNTIME_HANDLER` means that the runtime obeys or rejects every
+    `SandboxConfig.runtime_handler`.
+    """
+
+    CPU_LIMIT = "limits.cpu"
+    MEMORY_LIMIT = "limits.memory"
+    PIDS_LIMIT = "the node's process limit"
+    USER = "the user and groups"
+    CAPABILITIES = "capabilities.drop"
+    NO_NEW_PRIVILEGES = "allowPrivilegeEscalation"
+    READONLY_ROOT = "readOnlyRootFilesystem"
+    READONLY_MOUNTS = "volumeMounts.readOnly"
+    SECCOMP = "seccompProfile"
+    APPARMOR = "appArmorProfile"
+    RUNTIME_HANDLER = "runtimeClassName"
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +53,8 @@ class RuntimeFeatures:
     - `oci_runtimes`: the names or programs of the installed OCI runtimes by handler, if they are known.
     - `selinux`: `selinux_options` and `Mount.selinux_relabel`. Without this feature, a pod that has such options starts
       with a warning on a node with SELinux.
+    - `enforces`: the restrictions that it applies. A container that has another one starts with the warning
+      `NotEnforced`. With None, a container that has any starts with the warning `EnforcementUnknown`.
     """
 
     user_namespaces: bool = False
@@ -45,6 +68,7 @@ class RuntimeFeatures:
     cdi_tmpfs: bool = False
     oci_runtimes: Mapping[str, str] = field(default_factory=dict, hash=False)
     selinux: bool = False
+    enforces: frozenset[Restriction] | None = None
 
 
 @runtime_checkable

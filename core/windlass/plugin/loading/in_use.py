@@ -14,7 +14,7 @@ from windlass.plugin.hostfs.files import write_atomically
 
 NOTE, SETTINGS = "drivers.json", "plugins.json"
 CHOSEN = ("runtimes/", "network_drivers/", "service_proxies/", "policy_drivers/", "dns_drivers/")
-"""Of these a node has one each; other drivers take part once they are loaded."""
+"""Of these a node has one each, and its extra runtimes before the default one. Other drivers take part once loaded."""
 log = get_logger(__name__)
 
 

@@ -12,7 +12,7 @@ import pytest
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.hostfs.cgroup_files import CGROUPS, container_groups
 from windlass.plugin.interfaces.runtime import ContainerResources, Mount, RuntimeDriver
-from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, FeatureReporting, Resizing
+from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, FeatureReporting, Resizing, Restriction
 from windlass.testing.conformance.runtime_subject import WAIT_SECONDS, RuntimeSubject
 
 _FIRST_ID = 0x5000_0000
@@ -65,6 +65,19 @@ class RuntimeFeaturesConformance(RuntimeSubject):
         result = await driver.exec_sync(container_id, ["sh", "-ec", script], timeout_seconds=WAIT_SECONDS)
         assert result.exit_code == 0, result.output
         return result.output.decode().split()
+
+    async def test_declared_limits_are_enforced(self, driver: RuntimeDriver) -> None:
+        """If a runtime enforces the CPU and memory limits, a container's process is in a cgroup that has them."""
+        features = await driver.runtime_features() if isinstance(driver, FeatureReporting) else {}
+        enforced = features[""].enforces if "" in features else None
+        if not {Restriction.CPU_LIMIT, Restriction.MEMORY_LIMIT}.issubset(enforced or ()):
+            pytest.skip("the runtime does not report that it enforces limits")
+        parent = f"/windlass-test/pod{uuid.uuid4().hex}"
+        async with self._running_sandbox(driver, replace(self.sandbox(), cgroup_parent=parent)) as sandbox_id:
+            container_id = await self.run(driver, sandbox_id, self.container(resources=_SMALL))
+            status = await driver.container_status(container_id)
+            assert status is not None
+            assert _limits(_group_of(status.pid, parent)) == _expected(_SMALL)
 
     async def test_limits_change_without_a_restart(self, driver: RuntimeDriver) -> None:
         """The limits of a container and its pod can be lowered and raised, whatever an exited container had."""

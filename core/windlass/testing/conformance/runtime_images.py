@@ -45,16 +45,15 @@ def _upper_layer() -> bytes:
     return out.getvalue()
 
 
-def _write_archive(path: Path) -> None:
-    layers = {"lower.tar": busybox_layer(), "upper.tar": _upper_layer()}
+def _write_archive(path: Path, image: str, layers: dict[str, bytes], defaults: dict[str, Any]) -> None:
     digests = [f"sha256:{hashlib.sha256(layer).hexdigest()}" for layer in layers.values()]
     config = {
         "architecture": {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine()),
         "os": "linux",
-        "config": _CONFIG,
+        "config": defaults,
         "rootfs": {"type": "layers", "diff_ids": digests},
     }
-    manifest = [{"Config": "config.json", "RepoTags": [_IMAGE], "Layers": list(layers)}]
+    manifest = [{"Config": "config.json", "RepoTags": [image], "Layers": list(layers)}]
     with tarfile.open(path, "w") as tar:
         for name, layer in layers.items():
             _add(tar, name, layer)
@@ -65,11 +64,18 @@ def _write_archive(path: Path) -> None:
 class RuntimeImagesConformance(RuntimeSecurityConformance):
     """Tests with an image that has a user, a volume, a stop signal and dangling symlinks. They need a static busybox."""
 
+    async def import_busybox(self, driver: RuntimeDriver, directory: Path) -> None:
+        """Import this machine's static busybox as `image`, through an archive in `directory`. For the fixture."""
+        archive = directory / "busybox.tar"
+        _write_archive(archive, self.image, {"layer.tar": busybox_layer()}, {"Cmd": ["sh"]})
+        await driver.import_images(str(archive))
+
     async def _use_image(self, driver: RuntimeDriver, directory: Path) -> None:
         self.needs("follows_runc")
         self.image = _IMAGE
         if await driver.image_status(_IMAGE) is None:
-            _write_archive(directory / "image.tar")
+            layers = {"lower.tar": busybox_layer(), "upper.tar": _upper_layer()}
+            _write_archive(directory / "image.tar", _IMAGE, layers, _CONFIG)
             await driver.import_images(str(directory / "image.tar"))
 
     async def test_the_images_user(self, driver: RuntimeDriver, tmp_path: Path) -> None:
@@ -141,7 +147,7 @@ class RuntimeImagesConformance(RuntimeSecurityConformance):
         await self._use_image(driver, tmp_path)
         async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
             container_id = await self.run(driver, sandbox_id, replace(self.container(), command=["script"]))
-            assert "no such file or directory" in await self.output_of(driver, container_id)
+            assert "no such file or directory" in (await self.output_of(driver, container_id)).lower()
             assert (await self.wait_state(driver, container_id, ContainerState.EXITED)).reason == "Error"
 
     async def test_commands_and_the_stop_signal(self, driver: RuntimeDriver, tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxConfig,
     SandboxStatus,
 )
-from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, RuntimeFeatures
+from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, Restriction, RuntimeFeatures
 from windlass_runtime import pod_cgroups
 from windlass_runtime.cri import cni, messages
 from windlass_runtime.linux import cgroups, identity, rootfs
@@ -230,6 +230,7 @@ def features_of(response: Any, *, has_cgroups: bool = True) -> dict[str, Runtime
             pod_limits=has_cgroups,
             resizing=True,
             freezing=has_cgroups,
+            enforces=frozenset(Restriction) - (set() if has_cgroups else {Restriction.PIDS_LIMIT}),
         )
         for name, features in {"": messages.RuntimeHandlerFeatures.pb()(), **listed}.items()
     }

@@ -16,7 +16,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxConfig,
     SandboxStatus,
 )
-from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
+from windlass.plugin.interfaces.runtime_features import Restriction, RuntimeFeatures
 from windlass_runtime import pause
 from windlass_runtime.docker import cdi, selinux
 from windlass_runtime.linux import capabilities, rootfs
@@ -268,11 +268,24 @@ def features_of(info: Mapping[str, Any], *, has_cgroups: bool) -> RuntimeFeature
         resizing=True,
         cdi=True,
         freezing=has_cgroups,
+        enforces=_enforced(info, has_cgroups=has_cgroups),
         ulimits=True,
         cdi_tmpfs=True,
         selinux="name=selinux" in (info.get("SecurityOptions") or ()),
         oci_runtimes={"": info.get("DefaultRuntime", ""), **{name: name for name in info.get("Runtimes") or ()}},
     )
+
+
+def _enforced(info: Mapping[str, Any], *, has_cgroups: bool) -> frozenset[Restriction]:
+    """Return what a daemon enforces. It starts a container without a limit whose controller the kernel lacks."""
+    enforced = set(Restriction)
+    if info.get("MemoryLimit") is False:
+        enforced.remove(Restriction.MEMORY_LIMIT)
+    if info.get("CpuCfsQuota") is False:
+        enforced.remove(Restriction.CPU_LIMIT)
+    if not has_cgroups:  # this limit is on the pod's cgroup
+        enforced.remove(Restriction.PIDS_LIMIT)
+    return frozenset(enforced)
 
 
 def limits(resources: ContainerResources) -> dict[str, Any]:

@@ -61,7 +61,7 @@ def become(config: Config, argv: Sequence[str], before_exec: Callable[[], None] 
     who = identity.resolve(
         config.get("user") or "", config.get("supplemental_groups") or (), strict=bool(config.get("strict_groups"))
     )
-    env = _environment(config, who)
+    env = environment(config, who, socket.gethostname(), terminal=os.isatty(0))
     program = base64.b64decode(config.get("seccomp") or "")
     reset_signals()
     if program and not config.get("no_new_privileges"):
@@ -87,10 +87,11 @@ def become(config: Config, argv: Sequence[str], before_exec: Callable[[], None] 
     _exec(path, argv, env)
 
 
-def _environment(config: Config, who: identity.Identity) -> dict[str, str]:
-    env = {"PATH": PATH, "HOSTNAME": socket.gethostname(), **config["env"]}
+def environment(config: Config, who: identity.Identity, hostname: str, *, terminal: bool) -> dict[str, str]:
+    """Return a program's variables, with the defaults. Raises OSError."""
+    env = {"PATH": PATH, "HOSTNAME": hostname, **config["env"]}
     env["HOME"] = env.get("HOME") or who.home
-    if os.isatty(0):
+    if terminal:
         env.setdefault("TERM", "xterm")
     for name, value in env.items():
         if "\0" in value:
@@ -104,11 +105,15 @@ def _enter_directory(path: str) -> None:
         os.getcwd()  # noqa: PTH109 - fails if a link in /proc has led out of the container's root
 
 
-def _change_user(who: identity.Identity, kept: Sequence[str] | None) -> None:
-    """Become the user, who can then open the standard streams by name, such as /dev/stdout."""
+def give_streams(uid: int) -> None:
+    """Let a user open the standard streams by name, such as /dev/stdout."""
     for descriptor in range(3):
         if stat.S_ISFIFO(os.fstat(descriptor).st_mode) or os.isatty(descriptor):  # not /dev/null, which is the node's
-            os.fchown(descriptor, who.uid, -1)
+            os.fchown(descriptor, uid, -1)
+
+
+def _change_user(who: identity.Identity, kept: Sequence[str] | None) -> None:
+    give_streams(who.uid)
     # Under no_new_privs, a program gets only those of its file capabilities that this process still holds.
     sys_.prctl(sys_.PR_SET_KEEPCAPS, 1)
     identity.become(who)

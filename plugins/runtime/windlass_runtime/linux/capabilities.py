@@ -44,6 +44,12 @@ def withheld() -> frozenset[str]:
     return frozenset(name for number, name in enumerate(NAMES[: last + 1]) if not bounding & 1 << number)
 
 
+def available() -> frozenset[str]:
+    """Return the capabilities that this process can pass on."""
+    held = sys_.permitted_capabilities()
+    return frozenset(name for number, name in enumerate(NAMES) if held & 1 << number) - withheld()
+
+
 def is_held(name: str) -> bool:
     """Return whether this process has a capability."""
     return bool(sys_.permitted_capabilities() & 1 << NAMES.index(name))

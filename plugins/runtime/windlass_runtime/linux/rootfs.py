@@ -28,6 +28,8 @@ RESTRICTIONS = {"nosuid": sys_.MS_NOSUID, "nodev": sys_.MS_NODEV, "noexec": sys_
 TTY_GROUP = 5
 VISIBLE_CONTROLLERS = frozenset({*cgroups.V1_CONTROLLERS, "cpuset"}) - {"freezer"}
 """Java ignores all of a container's limits unless `cpuset` is mounted too."""
+Volumes = list[tuple[Mapping[str, Any], int]]
+"""The records of mounts, each with the descriptor of its cloned source."""
 
 
 def enter(
@@ -42,9 +44,62 @@ def enter(
     With a `user_namespace`, the files have the owners in that namespace that they would have on the host without it.
     `template` is the descriptor from `mount_template.create`.
     """
-    # Copied while the host's mounts still propagate.
-    mounts = [(mount, _copy_of_host_path(mount, user_namespace)) for mount in config.get("mounts") or ()]
+    mounts = _copies_of_volumes(config, user_namespace)
     directory, config = mount_template.unshare(template, directory, config)
+    root = _assemble(directory, config, mounts, user_namespace)
+    os.chdir(root)
+    if before_pivot is not None:
+        before_pivot()
+    sys_.pivot_root()
+    if config.get("readonly_rootfs"):
+        sys_.mount("none", "/", flags=sys_.MS_REMOUNT | sys_.MS_BIND | sys_.MS_RDONLY)
+
+
+def mount_beside_host(directory: Path, config: Mapping[str, Any]) -> None:
+    """Build the root file system as `enter` does, but keep the host's root, for an executor's command."""
+    mounts = _copies_of_volumes(config, None)
+    copy_host_mounts()
+    root = _assemble(directory, config, mounts, None)
+    if config["readonly_rootfs"]:
+        sys_.mount("none", str(root), flags=sys_.MS_REMOUNT | sys_.MS_BIND | sys_.MS_RDONLY)
+
+
+def stage(directory: Path, config: Mapping[str, Any]) -> None:
+    """Mount the image, and each volume at its `staged_path`, for an OCI runtime that puts them together."""
+    mounts = _copies_of_volumes(config, None)
+    copy_host_mounts()
+    top = _mount_image(directory, config, mounts, None)
+    for mount, copy in mounts:
+        # crun cannot create a mount point behind a dangling symlink. It reports any other obstacle itself.
+        with contextlib.suppress(OSError):
+            os.close(open_or_create(top, mount["container_path"], directory=stat.S_ISDIR(os.fstat(copy).st_mode)))
+    _create_working_directory(top, config)
+    os.close(top)
+    place = os.open(directory, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+    for number, (mount, copy) in enumerate(mounts):
+        with sys_.describing(f"cannot mount {mount['container_path']}"):
+            _bind(place, {**mount, "container_path": staged_path(number)}, copy)
+    os.close(place)
+
+
+def staged_path(number: int) -> str:
+    """Return a volume's place in the container's directory. The image's volumes are counted after the pod's."""
+    return f"volumes/{number}"
+
+
+def copy_host_mounts() -> None:
+    """Enter a mount namespace whose changes do not reach the host."""
+    sys_.unshare(sys_.CLONE_NEWNS)
+    sys_.mount("none", "/", flags=sys_.MS_REC | sys_.MS_SLAVE)
+
+
+def _copies_of_volumes(config: Mapping[str, Any], user_namespace: int | None) -> Volumes:
+    """Clone the volumes. This must happen in the host's namespace, where their mounts still propagate."""
+    return [(mount, _copy_of_host_path(mount, user_namespace)) for mount in config.get("mounts") or ()]
+
+
+def _mount_image(directory: Path, config: Mapping[str, Any], mounts: Volumes, user_namespace: int | None) -> int:
+    """Mount the image and return a descriptor of its root. Fill the volumes from it, and add its own to `mounts`."""
     root = directory / "root"
     root.mkdir(exist_ok=True)
     lower, layers = config["lower"], Path(config.get("layers_dir") or "/")
@@ -58,6 +113,13 @@ def enter(
             with sys_.describing(f"cannot fill the volume at {mount['container_path']} from the image"):
                 filling.fill(top, mount["container_path"], copy)
     mounts += [({"container_path": path}, _copy_of_image_path(top, path)) for path in config.get("image_volumes") or ()]
+    return top
+
+
+def _assemble(directory: Path, config: Mapping[str, Any], mounts: Volumes, user_namespace: int | None) -> Path:
+    """Mount the image, the kernel's file systems and the volumes, and return their root."""
+    root = directory / "root"
+    top = _mount_image(directory, config, mounts, user_namespace)
     _kernel_file_systems(root, config)
     if not (config.get("privileged") or config.get("unmasked_proc")):
         _mask(root)  # before the volumes, whose symlinks could redirect it
@@ -71,15 +133,14 @@ def enter(
             for option in options.get(mount["container_path"], ()):
                 sys_.restrict_mount(copy, option)
             _bind(top, mount, copy)
+    _create_working_directory(top, config)
+    os.close(top)
+    return root
+
+
+def _create_working_directory(top: int, config: Mapping[str, Any]) -> None:
     with sys_.describing(f"cannot create the working directory {config['working_dir']}"):
         os.close(open_or_create(top, config["working_dir"], directory=True))
-    os.close(top)
-    os.chdir(root)
-    if before_pivot is not None:
-        before_pivot()
-    sys_.pivot_root()
-    if config.get("readonly_rootfs"):
-        sys_.mount("none", "/", flags=sys_.MS_REMOUNT | sys_.MS_BIND | sys_.MS_RDONLY)
 
 
 def _copy_of_host_path(mount: Mapping[str, Any], user_namespace: int | None) -> int:
@@ -225,7 +286,7 @@ def _devices(dev: Path, config: Mapping[str, Any]) -> None:
     """Create the standard device nodes and the requested ones. A privileged container also gets all of the host's."""
     sources = {name: Path("/dev", name) for name in DEVICES}
     if config.get("privileged"):
-        sources |= {path.name: path for path in Path("/dev").iterdir() if not path.is_symlink() and _is_device(path)}
+        sources |= {path.name: path for path in host_devices()}
     for device in config.get("devices") or ():
         name = device["container_path"].removeprefix("/dev/")
         if name.startswith("/") or name == device["container_path"] or ".." in name:
@@ -241,6 +302,11 @@ def _devices(dev: Path, config: Mapping[str, Any]) -> None:
             os.mknod(dev / name, found.st_mode | (0o666 if name in DEVICES else 0), found.st_rdev)
             os.chown(dev / name, found.st_uid, found.st_gid)
     os.umask(defaults.UMASK)
+
+
+def host_devices() -> list[Path]:
+    """Return the devices that a privileged container gets."""
+    return [path for path in Path("/dev").iterdir() if not path.is_symlink() and _is_device(path)]
 
 
 def _is_device(path: Path) -> bool:

@@ -15,6 +15,7 @@ from typing import Any
 from windlass import RuntimeDriverError
 from windlass_runtime.linux.bpf import Condition, compile_filter
 
+Cases = list[tuple[Sequence[Condition], int]]
 DEFAULT_PROFILE = "runtime/default"
 UNCONFINED = "unconfined"
 LOCALHOST = "localhost/"
@@ -74,9 +75,16 @@ def numbers() -> Mapping[str, int]:
 @functools.lru_cache(maxsize=64)
 def default_program(capabilities: frozenset[str]) -> bytes:
     """Compile the default profile for a container's capabilities."""
+    plain, conditional = _default_rules(capabilities)
+    architecture = ARCHITECTURES[platform.machine()][0]
+    return compile_filter(architecture, ERRNO | ENOSYS, plain, conditional)
+
+
+def _default_rules(capabilities: frozenset[str]) -> tuple[dict[int, int], dict[int, Cases]]:
+    """Return the action for each call, and the cases of the calls whose arguments decide."""
     table = numbers()
     plain = dict.fromkeys(table.values(), ALLOW)
-    conditional: dict[int, list[tuple[Sequence[Condition], int]]] = {}
+    conditional: dict[int, Cases] = {}
     for needed, names in DENIED.items():
         if not capabilities.intersection(needed.split("|")):
             action = ERRNO | (ENOSYS if needed == "!" else EPERM)
@@ -88,8 +96,7 @@ def default_program(capabilities: frozenset[str]) -> bytes:
     conditional[table["socket"]] = [([Condition(0, "ne", AF_VSOCK)], ALLOW), ((), ERRNO | EPERM)]
     allowed = [([Condition(0, "eq", value)], ALLOW) for value in PERSONALITIES]
     conditional[table["personality"]] = [*allowed, ((), ERRNO | EPERM)]
-    architecture = ARCHITECTURES[platform.machine()][0]
-    return compile_filter(architecture, ERRNO | ENOSYS, plain, conditional)
+    return plain, conditional
 
 
 def _action(name: str, errno: int) -> int:
@@ -163,3 +170,38 @@ def program_for(profile: str, capabilities: frozenset[str]) -> bytes:
     except (OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         message = f"cannot load seccomp profile {str(path)!r}: {error}"
         raise RuntimeDriverError(message, reason="CreateContainerError") from error
+
+
+def oci_profile(profile: str, capabilities: frozenset[str]) -> dict[str, Any] | None:
+    """Return a profile that `program_for` has accepted as an OCI runtime reads it; None if it is unconfined."""
+    if profile in ("", UNCONFINED):
+        return None
+    if not profile.startswith(LOCALHOST):
+        return _default_oci_profile(capabilities)
+    loaded = json.loads(Path(profile.removeprefix(LOCALHOST)).read_bytes())
+    # An OCI runtime would ignore Docker's conditions, and so allow what they deny.
+    rules = [rule for rule in loaded.get("syscalls") or () if _applies(rule, capabilities)]
+    return {**loaded, "syscalls": [{**rule, "names": rule.get("names") or [rule["name"]]} for rule in rules]}
+
+
+def _default_oci_profile(capabilities: frozenset[str]) -> dict[str, Any]:
+    """Return the rules of `default_program` as an allow list. Calls that are newer than the table fail with EPERM."""
+    plain, conditional = _default_rules(capabilities)
+    names = {number: name for name, number in numbers().items()}
+    allowed = [names[number] for number, action in plain.items() if action == ALLOW and number not in conditional]
+    absent = [names[number] for number, action in plain.items() if action == ERRNO | ENOSYS]
+    rules: list[dict[str, Any]] = [
+        {"names": allowed, "action": "SCMP_ACT_ALLOW"},
+        {"names": absent, "action": "SCMP_ACT_ERRNO", "errnoRet": ENOSYS},
+    ]
+    for number, cases in conditional.items():
+        for conditions, action in cases:
+            if action == ALLOW:
+                arguments = [_oci_argument(condition) for condition in conditions]
+                rules.append({"names": [names[number]], "action": "SCMP_ACT_ALLOW", "args": arguments})
+    return {"defaultAction": "SCMP_ACT_ERRNO", "syscalls": rules}
+
+
+def _oci_argument(condition: Condition) -> dict[str, Any]:
+    operator = f"SCMP_CMP_{condition.operator.upper()}"
+    return {"index": condition.index, "op": operator, "value": condition.value, "valueTwo": condition.second}

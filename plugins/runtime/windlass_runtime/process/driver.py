@@ -20,6 +20,7 @@ from typing import Any
 from windlass import Clock, NodeContext, Obj, RuntimeDriverError
 from windlass.aio import within
 from windlass.clock import SystemClock
+from windlass.plugin.hostfs.privileges import Ability, can
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.pulls import PullProgress
 from windlass.plugin.interfaces.runtime import (
@@ -37,7 +38,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxConfig,
     SandboxStatus,
 )
-from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
+from windlass.plugin.interfaces.runtime_features import Restriction, RuntimeFeatures
 from windlass_hostlib.workers import DirectoryWatch, LogFiles, PodUsage
 from windlass_oci import platforms
 from windlass_oci.registries.settings import RegistrySettings
@@ -50,20 +51,30 @@ from windlass_runtime.process.commands import Commands
 from windlass_runtime.process.events import EventHub, ProcessWatch
 from windlass_runtime.process.files import read_json
 from windlass_runtime.process.images.pull import Puller
-from windlass_runtime.process.images.store import MAX_IMAGE_BYTES, ImageStore
+from windlass_runtime.process.images.store import MAX_IMAGE_BYTES, ImageStore, LocalImage
 from windlass_runtime.process.images.volumes import copy_image
 from windlass_runtime.process.launching import Launcher, MonitorLink, launch_lock
 from windlass_runtime.process.logfile import LineSelection, read_log
 from windlass_runtime.process.records import Records, alive
 from windlass_runtime.process.stats import StatsReader
 from windlass_runtime.process.streams import AttachStream, ExecStream
-from windlass_runtime.process.translate import Settings, container_record, numeric_user, sandbox_record, stop_signal
+from windlass_runtime.process.translate import (
+    Record,
+    Settings,
+    container_record,
+    numeric_user,
+    sandbox_record,
+    stop_signal,
+)
 
 KILL_WAIT_SECONDS = 10.0
 
 
 class ProcessDriver:
-    """Containers as processes. `settings.isolated` False means plain processes."""
+    """Containers as processes. `settings.isolated` False means plain processes.
+
+    `executor/driver.py` extends this class for third parties' runtimes.
+    """
 
     def __init__(
         self, state_dir: Path, *, clock: Clock, settings: Settings, network: Network, max_image_bytes: int
@@ -151,7 +162,10 @@ class ProcessDriver:
     async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
         """Return the features, all of which need isolation."""
         if not self._settings.isolated:
-            return {"": RuntimeFeatures()}
+            enforced = {Restriction.NO_NEW_PRIVILEGES}
+            if can(Ability.SWITCH_USER):
+                enforced.add(Restriction.USER)
+            return {"": RuntimeFeatures(enforces=frozenset(enforced))}
         features = RuntimeFeatures(
             user_namespaces=user_namespaces.are_available(),
             recursive_readonly_mounts=True,
@@ -162,6 +176,7 @@ class ProcessDriver:
             freezing=True,
             ulimits=True,
             cdi_tmpfs=True,
+            enforces=frozenset(Restriction) - {Restriction.APPARMOR, Restriction.RUNTIME_HANDLER},
         )
         return {"": features}
 
@@ -290,8 +305,11 @@ class ProcessDriver:
             "log_path": config.log_path or str(directory / "container.log"),
             "created_at": self._clock.now().timestamp(),
         }
-        self._records.create(directory, container)
+        await self._store_container(directory, container, image)
         return container_id
+
+    async def _store_container(self, directory: Path, record: Record, _image: LocalImage, /) -> None:
+        self._records.create(directory, record)
 
     def _pid_of(self, config: ContainerConfig, sandbox: Mapping[str, Any], run: Mapping[str, Any]) -> int:
         """Return the process whose pid namespace the container shares, 0 for one of its own."""
@@ -348,7 +366,7 @@ class ProcessDriver:
             return
         config = self._records.summary(container_id) or {}
         if timeout_seconds > 0:
-            _signal(found.pid, stop_signal(config.get("stop_signal", "")))
+            await self._send_stop_signal(found, stop_signal(config.get("stop_signal", "")))
             if await self._wait_for_exit(container_id, timeout_seconds):
                 return
         _signal(found.pid, signal.SIGKILL, group=not self._settings.isolated)
@@ -356,6 +374,9 @@ class ProcessDriver:
             raise RuntimeDriverError(
                 f"container {container_id[:12]} is still running {KILL_WAIT_SECONDS:g} s after SIGKILL"
             )
+
+    async def _send_stop_signal(self, found: ContainerStatus, number: int) -> None:
+        _signal(found.pid, number)
 
     async def _wait_for_exit(self, key: str, seconds: float) -> bool:
         """Wait for a watched process to exit. Return False after the timeout."""
@@ -500,14 +521,19 @@ def _signal(pid: int, number: int, *, group: bool = False) -> None:
 def build(values: Mapping[str, Any]) -> ProcessDriver:
     """Build the driver from its context."""
     context = NodeContext.of(values)
+    isolated = bool(context.config.get("isolated", isolation.is_default(context.state_dir)))
+    return ProcessDriver(context.state_dir, **driver_options(context, isolated=isolated))
+
+
+def driver_options(context: NodeContext, *, isolated: bool) -> dict[str, Any]:
+    """Return the driver's keyword arguments for a plugin's settings."""
     config = context.config
     chosen = {key: int(config[key]) for key in ("log_max_bytes", "log_max_files", "pids_limit") if key in config}
     clock = config.get("clock") or SystemClock()
     registries = RegistrySettings.from_config(context, os.environ)
-    return ProcessDriver(
-        context.state_dir,
-        clock=clock,
-        settings=Settings(isolated=bool(config.get("isolated", isolation.is_default(context.state_dir))), **chosen),
-        network=Network(registries, clock, config.get("pull_progress_seconds", STALL_SECONDS)),
-        max_image_bytes=int(config.get("max_image_bytes", MAX_IMAGE_BYTES)),
-    )
+    return {
+        "clock": clock,
+        "settings": Settings(isolated=isolated, **chosen),
+        "network": Network(registries, clock, config.get("pull_progress_seconds", STALL_SECONDS)),
+        "max_image_bytes": int(config.get("max_image_bytes", MAX_IMAGE_BYTES)),
+    }

@@ -9,10 +9,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from windlass_runtime.linux import cgroups, user_namespaces
+from windlass_runtime.linux import cgroups, rootfs, user_namespaces
 from windlass_runtime.linux import syscalls as sys_
+from windlass_runtime.process import external
 from windlass_runtime.process.files import read_json, start_time
-from windlass_runtime.process.spawning import spawn
+from windlass_runtime.process.spawning import Child, spawn
 
 HANGUP, KILL = b"H", b"K"
 HANGUP_SECONDS = 1.0
@@ -33,23 +34,13 @@ def run_exec(
     if not pid or start_time(pid) != run["start"]:
         report.send(b"Ethe container is not running")
         return
-    config = _for_user(config, request.get("user", ""))
+    config = for_user(config, request.get("user", ""))
     container = os.pidfd_open(pid)
-    if config["namespaces"]:
-        sys_.enter(container, sys_.CLONE_NEWPID)
     own = cgroups.folder(config["cgroup"], cgroups.TRACKING) / f"exec-{os.getpid()}" if config["cgroups"] else None
-
-    def enter() -> None:
-        if own is not None:
-            cgroups.join_child(config["cgroup"], own)
-        with contextlib.suppress(OSError):
-            Path("/proc/self/oom_score_adj").write_text(str(config["oom_score_adj"]))
-        if config["namespaces"]:
-            sys_.enter(container, INSIDE)
-        if config.get("first_host_id"):
-            user_namespaces.join(container, config["first_host_id"], streams)
-
-    child = spawn(config, request["command"], streams, enter=enter)
+    if request.get("launch", {}).get("pid_file"):
+        child = _spawn_detached(config, request["launch"], streams, own)
+    else:
+        child = _spawn(config, request, streams, container, own)
     os.close(container)
     if child.terminal >= 0:
         socket.send_fds(report, [b"T"], [child.terminal])
@@ -66,7 +57,39 @@ def run_exec(
         report.send(b"X" + str(code).encode())
 
 
-def _for_user(config: Config, user: str) -> Config:
+def _spawn(config: Config, request: Config, streams: Sequence[int], container: int, own: Path | None) -> Child:
+    """Fork the command into the namespaces of the pidfd `container`, and into its `own` cgroup."""
+    if config["namespaces"]:
+        sys_.enter(container, sys_.CLONE_NEWPID)
+    # An executor's command is a program of the node, so it must not be looked up in the container's files.
+    namespaces = INSIDE & ~sys_.CLONE_NEWNS if "launch" in request else INSIDE
+
+    def enter() -> None:
+        if own is not None:
+            cgroups.join_child(config["cgroup"], own)
+        with contextlib.suppress(OSError):
+            Path("/proc/self/oom_score_adj").write_text(str(config["oom_score_adj"]))
+        if config["namespaces"]:
+            sys_.enter(container, namespaces)
+        if config.get("first_host_id"):
+            user_namespaces.join(container, config["first_host_id"], streams)
+
+    if "launch" in request:
+        return external.spawn_foreground(request["launch"], streams, enter)
+    return spawn(config, request["command"], streams, enter=enter)
+
+
+def _spawn_detached(config: Config, launch: Config, streams: Sequence[int], own: Path | None) -> Child:
+    """Let an executor's command enter the container, and then move its process into its `own` cgroup."""
+    child = external.spawn_detached(launch, config, streams, rootfs.copy_host_mounts)
+    if own is not None:
+        own.mkdir(exist_ok=True)
+        with contextlib.suppress(ProcessLookupError):
+            (own / "cgroup.procs").write_text(str(child.pid))
+    return child
+
+
+def for_user(config: Config, user: str) -> Config:
     """Return the record for a command of another user, if one is given. Raises OSError."""
     if not user:
         return config
@@ -101,8 +124,7 @@ def _wait(child: int, report: socket.socket, own: Path | None) -> None:
 
 def _kill(child: int, own: Path | None) -> None:
     """Kill the command with all that it started."""
+    with contextlib.suppress(ProcessLookupError):  # a detached process may have forked before it was moved to `own`
+        os.killpg(child, signal.SIGKILL)
     if own is not None:
         cgroups.kill(own)
-    else:
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(child, signal.SIGKILL)

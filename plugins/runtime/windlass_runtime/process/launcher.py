@@ -23,7 +23,7 @@ if __name__ == "__main__":
 
 from windlass_runtime.linux import become, defaults, mount_template
 from windlass_runtime.linux import syscalls as sys_
-from windlass_runtime.process import execs, monitor, shim
+from windlass_runtime.process import execs, external, monitor, shim
 from windlass_runtime.process.files import receive
 
 MAX_REQUEST = 128 * 1024
@@ -69,6 +69,8 @@ def _run(request: Mapping[str, Any], descriptors: Sequence[int], template: int |
             with contextlib.suppress(OSError):
                 report.send((b"E" if request["kind"] == "exec" else b"") + become.failure(error)[:4000])
     finally:
+        if "launch" in request:
+            external.remove_directory(request["launch"])
         os._exit(0)
 
 

@@ -15,6 +15,7 @@ from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process.files import boot_id, read_json, start_time, write_json
 
 LOST_EXIT_CODE = 137
+LOST_REASON = "ContainerStatusUnknown"
 SUMMARY_KEYS = (
     *("sandbox_id", "name", "attempt", "labels", "created_at", "image", "image_id", "image_ref", "lower"),
     *("user", "supplemental_groups", "is_resolved", "stop_signal"),
@@ -198,7 +199,7 @@ def _state(
         return ContainerState.RUNNING, {}
     lost = {
         "exit_code": LOST_EXIT_CODE,
-        "reason": "ContainerStatusUnknown",
+        "reason": LOST_REASON,
         "message": "the container's shim exited without recording an exit status",
     }
     return ContainerState.EXITED, {**lost, "finished_at": run["started_at"]}

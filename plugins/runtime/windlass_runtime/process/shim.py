@@ -18,13 +18,14 @@ import socket
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from windlass_runtime.linux import become, cgroups, defaults, pausing, rootfs, user_namespaces, waiter
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.linux.hooks import Hooks
-from windlass_runtime.process import frames
+from windlass_runtime.process import external, frames
 from windlass_runtime.process.console import Console, send_exit
 from windlass_runtime.process.crilog import LogWriter
 from windlass_runtime.process.files import boot_id, open_pipes, read_bytes, start_time, write_json
@@ -131,6 +132,8 @@ def _spawn(
     directory: Path, config: Config, lock: int, hooks: Hooks | None, template: int | None
 ) -> tuple[Child, Streams]:
     """Fork the container, and return it with the shim's ends of its streams. Raises OSError."""
+    launch = config.get("launch")  # an executor's command
+    detaches = bool(launch and launch["pid_file"])
 
     def enter() -> None:
         if config["cgroups"]:
@@ -138,12 +141,32 @@ def _spawn(
         Path("/proc/self/oom_score_adj").write_text(str(config["oom_score_adj"]))
         os.close(lock)
         users = user_namespaces.of_process(config["sandbox_pid"]) if config.get("first_host_id") else None
-        if config["namespaces"]:
+        if launch:
+            rootfs.mount_beside_host(directory, config)
+        elif config["namespaces"]:
             rootfs.enter(directory, config, users, hooks.before_pivot if hooks else None, template)
         if users is not None:
             user_namespaces.join(users, config["first_host_id"], theirs)
             sys_.unshare(sys_.CLONE_NEWNS)  # a copy that the pod owns: it may add mounts, but not undo ours
 
+    _prepare(config)
+    if config["namespaces"] and not detaches:
+        _join_namespaces(config)
+    ours, theirs = ((-1, -1, -1), ()) if config.get("tty") else open_pipes(stdin=bool(config.get("stdin")))
+    if not launch:
+        child = spawn(config, config["argv"], theirs, enter=enter, hooks=hooks)
+    elif detaches:
+        cgroups.create_parents(config["cgroup"])
+        child = external.spawn_detached(launch, config, theirs, partial(rootfs.stage, directory, config))
+    else:
+        child = external.spawn_foreground(launch, theirs, enter)
+    if hooks and not child.problem:
+        child = _after_start(child, hooks)
+    return child, Streams(*ours) if theirs else Streams(child.terminal, child.terminal, terminal=True)
+
+
+def _prepare(config: Config) -> None:
+    """Check the working directory and the log, and create the cgroup. Raises OSError."""
     if not config["working_dir"].startswith("/"):
         raise OSError(f"the working directory {config['working_dir']} must be an absolute path")
     with contextlib.closing(_log_writer(config)) as log:
@@ -152,13 +175,6 @@ def _spawn(
     if config["cgroups"]:
         rules = None if config.get("privileged") else config["device_rules"]
         cgroups.create(config["cgroup"], config["resources"], rules)
-    if config["namespaces"]:
-        _join_namespaces(config)
-    ours, theirs = ((-1, -1, -1), ()) if config.get("tty") else open_pipes(stdin=bool(config.get("stdin")))
-    child = spawn(config, config["argv"], theirs, enter=enter, hooks=hooks)
-    if hooks and not child.problem:
-        child = _after_start(child, hooks)
-    return child, Streams(*ours) if theirs else Streams(child.terminal, child.terminal, terminal=True)
 
 
 def _after_start(child: Child, hooks: Hooks) -> Child:
@@ -270,8 +286,8 @@ def run_container(
     if problem := child.problem:
         if child.pid:
             child.wait()
+        kill_leftovers(config)
         if child.pid and hooks:
-            kill_leftovers(config)
             hooks.after_exit()
         _write_exit(directory, START_ERROR, "StartError", problem.decode(errors="replace"))
         report.send(problem)
@@ -280,6 +296,8 @@ def run_container(
     run = {"pid": child.pid, "start": start_time(child.pid), "shim": mine, "shim_start": start_time(mine)}
     started = {**run, "boot": boot_id(), "started_at": time.time()}
     has_own_work = streams.stdin >= 0 or "poststop" in stages
+    if "launch" in config and not external.reap_others(child.pid):
+        has_own_work = True  # a waiter would report the exit of any child as the container's
     if config["namespaces"] and not has_own_work and resource.getrlimit(resource.RLIMIT_NOFILE)[0] >= MONITOR_FILES:
         status, status_writer = os.pipe()
         pipes = [streams.stdout, streams.stderr, status]

@@ -3,6 +3,7 @@
 import os
 import socket
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 from windlass_runtime.linux import become
@@ -40,6 +41,14 @@ def spawn(
 
     The child first calls `enter`, to move into its cgroups and namespaces.
     """
+    execute = partial(become.become, config, command, hooks.before_exec if hooks else None)
+    return fork_child(streams, enter, execute, hooks)
+
+
+def fork_child(
+    streams: Sequence[int], enter: Callable[[], None], execute: Callable[[], None], hooks: Hooks | None = None
+) -> Child:
+    """Fork a child that calls `enter`, takes the streams and calls `execute`. Wait for its exec or its failure."""
     reports, report = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     pid = os.fork()
     if pid == 0:
@@ -48,7 +57,7 @@ def spawn(
             os.setsid()
             enter()
             _connect(streams, report)
-            become.become(config, command, hooks.before_exec if hooks else None)
+            execute()
         except BaseException as error:  # noqa: BLE001 - the parent reports any failure
             report.send(b"E" + become.failure(error)[:4000])
         finally:

@@ -157,16 +157,16 @@ class ExecStream:
 
 
 async def start_exec(
-    launcher: Launcher, directory: Path, command: Sequence[str], *, stdin: bool, tty: bool, user: str = ""
+    launcher: Launcher, directory: Path, program: Mapping[str, object], *, stdin: bool, tty: bool
 ) -> ExecStream:
-    """Start a command in a container. Raises RuntimeDriverError with the reason if that fails."""
+    """Start a command in a container. `program` has `command` and `user`, or `launch`. Raises RuntimeDriverError."""
     ours: dict[int, str] = {}
     theirs: Sequence[int] = ()
     our_stdin = -1
     if not tty:
         (our_stdin, stdout, stderr), theirs = open_pipes(stdin=stdin)
         ours = {stdout: "stdout", stderr: "stderr"}
-    request = {"kind": "exec", "directory": str(directory), "command": list(command), "user": user}
+    request = {"kind": "exec", "directory": str(directory), **program}
     try:
         responses = await launcher.send(request, theirs)
     finally:

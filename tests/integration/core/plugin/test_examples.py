@@ -62,7 +62,8 @@ def examples(environment, build_wheels, tmp_path_factory):
 def test_all_load_and_pass_their_own_tests(environment, examples):
     assert len(examples) >= 8
     assert "nothing wrong" in environment.run("windlass", "plugins", "check").stdout
-    assert "failed" not in environment.test(*examples)
+    # tests/conformance/runtime/test_executors.py runs the suite of oci-runtime.
+    assert "failed" not in environment.test(*(example for example in examples if example.name != "oci-runtime"))
     # That run has used the first one's settings, so the others must have the same.
     settings = [tomllib.loads((one / "pyproject.toml").read_text())["tool"].get("pytest") for one in examples]
     assert settings == [settings[0]] * len(examples)

@@ -34,6 +34,12 @@ def test_a_volume_driver(shell):
     shell.follow_example("extend/drivers.md#runtime-network-and-volume-drivers")
 
 
+@pytest.mark.root
+@pytest.mark.busybox
+def test_a_runtime(shell):
+    shell.follow_example("extend/runtimes.md")
+
+
 def test_comparing_policies(shell):
     shell.follow_example("extend/comparing_policies.md")
 

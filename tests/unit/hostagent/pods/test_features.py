@@ -7,7 +7,7 @@ import pytest
 from tests.support.agent import make_pod
 from windlass.apis.resources import PODS
 from windlass.plugin.interfaces.runtime import Mount, RuntimeDriver
-from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, RuntimeFeatures
+from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, Restriction, RuntimeFeatures
 from windlass.plugin.introspection import methods_of
 from windlass_hostagent.node.status import resource_status
 from windlass_hostagent.pods.config.resources import container_resources, pod_resources
@@ -101,7 +101,7 @@ async def test_recursive_read_only_mounts(boxes, monkeypatch, wanted, supported,
 
 def test_old_daemons_report_no_feature_that_they_would_ignore():
     assert cri.features_of(messages.StatusResponse.pb()()) == {
-        "": RuntimeFeatures(pod_limits=True, resizing=True, freezing=True)
+        "": RuntimeFeatures(pod_limits=True, resizing=True, freezing=True, enforces=frozenset(Restriction))
     }
     for version, kernel, expected in (
         ("20.10.24+dfsg1", "6.1.0", False),

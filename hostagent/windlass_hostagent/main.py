@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from windlass import ConfigError
 from windlass.aio import first, heartbeat, stop_signal
@@ -30,7 +30,7 @@ from windlass.plugin.interfaces.proxy import ProxyDriver
 from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
 from windlass.plugin.isolation.watchdog import watched_loop
-from windlass.plugin.loading.in_use import write_in_use
+from windlass.plugin.loading.in_use import read_in_use, write_in_use
 from windlass.plugin.loading.manager import DriverHook, PluginManager
 from windlass.plugin.reports.publishing import publish_node_report
 from windlass.serving.api_servers import MEMORY
@@ -154,7 +154,32 @@ def load_plugins(config: AgentConfig) -> PluginManager:
 
 
 def build_runtime(config: AgentConfig, node_name: str, manager: PluginManager) -> RuntimeDriver:
-    """Build the runtime. Raises ConfigError and PluginError."""
+    """Build the node's runtime, together with its extra ones. Raises ConfigError and PluginError."""
+    extras = {
+        name: _build_one_runtime(replace(config, runtime=name, runtime_endpoint=""), node_name, manager)
+        for name in _extra_runtimes(config, manager)
+    }
+    default = _build_one_runtime(config, node_name, manager)  # the last runtime that is recorded as in use
+    if not extras:
+        return default
+    from windlass_hostagent.runtime_router import RuntimeRouter  # noqa: PLC0415 - most nodes have one runtime
+
+    return cast("RuntimeDriver", RuntimeRouter(default, extras))
+
+
+def _extra_runtimes(config: AgentConfig, manager: PluginManager) -> list[str]:
+    """Return the configured extra runtimes, and those that may still have pods because no cleanup has run since."""
+    default = choose_runtime(config.runtime)
+    if default == "hollow":
+        return []
+    in_use = [name.removeprefix("runtimes/") for name in read_in_use(config.data_dir) if name.startswith("runtimes/")]
+    names = set(in_use[:-1])
+    with suppress(ConfigError):  # a start has rejected an invalid section, and cleanup must work despite it
+        names.update(manager.section(PLUGIN).get("extra_runtimes", ()))
+    return sorted(names - {default})
+
+
+def _build_one_runtime(config: AgentConfig, node_name: str, manager: PluginManager) -> RuntimeDriver:
     runtime_name = choose_runtime(config.runtime)
     state_dir = config.data_dir / runtime_name
     driver_config: dict[str, Any] = {"state_dir": str(state_dir), "node_name": node_name}

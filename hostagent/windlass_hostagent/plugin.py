@@ -61,6 +61,13 @@ class AgentSchema(Schema):
             "default": "`true`",
         },
     )
+    extra_runtimes = fields.List(
+        fields.String(),
+        metadata={
+            "description": "Runtimes beside the node's default one. A RuntimeClass selects one by its `handler`.",
+            "default": "`[]`",
+        },
+    )
     log_root = fields.String(
         validate=validate.Regexp("^(/|$)", error="must be an absolute path, or empty to disable"),
         metadata={

@@ -61,6 +61,10 @@ class ImageSource(Protocol):
         """Serve pulls until cancelled."""
         ...
 
+    def for_runtime(self, name: str, runtime: RuntimeDriver) -> "ImageSource":
+        """Return the images of an extra runtime."""
+        ...
+
     async def pull(self, image: str, auths: Sequence[RegistryAuth] = ()) -> float:
         """Pull an image and return the seconds it took. Raises RuntimeDriverError."""
         ...

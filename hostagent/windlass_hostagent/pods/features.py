@@ -42,6 +42,12 @@ class NodeFeatures:
         """Return the features of a handler, or of the default one."""
         return self._handlers.get(handler) or self._handlers.get("", UNREPORTED)
 
+    def only(self, handler: str) -> "NodeFeatures":
+        """Return the features of a node that has only this handler."""
+        features = NodeFeatures()
+        features._handlers = {"": self.of(handler)}
+        return features
+
     def oci_runtimes(self) -> dict[str, str]:
         """Return the OCI runtime of each known handler. If the runtime reports none, the handlers' names stand for them."""
         return dict(self.of().oci_runtimes) or {name: name for name in self._handlers}

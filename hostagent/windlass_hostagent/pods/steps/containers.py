@@ -20,10 +20,12 @@ from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_CONTAINER, LABEL_GRACE, LABEL_HASH, LABEL_RECURSIVE
 from windlass_hostagent.pods.plan import ContainerStart, definition_hash
 from windlass_hostagent.pods.steps.devices import guarded_env, with_cdi_devices, without_cdi
+from windlass_hostagent.pods.steps.enforcement import report_unenforced
 from windlass_hostagent.pods.steps.env_files import read_env_files
 from windlass_hostagent.pods.steps.image_volumes import ensure_image_volumes, image_mounts
 from windlass_hostagent.pods.steps.images import ensure_image
 from windlass_hostagent.pods.steps.node_files import node_files
+from windlass_hostagent.pods.steps.own_runtime import with_own_runtime
 from windlass_hostagent.pods.steps.sandbox import pod_labels, runtime_handler_of
 from windlass_hostagent.pods.steps.selinux import report_ignored_options
 from windlass_hostagent.pods.steps.start_checks import check_start
@@ -150,6 +152,7 @@ async def create_container(
     context: AgentContext, pod: Obj, start: ContainerStart, sandbox_id: str, ips: Sequence[str]
 ) -> str:
     """Create one container and return its id. Raises RuntimeDriverError whose reason is shown as waiting."""
+    context = await with_own_runtime(context, sandbox_id)
     name = start.spec["name"]
     image_name, image = await ensure_image(context, pod, start.spec, is_restart=start.attempt > 0)
     image_directories = await ensure_image_volumes(context, pod, start.spec, sandbox_id)
@@ -184,6 +187,7 @@ async def create_container(
         context.event(pod, "Warning", "Failed", f"Error: {error}", name)
         raise _as(error, "CreateContainerError") from error
     fail_point("agent.after_create_container")
+    await report_unenforced(context, pod, start.spec, config)
     context.event(pod, "Normal", "Created", f"Created container: {name}", name)
     return container_id
 

@@ -2,8 +2,9 @@
 
 import asyncio
 import re
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from functools import partial
 
 from windlass import ApiError, Clock, Obj, RuntimeDriverError
 from windlass.aio import first
@@ -50,7 +51,16 @@ class ImagePuller:
         self._runtime = runtime
         self._clock = clock
         self._pulls: dict[Wanted, asyncio.Future[float]] = {}
-        self._queue: asyncio.Queue[tuple[Wanted, asyncio.Future[float]]] = asyncio.Queue()
+        self._queue: asyncio.Queue[Callable[[], Awaitable[None]]] = asyncio.Queue()
+        self._extras: dict[str, ImagePuller] = {}
+
+    def for_runtime(self, name: str, runtime: RuntimeDriver) -> "ImagePuller":
+        """Return the puller of an extra runtime. This one's `run` serves its pulls too."""
+        if name not in self._extras:
+            puller = ImagePuller(runtime, self._clock)
+            puller._queue = self._queue
+            self._extras[name] = puller
+        return self._extras[name]
 
     async def run(self) -> None:
         """Serve pulls until cancelled."""
@@ -60,19 +70,22 @@ class ImagePuller:
 
     async def _serve(self) -> None:
         while True:
-            wanted, future = await self._queue.get()
-            started = self._clock.monotonic()
-            try:
-                await self._pull(*wanted)
-            except Exception as error:  # noqa: BLE001 - isolation: a driver's bug must not end the agent
-                future.set_exception(_as_pull_error(error))
-                future.exception()  # mark it as retrieved, in case no pod is waiting
-            else:
-                future.set_result(self._clock.monotonic() - started)
-            finally:
-                del self._pulls[wanted]
-                if not future.done():
-                    future.cancel()
+            job = await self._queue.get()
+            await job()
+
+    async def _complete(self, wanted: Wanted, future: asyncio.Future[float]) -> None:
+        started = self._clock.monotonic()
+        try:
+            await self._pull(*wanted)
+        except Exception as error:  # noqa: BLE001 - isolation: a driver's bug must not end the agent
+            future.set_exception(_as_pull_error(error))
+            future.exception()  # mark it as retrieved, in case no pod is waiting
+        else:
+            future.set_result(self._clock.monotonic() - started)
+        finally:
+            del self._pulls[wanted]
+            if not future.done():
+                future.cancel()
 
     async def _pull(self, image: str, auths: Sequence[RegistryAuth]) -> None:
         """Try each of the credentials, and last the node's own, as the kubelet does. Raises the first attempt's error."""
@@ -94,7 +107,7 @@ class ImagePuller:
         if future is None:
             future = asyncio.get_running_loop().create_future()
             self._pulls[wanted] = future
-            self._queue.put_nowait((wanted, future))
+            self._queue.put_nowait(partial(self._complete, wanted, future))
         return await asyncio.shield(future)
 
     async def status(self, image: str) -> Image | None:

@@ -1,0 +1,123 @@
+"""A RuntimeClass selects an extra runtime, and a pod shows what its runtime does not enforce."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from tests.support.agent import make_pod
+from windlass.apis.resources import PODS
+from windlass.plugin.interfaces.runtime import Image
+from windlass.plugin.interfaces.runtime_features import Restriction, RuntimeFeatures
+from windlass.plugin.introspection import methods_of
+from windlass.plugin.isolation.contracts import KINDS
+from windlass.plugin.loading.in_use import write_in_use
+from windlass_hostagent import main
+from windlass_hostagent.last_start import LastStart
+from windlass_hostagent.runtime_router import RuntimeRouter
+from windlass_hostlib.presence import PresenceProviding
+from windlass_runtime.hollow.driver import build
+
+RESTRICTED = {
+    "name": "main",
+    "image": "app:1",
+    "resources": {"limits": {"memory": "64Mi"}},
+    "securityContext": {"runAsUser": 0, "capabilities": {"drop": ["ALL"]}},
+}
+UNKNOWN = "EnforcementUnknown: The runtime toy does not declare whether it enforces"
+
+
+def returning(value):
+    async def call(*_):
+        return value
+
+    return call
+
+
+async def run(node, *pods):
+    for pod in pods:
+        node.api.put(PODS, pod)
+    await node.start()
+    await node.advance(2)
+
+
+@pytest.mark.parametrize(
+    ("enforces", "container", "warnings"),
+    [
+        (frozenset(Restriction), RESTRICTED, []),
+        (
+            frozenset({Restriction.CAPABILITIES}),
+            RESTRICTED,
+            ["NotEnforced: The runtime toy does not enforce: limits.memory"],
+        ),
+        (None, {"name": "main", "image": "app:1", "securityContext": {"runAsUser": 0}}, []),
+        (
+            None,
+            RESTRICTED,
+            [f"{UNKNOWN}: limits.memory, capabilities.drop"],
+        ),
+    ],
+)
+async def test_a_pod_runs_and_shows_what_is_not_enforced(boxes, tmp_path, enforces, container, warnings):
+    node = boxes()
+    node.context.runtime_name = "toy"
+    node.context.data_dir = tmp_path
+    node.runtime.runtime_features = returning({"": RuntimeFeatures(enforces=enforces)})
+    await run(node, make_pod(containers=[container]))
+    assert node.api.stored("pods", "web")["status"]["phase"] == "Running"
+    assert [f"{reason}: {text}" for _, reason, text in node.recorder.events if "Enforce" in reason] == warnings
+
+
+async def test_a_pod_and_its_image_are_in_the_runtime_of_its_class(boxes, tmp_path):
+    node = boxes()
+    extra = build({"clock": node.clock, "node_name": "n1"})
+    node.context.runtime = RuntimeRouter(node.runtime, {"toy": extra})
+    node.context.data_dir = tmp_path
+    node.context.fetch = returning({"handler": "toy"})
+    other = make_pod("other", uid="uid-2", runtimeClassName="toy", containers=[{"name": "own", "image": "own:1"}])
+    await run(node, make_pod(), other)
+    assert [container.name for container in await node.runtime.list_containers()] == ["main"]
+    assert await node.runtime.image_status("own:1") is None
+    assert await extra.image_status("own:1") is not None
+
+    node.context.fetch = returning(None)  # the class is deleted
+    [container] = await extra.list_containers()
+    await extra.stop_container(container.id, 0)
+    await node.advance(15)
+    [status] = node.api.stored("pods", "other")["status"]["containerStatuses"]
+    assert (status["restartCount"], list(status["state"])) == (1, ["running"])
+
+
+def test_the_router_hides_no_optional_method():
+    protocols = [*KINDS["register_runtimes"].protocols, PresenceProviding]
+    names = {name for protocol in protocols for name in methods_of(protocol)}
+    router = RuntimeRouter(SimpleNamespace(**dict.fromkeys(names, print)), {})
+    assert [name for name in names if not hasattr(router, name)] == ["simulate_connection"]  # only on hollow nodes
+    assert not isinstance(RuntimeRouter(SimpleNamespace(), {}), PresenceProviding)
+
+
+async def test_a_pinned_copy_of_an_image_is_kept():
+    removed = []
+
+    def runtime_with(image):
+        async def remove_image(_name):
+            removed.append(image)
+
+        return SimpleNamespace(list_images=returning([image]), remove_image=remove_image)
+
+    image = Image("sha256:1", ["app:1"], 1)
+    await RuntimeRouter(runtime_with(replace(image, pinned=True)), {"toy": runtime_with(image)}).remove_image("app:1")
+    assert removed == [image]
+
+
+@pytest.mark.long
+def test_an_extra_runtime_stays_until_the_cleanup(tmp_path):
+    file = tmp_path / "windlass.toml"
+    file.write_text('[plugins.config.windlass-hostagent]\nextra_runtimes = ["hollow"]\n')
+    config = main.AgentConfig(None, tmp_path, runtime="process", config_file=file)
+    plugins = main.load_plugins(config)
+    main.build_runtime(config, "n1", plugins)
+    write_in_use(tmp_path, plugins.built, plugins.config)
+    file.write_text("")
+    assert list(main.build_runtime(config, "n1", main.load_plugins(config)).extras) == ["hollow"]
+    assert LastStart(config).config.runtime == "process"

@@ -71,6 +71,7 @@ nav:
       - extend/operators.md
       - extend/api_server.md
       - extend/drivers.md
+      - extend/runtimes.md
       - extend/restores.md
       - extend/testing.md
       - extend/comparing_policies.md

@@ -67,6 +67,7 @@ from windlass_hostagent.pods.status.stale import withdraw_stale_readiness
 from windlass_hostagent.pods.steps.devices import why_unusable
 from windlass_hostagent.pods.steps.images import ImagePuller
 from windlass_hostagent.pods.steps.node_files import SIMULATED
+from windlass_hostagent.pods.steps.own_runtime import default_runtime
 from windlass_hostagent.pods.volumes.manager import VolumeManager, VolumeNode
 from windlass_hostagent.pods.watching.watchers import RuntimeNode
 from windlass_hostagent.policies.enforcer import PolicyEnforcer, PolicySources
@@ -160,7 +161,7 @@ class HostAgent:
         self._recorder = EventRecorder(client, "kubelet", clock, host=settings.node_name)
         capacity = settings.capacity or read_capacity(settings.data_dir, settings.max_pods)
         is_verifying = settings.pod_options.verify_pull_credentials
-        records = PullRecords(runtime, settings.data_dir) if is_verifying else None
+        records = PullRecords(default_runtime(runtime), settings.data_dir) if is_verifying else None
         self.context = AgentContext(
             node_name=settings.node_name,
             host_ips=(settings.node_ip,),

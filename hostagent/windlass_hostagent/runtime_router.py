@@ -72,7 +72,7 @@ class RuntimeRouter:
 
     def __init__(self, default: RuntimeDriver, extras: Mapping[str, RuntimeDriver]) -> None:
         self.extras = extras
-        self._default = default
+        self.default = default
         self._all = [default, *extras.values()]
         # Attributes instead of `__getattr__`, which `isinstance` ignores for a Protocol since Python 3.12.
         self._route(BY_SANDBOX, self._call_by_sandbox)
@@ -99,13 +99,13 @@ class RuntimeRouter:
         return ""
 
     async def _sandbox_owner(self, sandbox_id: str) -> RuntimeDriver:
-        return self.extras.get(await self.extra_with(sandbox_id), self._default)
+        return self.extras.get(await self.extra_with(sandbox_id), self.default)
 
     async def _container_owner(self, container_id: str) -> RuntimeDriver:
         for runtime in self.extras.values():
             if await runtime.container_status(container_id) is not None:
                 return runtime
-        return self._default
+        return self.default
 
     async def _call_by_sandbox(self, name: str, sandbox_id: str, *args: Any, **options: Any) -> Any:
         method = _method(await self._sandbox_owner(sandbox_id), name)
@@ -134,7 +134,7 @@ class RuntimeRouter:
 
     async def status(self) -> RuntimeStatus:
         """Return the default runtime's status. It is ready only if all are."""
-        status = await self._default.status()
+        status = await self.default.status()
         for name, runtime in self.extras.items():
             extra = await runtime.status()
             if not extra.ready:
@@ -152,7 +152,7 @@ class RuntimeRouter:
 
     async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
         """Return the default runtime's handlers, and each extra runtime as another one."""
-        handlers = await _features(self._default)
+        handlers = await _features(self.default)
         for name, runtime in self.extras.items():
             features = (await _features(runtime))[""]
             if features.enforces is not None:
@@ -164,15 +164,15 @@ class RuntimeRouter:
         """Run a sandbox in the runtime that its handler selects."""
         extra = self.extras.get(config.runtime_handler)
         if extra is None:
-            return await self._default.run_pod_sandbox(config)
+            return await self.default.run_pod_sandbox(config)
         return await extra.run_pod_sandbox(replace(config, runtime_handler=""))
 
     async def run_attached_pod_sandbox(
         self, config: SandboxConfig, attach: Callable[[str, str], Awaitable[Sequence[str]]]
     ) -> str:
         """Attach the network early for the default runtime's own handlers. The agent attaches any other afterwards."""
-        if config.runtime_handler not in self.extras and isinstance(self._default, EarlyAttaching):
-            return await self._default.run_attached_pod_sandbox(config, attach)
+        if config.runtime_handler not in self.extras and isinstance(self.default, EarlyAttaching):
+            return await self.default.run_attached_pod_sandbox(config, attach)
         return await self.run_pod_sandbox(config)
 
     async def list_pod_sandboxes(self) -> Sequence[SandboxStatus]:
@@ -202,7 +202,7 @@ class RuntimeRouter:
 
     async def import_images(self, archive: str) -> Sequence[str]:
         """Import an archive into every runtime."""
-        names = await self._default.import_images(archive)
+        names = await self.default.import_images(archive)
         for name, runtime in self.extras.items():
             try:
                 await runtime.import_images(archive)

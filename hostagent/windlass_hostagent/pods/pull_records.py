@@ -40,11 +40,15 @@ class _Records:
 class PullRecords:
     """The records of one node. All methods raise RuntimeDriverError."""
 
-    def __init__(self, runtime: RuntimeDriver, data_dir: Path) -> None:
+    def __init__(self, runtime: RuntimeDriver, data_dir: Path, file: str = FILE) -> None:
         self._runtime = runtime
-        self._path = data_dir / FILE
+        self._path = data_dir / file
         self._active: list[str] = []
         self._saving = asyncio.Lock()
+
+    def for_runtime(self, name: str, runtime: RuntimeDriver) -> "PullRecords":
+        """Return the records of an extra runtime, which has its own images."""
+        return PullRecords(runtime, self._path.parent, f"{name}-{FILE}")
 
     @cached_property
     def _records(self) -> _Records:

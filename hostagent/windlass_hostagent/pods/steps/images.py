@@ -57,7 +57,8 @@ class ImagePuller:
     def for_runtime(self, name: str, runtime: RuntimeDriver) -> "ImagePuller":
         """Return the puller of an extra runtime. This one's `run` serves its pulls too."""
         if name not in self._extras:
-            puller = ImagePuller(runtime, self._clock)
+            records = self.records.for_runtime(name, runtime) if self.records else None
+            puller = ImagePuller(runtime, self._clock, records)
             puller._queue = self._queue
             self._extras[name] = puller
         return self._extras[name]

@@ -3,21 +3,33 @@
 from copy import copy
 from typing import TYPE_CHECKING, cast
 
+from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass_hostagent.pods.context import AgentContext
 
 if TYPE_CHECKING:  # most nodes never load the router
     from windlass_hostagent.runtime_router import RuntimeRouter
 
 
+def _as_router(runtime: RuntimeDriver) -> "RuntimeRouter | None":
+    return cast("RuntimeRouter", runtime) if hasattr(runtime, "extra_with") else None
+
+
+def default_runtime(runtime: RuntimeDriver) -> RuntimeDriver:
+    """Return the node's runtime without the extra ones."""
+    router = _as_router(runtime)
+    return router.default if router else runtime
+
+
 async def with_own_runtime(context: AgentContext, sandbox_id: str) -> AgentContext:
-    """Return the context with the runtime that has a sandbox, and its images and features. Raises RuntimeDriverError."""
-    if not hasattr(context.runtime, "extra_with"):
+    """Return the context with a sandbox's runtime, and its images and features. Raises RuntimeDriverError."""
+    router = _as_router(context.runtime)
+    if router is None:
         return context
-    router = cast("RuntimeRouter", context.runtime)
     name = await router.extra_with(sandbox_id)
-    if not name:
-        return context
     own = copy(context)
+    if not name:
+        own.runtime = router.default
+        return own
     own.runtime = router.extras[name]
     own.runtime_name = name
     own.images = context.images.for_runtime(name, own.runtime)

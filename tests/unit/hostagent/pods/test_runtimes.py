@@ -7,13 +7,15 @@ import pytest
 
 from tests.support.agent import make_pod
 from windlass.apis.resources import PODS
-from windlass.plugin.interfaces.runtime import Image
+from windlass.plugin.interfaces.runtime import Image, RegistryAuth
 from windlass.plugin.interfaces.runtime_features import Restriction, RuntimeFeatures
 from windlass.plugin.introspection import methods_of
 from windlass.plugin.isolation.contracts import KINDS
 from windlass.plugin.loading.in_use import write_in_use
 from windlass_hostagent import main
 from windlass_hostagent.last_start import LastStart
+from windlass_hostagent.pods.pull_records import PullRecords
+from windlass_hostagent.pods.steps.images import ImagePuller
 from windlass_hostagent.runtime_router import RuntimeRouter
 from windlass_hostlib.presence import PresenceProviding
 from windlass_runtime.hollow.driver import build
@@ -86,6 +88,14 @@ async def test_a_pod_and_its_image_are_in_the_runtime_of_its_class(boxes, tmp_pa
     await node.advance(15)
     [status] = node.api.stored("pods", "other")["status"]["containerStatuses"]
     assert (status["restartCount"], list(status["state"])) == (1, ["running"])
+
+
+async def test_an_extra_runtime_keeps_a_private_image_from_other_pods(boxes, tmp_path):
+    node = boxes()
+    puller = ImagePuller(node.runtime, node.clock, PullRecords(node.runtime, tmp_path))
+    images = puller.for_runtime("toy", build({"clock": node.clock}))
+    await images.records.pull("private:1", RegistryAuth("user", "secret"))
+    assert not await images.records.allows("private:1", await images.status("private:1"), "another-pod")
 
 
 def test_the_router_hides_no_optional_method():

@@ -123,7 +123,10 @@ class DockerStream:
             return
         self._closed = True
         self._ahead.close()
-        self._writer.close()
+        if self._ended:  # Docker may never read the rest of stdin, for which `close` would wait
+            self._writer.transport.abort()
+        else:
+            self._writer.close()
         if self._hang_up is not None and not self._ended:
             await self._hang_up()
 

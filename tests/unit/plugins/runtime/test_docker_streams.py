@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import socket
 import struct
 
 import pytest
@@ -10,7 +11,7 @@ from windlass.errors import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ExecTimeoutError
 from windlass_runtime.docker.engine import DockerApiError, NotFound, raise_for
 from windlass_runtime.docker.hijack import open_stream, request_head, status_of
-from windlass_runtime.docker.processes import Processes
+from windlass_runtime.docker.processes import DockerStream, Processes
 
 
 def frame(kind, data):
@@ -212,3 +213,16 @@ async def test_a_rejected_upgrade_and_a_server_that_is_not_docker(serve):
     engine.endpoint = "unix:///no/such/socket"
     with pytest.raises(RuntimeDriverError, match="cannot be opened"):
         await open_stream(engine, "/exec/e/start", {})
+
+
+async def test_closing_after_the_exit_releases_a_write_that_docker_does_not_read():
+    ours, dockers = socket.socketpair()
+    with dockers:
+        connection = await asyncio.open_unix_connection(sock=ours)
+        stream = DockerStream(connection, tty=False, exit_code=None, resize=None, find_pid=lambda: asyncio.sleep(0, 0))
+        writing = asyncio.create_task(stream.write(bytes(4_000_000)))
+        dockers.shutdown(socket.SHUT_WR)
+        assert [piece async for piece in stream.output()] == []
+        assert not writing.done()
+        await stream.close()
+        await asyncio.wait_for(writing, 10)

@@ -28,6 +28,8 @@ class ImageCopies:
     def __init__(self, data_dir: Path) -> None:
         self._root = data_dir / DIRECTORY
         self._pods = data_dir / "pods"
+        self._removing = asyncio.Lock()
+        """Large trees must not occupy all threads of `offload`, which pods need to start."""
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     def lock(self, key: str) -> asyncio.Lock:
@@ -72,7 +74,7 @@ class ImageCopies:
             if self.lock(key).locked():
                 continue
             try:
-                async with self.lock(key):
+                async with self.lock(key), self._removing:
                     await offload(self._remove_if_unused, key)
             except OSError as error:
                 log.warning("image_volume_kept", key=key, error=str(error))

@@ -42,6 +42,8 @@ def status_of(pod, *, with_users=False):
     A kubelet reports the containers' users only with containerd 2.
     """
     status = _without_wording(pod["status"])
+    for field in ("allocatedResources", "resources"):  # the recorded kubelet is 1.34, and these came with 1.36
+        status.pop(field, None)
     for one in () if with_users else (one for key in CONTAINER_LISTS for one in status.get(key) or ()):
         one.pop("user", None)
     for key, name in (("conditions", "type"), *((key, "name") for key in CONTAINER_LISTS)):

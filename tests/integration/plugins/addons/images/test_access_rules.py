@@ -28,9 +28,9 @@ async def status(client, method, path, body=None, **params):
 
 
 async def run_on_node(admin, namespace, image, field="containers"):
-    """Create a pod on node1 that has the image in one of its lists of containers."""
+    """Create a pod on node1 that has the image in one of its lists of containers, or in its volumes."""
     spec = {"nodeName": "node1", "containers": [{"name": "main", "image": "other:1"}]}
-    wanted = {field: [{"name": "wanted", "image": image}]}
+    wanted = {field: [{"name": "wanted", "image": {"reference": image} if field == "volumes" else image}]}
     if field == "ephemeralContainers":
         pod = await admin.create(PODS, {"metadata": {"name": "web"}, "spec": spec}, namespace)
         await admin.update(PODS, {**pod, "spec": pod["spec"] | wanted}, subresource="ephemeralcontainers")
@@ -39,7 +39,7 @@ async def run_on_node(admin, namespace, image, field="containers"):
     await admin.list(PODS)  # it waits until the server's cache is current
 
 
-@pytest.mark.parametrize("field", ["containers", "initContainers", "ephemeralContainers"])
+@pytest.mark.parametrize("field", ["containers", "initContainers", "ephemeralContainers", "volumes"])
 async def test_a_node_reads_the_image_of_every_kind_of_container(plane, admin, namespace, tmp_path, field):
     image = image_of(tmp_path, field)
     await push_image(admin, namespace, "web", image, tag="1")

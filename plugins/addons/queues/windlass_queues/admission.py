@@ -28,12 +28,17 @@ class QueueAdmission:
 
     def admit(self, request: AdmissionRequest) -> None:
         """Hold back a queued Job's pods and its deadline. Give another workload's label to its pods."""
-        if request.obj is not None:
-            (_admit_job if request.kind == "Job" else _pass_label_on)(request, request.obj)
+        if request.obj is None:
+            return
+        if request.kind == "Job":
+            _admit_job(request, request.obj)
+        else:
+            _copy_label_to_template(request, request.obj)
 
     def validate(self, request: AdmissionRequest) -> None:
         """Check a Job, a pod, a template of either, or a Queue."""
-        obj, old = request.obj, request.old
+        obj = request.obj
+        old = request.old
         if obj is None:
             return
         if request.kind == "Pod":
@@ -72,24 +77,39 @@ def _set_label(obj: Obj, name: str) -> None:
     metadata["labels"] = {**(metadata.get("labels") or {}), LABEL: name}
 
 
+def _implied_queue(request: AdmissionRequest, job: ObjView) -> str | None:
+    """Return the Queue of a Job that is written without the label."""
+    if request.old is None:
+        return _queue_of(_part(job, "template")) or _default_of(request)
+    # Replacing a Job with its original manifest must not fail because admission once added the label.
+    stored = queue_name(request.old)
+    return stored if stored is not None and stored == _default_of(request) else None
+
+
 def _admit_job(request: AdmissionRequest, job: Obj) -> None:
     old = request.old
-    if queue_name(job) is None and (old is None or queue_name(old) is not None):
-        name = (_queue_of(_part(job, "template")) if old is None else None) or _default_of(request)
-        if name and (old is None or name == queue_name(old)):
-            _set_label(job, name)
-    if (name := queue_name(job)) is None:
-        return
-    admitted = "0" if old is None else annotations_of(job).get(ADMITTED_PODS, annotations_of(old).get(ADMITTED_PODS))
-    counts = {} if admitted is None else {ADMITTED_PODS: admitted}
-    job["metadata"]["annotations"] = {**annotations_of(job), AWAITS_ADMISSION: "true", **counts}
+    name = queue_name(job)
+    if name is None:
+        name = _implied_queue(request, job)
+        if not name:
+            return
+        _set_label(job, name)
+    annotations = {**annotations_of(job), AWAITS_ADMISSION: "true"}
+    if old is None:
+        annotations[ADMITTED_PODS] = "0"
+    elif ADMITTED_PODS in annotations_of(old):
+        annotations.setdefault(ADMITTED_PODS, annotations_of(old)[ADMITTED_PODS])
+    job["metadata"]["annotations"] = annotations
     # With the label, its pods still count if the Job is deleted without them. A stored template cannot change.
-    if (template := _part(job, "template")) and (old is None or _queue_of(_part(old, "template")) == name):
+    template = _part(job, "template")
+    if template and (old is None or _queue_of(_part(old, "template")) == name):
         _set_label(template, name)
 
 
-def _pass_label_on(request: AdmissionRequest, workload: Obj) -> None:
-    name, before, template = queue_name(workload), request.old and queue_name(request.old), _part(workload, "template")
+def _copy_label_to_template(request: AdmissionRequest, workload: Obj) -> None:
+    name = queue_name(workload)
+    before = request.old and queue_name(request.old)
+    template = _part(workload, "template")
     if name is not None and template:
         _set_label(template, name)
     elif before and _queue_of(template) == before:
@@ -108,7 +128,8 @@ def _check_grant(request: AdmissionRequest, name: str) -> None:
 def _check_template(request: AdmissionRequest, template: ObjView, field: str) -> None:
     if request.kind == "StatefulSet" and request.old and _queue_of(_part(request.old, field)):
         request.warnings.append("pods that wait stay in their former Queue, and hold up the rollout; delete them")
-    if (name := _queue_of(template)) is not None:
+    name = _queue_of(template)
+    if name is not None:
         _check_grant(request, name)
         if request.kind == "CronJob":
             _warn_of_implied_sweep(request, template)
@@ -122,7 +143,9 @@ def _check_label_stays(request: AdmissionRequest, obj: ObjView, old: ObjView) ->
 
 
 def _check_job(request: AdmissionRequest, job: ObjView) -> None:
-    name, old, annotations = queue_name(job), request.old, annotations_of(job)
+    name = queue_name(job)
+    old = request.old
+    annotations = annotations_of(job)
     if old is not None:
         _check_label_stays(request, job, old)
     if name is None:
@@ -155,6 +178,8 @@ def _warn_of_implied_sweep(request: AdmissionRequest, job: ObjView) -> None:
 
 
 def _check_started(request: AdmissionRequest, job: ObjView, old: ObjView, name: str) -> None:
+    """Deny changes with which a running Job would take capacity or time that is reserved for others."""
+
     def has_grown(field: str) -> bool:
         return bool((job.get("spec") or {}).get(field, math.inf) > old["spec"].get(field, math.inf))
 
@@ -173,16 +198,27 @@ def _check_started(request: AdmissionRequest, job: ObjView, old: ObjView, name: 
 
 def _check_pod(request: AdmissionRequest, pod: ObjView) -> None:
     """Check the label, and the two ways to get capacity without the scheduler: a `nodeName` and a resize."""
-    old, spec, name = request.old, pod.get("spec") or {}, queue_name(pod)
+    old = request.old
+    spec = pod.get("spec") or {}
+    name = queue_name(pod)
     if old is not None and not request.subresource:
         _check_label_stays(request, pod, old)
         return
     if old is None and name is not None:
         _check_grant(request, name)
-    if not spec.get("nodeName") or not (name := name or _default_of(request)):
+    if not spec.get("nodeName"):
         return
+    name = name or _default_of(request)
+    if name:
+        _check_bound_pod(request, spec, name)
+
+
+def _check_bound_pod(request: AdmissionRequest, spec: ObjView, name: str) -> None:
+    """Apply the limit of the Queue `name` to what a pod gains without waiting in it."""
+    old = request.old
     queue = request.reader.get(QUEUES.qualified, "", name) or {"spec": {}}
-    limit, used = parse_amounts(queue["spec"].get("limit")), parse_amounts((queue.get("status") or {}).get("used"))
+    limit = parse_amounts(queue["spec"].get("limit"))
+    used = parse_amounts((queue.get("status") or {}).get("used"))
     before = pod_requests(old["spec"]) if old else {}
     added = {key: thousandths(key, amount - before.get(key, 0)) for key, amount in pod_requests(spec).items()}
     if old is None and (spec.get("resourceClaims") or any(is_extended(key) and added[key] for key in added)):

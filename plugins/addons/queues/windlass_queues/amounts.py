@@ -20,7 +20,8 @@ def thousandths(resource: str, amount: int) -> int:
 def demand_of(pod: PodInfo) -> dict[str, int]:
     """Return a pod's requests."""
     demand = {name: thousandths(name, amount) for name, amount in pod.requirements.requests.items() if amount}
-    if (share := pod.requirements.device_share) is not None:
+    share = pod.requirements.device_share
+    if share is not None:
         demand[share.resource] = share.thousandths
     return demand
 
@@ -28,7 +29,8 @@ def demand_of(pod: PodInfo) -> dict[str, int]:
 def needs_of(pod: PodInfo) -> dict[str, int]:
     """Return the most that a pod takes from its node, in the scheduler's units. A share may take an idle device."""
     needs = {name: amount for name, amount in pod.requirements.requests.items() if amount} | {"pods": 1}
-    if (share := pod.requirements.device_share) is not None:
+    share = pod.requirements.device_share
+    if share is not None:
         needs[share.resource] = 1
     return needs
 

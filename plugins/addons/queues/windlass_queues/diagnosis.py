@@ -31,12 +31,14 @@ async def examine(job: Obj, cluster: Any) -> AsyncIterator[Problem]:
     if queue_name(job) is None or is_finishing(job):
         return
     condition = admission_of(job)
-    reason, message = condition.get("reason", ""), condition.get("message", "")
+    reason = condition.get("reason", "")
+    message = condition.get("message", "")
+    partly_queued = QUEUED_TEXT.fullmatch(message.removeprefix(f"{PARTLY} "))
     if job["spec"].get("suspend"):
         cause = "The Job is suspended, and its Queue does not resume it."
         yield Problem("Suspended", cause, "Set `spec.suspend` to false.", severity="warning")
-    elif found := QUEUED_TEXT.fullmatch(message.removeprefix(f"{PARTLY} ")):
-        yield _problem("rest of the Job", found[1], found[2])
+    elif partly_queued:
+        yield _problem("rest of the Job", partly_queued["reason"], partly_queued["message"])
     elif condition.get("status") == "False" and (reason != Reason.REJECTED or cluster.age(job) >= SETTLE_SECONDS):
         place = await _place(job, cluster) if message.startswith(FAR_BACK) else FAR_BACK
         yield _problem("Job", reason, message.replace(FAR_BACK, place, 1))
@@ -45,8 +47,9 @@ async def examine(job: Obj, cluster: Any) -> AsyncIterator[Problem]:
 async def examine_pod(pod: Obj, _cluster: Any) -> AsyncIterator[Problem]:
     """Yield the same for a pod that is queued by itself."""
     condition = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
-    if not pod["spec"].get("nodeName") and (found := QUEUED_TEXT.fullmatch(condition.get("message", ""))):
-        yield _problem("pod", found[1], found[2])
+    queued = QUEUED_TEXT.fullmatch(condition.get("message", ""))
+    if queued and not pod["spec"].get("nodeName"):
+        yield _problem("pod", queued["reason"], queued["message"])
 
 
 def _problem(kind: str, reason: str, message: str) -> Problem:

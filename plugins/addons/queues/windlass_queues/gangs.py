@@ -74,7 +74,8 @@ class Gang:
 
     def pods(self) -> list[PodInfo]:
         """Return the pods to place. Each call gives the missing ones new UIDs."""
-        if (model := self.model) is None:
+        model = self.model
+        if model is None:
             return list(self.existing)
         missing = range(self.size - len(self.existing))
         return [*self.existing, *(replace(model, uid=f"{self.uid}/{next(_COPIES)}") for _ in missing)]

@@ -40,7 +40,8 @@ class Queues:
         """See `StopPlugin`."""
         for stop in self._stops:
             stop()
-        if dispatcher := self._dispatchers.pop(self._handle, None):
+        dispatcher = self._dispatchers.pop(self._handle, None)
+        if dispatcher:
             dispatcher.stop()
 
     def pre_enqueue(self, pod: PodInfo) -> PluginStatus:

@@ -33,7 +33,7 @@ def is_admitted(job: ObjView) -> bool:
     return admission_of(job).get("status") == "True"
 
 
-def is_foreign(job: ObjView) -> bool:
+def is_externally_managed(job: ObjView) -> bool:
     """Return whether another controller than the Job controller creates a Job's pods, at a time of its own choice."""
     return job["spec"].get("managedBy") not in (None, "kubernetes.io/job-controller")
 
@@ -41,7 +41,8 @@ def is_foreign(job: ObjView) -> bool:
 def is_finishing(job: ObjView) -> bool:
     """Return whether a Job will have no more pods."""
     conditions = (job.get("status") or {}).get("conditions") or ()
-    return is_being_deleted(job) or any(one["type"] in _OUTCOMES and one.get("status") == "True" for one in conditions)
+    true_types = {condition["type"] for condition in conditions if condition.get("status") == "True"}
+    return is_being_deleted(job) or not _OUTCOMES.isdisjoint(true_types)
 
 
 def is_stopping(job: ObjView) -> bool:
@@ -89,10 +90,11 @@ def has_terminated(pod: ObjView) -> bool:
 def unready_since(pod: ObjView) -> str | None:
     """Return since when a pod is not ready, or None if it is. A container that has succeeded counts as ready."""
     status = pod.get("status") or {}
-    conditions, containers = status.get("conditions"), status.get("containerStatuses")
-    if is_condition_true(conditions, "Ready") or (
-        status.get("phase") == "Running" and all(map(_is_ready, containers or ()))
-    ):
+    conditions = status.get("conditions")
+    containers = status.get("containerStatuses")
+    if is_condition_true(conditions, "Ready"):
+        return None
+    if status.get("phase") == "Running" and all(map(_is_ready, containers or ())):
         return None
     condition = find_condition(conditions, "Ready") or find_condition(conditions, "PodScheduled") or {}
     return str(condition.get("lastTransitionTime") or pod["metadata"]["creationTimestamp"])
@@ -113,7 +115,8 @@ def shape_of(pod: PodInfo) -> str:
 
 
 def _shape(pod: PodInfo) -> tuple[object, ...]:
-    needs, spec = pod.requirements, pod.obj["spec"]
+    needs = pod.requirements
+    spec = pod.obj["spec"]
     labels = {key: value for key, value in needs.labels.items() if not key.endswith(_GENERATED_LABELS)}
     resources = needs.requests, needs.device_share, needs.host_ports, needs.claims
     rules = needs.node_selector, needs.tolerations, spec.get("affinity"), needs.topology_spread_constraints

@@ -133,7 +133,8 @@ class QueueStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Reject unknown resources, negative amounts and a guarantee above the limit."""
-        guaranteed, limit = obj["spec"].get("guaranteed") or {}, obj["spec"].get("limit") or {}
+        guaranteed = obj["spec"].get("guaranteed") or {}
+        limit = obj["spec"].get("limit") or {}
         errors = [*_check_amounts("spec.guaranteed", guaranteed), *_check_amounts("spec.limit", limit)]
         for name, quantity in guaranteed.items():
             if name in limit and compare_quantities(quantity, limit[name]) > 0:

@@ -1,7 +1,7 @@
 """Admission in members' namespaces, for what the dispatcher cannot prevent or take back.
 
-A stored workload must still be able to create its pods. So pods are adjusted where that is possible, and only a member's
-own requests are denied, not those of controllers.
+A stored workload must still be able to create its pods. So pods are adjusted where that is possible, and only a
+member's own requests are denied, not those of controllers.
 """
 
 from typing import Any
@@ -122,15 +122,16 @@ def _check_priority(request: AdmissionRequest, name: str) -> None:
         return
     raise denial(
         request,
-        f'PriorityClass "{name}" is not granted to namespace {request.namespace}, which has {", ".join(granted) or "none"}; '
+        f'PriorityClass "{name}" is not granted to namespace {request.namespace}, '
+        f"which has {', '.join(granted) or 'none'}; "
         f"an administrator can grant it with `windlass users add USER --priority {name}`",
     )
 
 
 def _is_ordinary(request: AdmissionRequest, name: str) -> bool:
     """Return whether a PriorityClass gives a pod no more than it has without one."""
-    classes = {one["metadata"]["name"]: one for one in request.reader.list(PRIORITYCLASSES.qualified)}
-    default = min((one["value"] for one in classes.values() if one.get("globalDefault")), default=0)
+    classes = {obj["metadata"]["name"]: obj for obj in request.reader.list(PRIORITYCLASSES.qualified)}
+    default = min((obj["value"] for obj in classes.values() if obj.get("globalDefault")), default=0)
     return bool(name in classes and classes[name]["value"] <= default)
 
 

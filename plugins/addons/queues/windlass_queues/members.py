@@ -1,7 +1,8 @@
 """Which namespaces are those of members, whose work must give way to the guarantees of others. Pure.
 
-While any Queue has a guarantee, a member's pod without a Queue belongs to an implicit one that guarantees nothing. Being
-able to preempt it would not be enough: its replacement would take the freed capacity through the ordinary scheduler.
+While any Queue has a guarantee, a member's pod without a Queue belongs to an implicit one that guarantees nothing.
+Being able to preempt it would not be enough: its replacement would take the freed capacity through the ordinary
+scheduler.
 """
 
 from collections.abc import Iterable
@@ -39,7 +40,10 @@ def granted_priorities(namespace: ObjView) -> list[str]:
 
 
 def is_lingering(pod: ObjView) -> bool:
-    """Return whether a pod that should leave may stay for too long. A finalizer on its deleted Job can keep it running."""
+    """Return whether a pod that should leave may stay for too long.
+
+    A finalizer on its deleted Job can keep it running.
+    """
     seconds = pod["metadata"].get("deletionGracePeriodSeconds")
     return bool(seconds is None or seconds > MAX_GRACE_SECONDS)
 

@@ -1,4 +1,4 @@
-"""The model of a waiting Job's pods: what admission would make of its template, with defaults, priority and webhooks."""
+"""The model of a waiting Job's pods: its template after admission, with defaults, priority and webhooks."""
 
 import json
 
@@ -11,8 +11,12 @@ _NEED_A_REAL_POD = ("schedulingGates", "resourceClaims")
 
 
 async def model_of(job: ObjView, handle: SchedulerHandle) -> Obj:
-    """Return a pod that does not exist. It lacks what only an existing pod can have. Raises WindlassError or OSError."""
-    template, namespace = job["spec"]["template"], job["metadata"]["namespace"]
+    """Return a pod that does not exist.
+
+    It lacks what only an existing pod can have. Raises WindlassError or OSError.
+    """
+    template = job["spec"]["template"]
+    namespace = job["metadata"]["namespace"]
     metadata = {
         "generateName": f"{job['metadata']['name']}-",
         "namespace": namespace,

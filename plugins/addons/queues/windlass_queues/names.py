@@ -54,15 +54,19 @@ def is_granted(queue: ObjView, namespace: str) -> bool:
 def default_queue(queues: Iterable[ObjView], namespace: str) -> str | None:
     """Return the Queue of a namespace's work that has no label. A Queue that names the namespace goes before `*`."""
     defaults = [queue for queue in queues if queue["spec"].get("namespaceDefault")]
-    for entry in (namespace,) if namespace == SYSTEM_NAMESPACE else (namespace, "*"):
-        if names := [queue["metadata"]["name"] for queue in defaults if entry in queue["spec"]["namespaces"]]:
+    # `*` must not make the cluster's own pods wait behind users' work.
+    entries = (namespace,) if namespace == SYSTEM_NAMESPACE else (namespace, "*")
+    for entry in entries:
+        names = [queue["metadata"]["name"] for queue in defaults if entry in queue["spec"]["namespaces"]]
+        if names:
             return str(min(names))
     return None
 
 
 def is_gang(job: ObjView) -> bool:
     """Return whether a Job's pods start and stop together. Otherwise the Job is a sweep of independent pods."""
-    if (chosen := annotations_of(job).get(GANG)) is not None or restarts_as_gang(job):
+    chosen = annotations_of(job).get(GANG)
+    if chosen is not None or restarts_as_gang(job):
         return chosen != "false"
     spec = job.get("spec") or {}
     return spec.get("backoffLimitPerIndex") is None and (spec.get("completions") or 0) <= spec.get("parallelism", 1)

@@ -87,7 +87,7 @@ def _waiting_pods(pods: Iterable[ObjView], queues: Sequence[ObjView]) -> Iterato
         entry = {"queue": queue or IMPLICIT_QUEUE, "job": job_key(pod), "kind": "Pod"}
         queued = QUEUED_TEXT.fullmatch(condition.get("message", ""))
         if queued:
-            yield entry | {"reason": queued[1], "message": queued[2]}
+            yield entry | queued.groupdict()
         elif queue is None:  # otherwise its Job has the entry
             yield entry | {key: condition.get(key, "") for key in ("reason", "message")}
 

@@ -1,4 +1,7 @@
-"""The built-in plugin `windlass-queues`. Every process loads this module, so it imports the others when they are used."""
+"""The built-in plugin `windlass-queues`.
+
+Every process loads this module, so it imports the others when they are used.
+"""
 
 import asyncio
 from collections.abc import Mapping, Sequence

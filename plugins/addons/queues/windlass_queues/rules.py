@@ -23,7 +23,8 @@ from windlass_queues.jobs import has_terminated
 from windlass_queues.members import IMPLICIT_QUEUE, has_guarantees, is_member
 from windlass_queues.names import Reason, default_queue, is_granted, queue_name
 
-POD_SORT, CLAIM_SORT = (PODS.group, PODS.plural), (RESOURCECLAIMS.group, RESOURCECLAIMS.plural)
+POD_SORT = (PODS.group, PODS.plural)
+CLAIM_SORT = (RESOURCECLAIMS.group, RESOURCECLAIMS.plural)
 DEVICES_SUFFIX = ".deviceclass.resource.k8s.io/devices"
 _NO_TIME = datetime.fromtimestamp(0, UTC)
 """For `usage_of`, so that a terminating pod counts until it is gone."""
@@ -34,8 +35,10 @@ class Rules:
 
     def __init__(self, informers: InformerFactory) -> None:
         self.queues: dict[str, ObjView] = {}
-        self.quotas, self.claims = informers.informer(RESOURCEQUOTAS), informers.informer(RESOURCECLAIMS)
-        self.templates, self._pods = informers.informer(RESOURCECLAIMTEMPLATES), informers.informer(PODS)
+        self.quotas = informers.informer(RESOURCEQUOTAS)
+        self.claims = informers.informer(RESOURCECLAIMS)
+        self.templates = informers.informer(RESOURCECLAIMTEMPLATES)
+        self._pods = informers.informer(PODS)
         self.namespaces = informers.informer(NAMESPACES)
         self.classes = informers.informer(DEVICECLASSES)
         self.read_classes()
@@ -99,19 +102,23 @@ class Rules:
         charges = {(f'Queue "{queue}"', resource): amounts[resource] for resource in limited if amounts[resource]}
         if has_claims and queue and self.must_give_way(pods[0][0].namespace):
             charges |= {key: amounts[key[1]] for key in self._claim_limits(queue) if amounts[key[1]]}
-        for quota in self.quotas.list(pods[0][0].namespace) if charges_quota else ():
+        if not charges_quota:
+            return amounts, charges
+        for quota in self.quotas.list(pods[0][0].namespace):
             for pod, count in pods:
                 for key, amount in _quota_usage(quota, pod.obj):
                     charges[key] = charges.get(key, 0) + count * amount
         return amounts, charges
 
     def _claim_limits(self, queue: str) -> dict[Key, int]:
-        """Limit members to a Queue's guarantee of the claimed devices that others are guaranteed: none can be taken back."""
+        """Limit members to a Queue's guarantee of the claimed devices that others are guaranteed.
+
+        None can be taken back.
+        """
         own = self.spec_of(queue).get("guaranteed") or {}
-        foreign = (
-            name for other in self.queues if other != queue for name in self.spec_of(other).get("guaranteed") or ()
-        )
-        claimed = (name for name in foreign if name.endswith(DEVICES_SUFFIX) or name in self._class_by_resource)
+        other_specs = (self.spec_of(other) for other in self.queues if other != queue)
+        of_others = (name for spec in other_specs for name in spec.get("guaranteed") or ())
+        claimed = (name for name in of_others if name.endswith(DEVICES_SUFFIX) or name in self._class_by_resource)
         amounts = parse_amounts({name: own.get(name, "0") for name in claimed})
         owner = f'Queue "{queue}" (members cannot borrow claimed devices)'
         return {(owner, name): amount for name, amount in amounts.items()}
@@ -128,7 +135,9 @@ class Rules:
 
     def _devices(self, pods: Sequence[tuple[PodInfo, int]], queue: str, template: ObjView | None) -> Amounts:
         """Return the devices of the pods' ResourceClaims. One that several pods share counts once in each Queue."""
-        devices, seen, uids = Amounts(), set[str](), {pod.uid for pod, _ in pods}
+        devices = Amounts()
+        seen = set[str]()
+        uids = {pod.uid for pod, _ in pods}
         for pod, count in pods:
             statuses = (pod.obj.get("status") or {}).get("resourceClaimStatuses") or ()
             generated = {status["name"]: status.get("resourceClaimName") for status in statuses}
@@ -136,10 +145,13 @@ class Rules:
                 name = entry.get("resourceClaimName") or generated.get(entry["name"])
                 if not name:
                     pattern = self.templates.get(pod.namespace, entry.get("resourceClaimTemplateName") or "")
-                    devices.update(_claimed(pattern["spec"], count) if pattern else {})
-                elif name not in seen and (claim := self.claims.get(pod.namespace, name)):
+                    if pattern:
+                        devices.update(_claimed(pattern["spec"], count))
+                elif name not in seen:
                     seen.add(name)
-                    devices.update({} if self._is_counted_elsewhere(claim, uids, queue) else _claimed(claim, 1))
+                    claim = self.claims.get(pod.namespace, name)
+                    if claim and not self._is_counted_elsewhere(claim, uids, queue):
+                        devices.update(_claimed(claim, 1))
         return devices
 
     def limits(self, is_charged: Callable[[ObjView], bool], namespaces: set[str]) -> dict[Key, int]:
@@ -157,7 +169,9 @@ class Rules:
         for quota in (quota for namespace in namespaces for quota in self.quotas.list(namespace)):
             limits |= {(_owner(quota), resource): amount for resource, amount in _hard(quota).items()}
             for pod in self._pods.list(quota["metadata"]["namespace"]):
-                for key, amount in () if has_terminated(pod) or is_charged(pod) else _quota_usage(quota, pod):
+                if has_terminated(pod) or is_charged(pod):
+                    continue  # the plan subtracts the charged pods, which would otherwise count twice
+                for key, amount in _quota_usage(quota, pod):
                     limits[key] -= amount
         return limits
 

@@ -23,8 +23,9 @@ MAX_PLACE_IN_JOB = 20
 """Each start changes the place of every Job behind it, so only the first Jobs are updated with theirs."""
 FAR_BACK = f"behind place {MAX_PLACE_IN_JOB}"
 MAX_MESSAGE_LENGTH = 500
-QUEUED, PARTLY = "queued", "further pods are"
-QUEUED_TEXT = re.compile(rf"{QUEUED} \((\w+)\): (.*)", re.DOTALL)
+QUEUED = "queued"
+PARTLY = "further pods are"
+QUEUED_TEXT = re.compile(rf"{QUEUED} \((?P<reason>\w+)\): (?P<message>.*)", re.DOTALL)
 """Finds the reason and the message in a result of `queued_text`."""
 
 
@@ -48,7 +49,8 @@ class Waiter(NamedTuple):
 
 def pod_message(waiter: Waiter) -> str:
     """Return what a pod shows while it waits."""
-    queue, name = waiter.workload.reading.queue, waiter.workload.obj["metadata"]["name"]
+    queue = waiter.workload.reading.queue
+    name = waiter.workload.obj["metadata"]["name"]
     if waiter.workload.is_job:
         return f'its Job waits in Queue "{queue}"; see `windlass why job/{name}`'
     return queued_text(waiter)
@@ -71,7 +73,8 @@ def waiting_jobs(queue: ObjView) -> list[Obj]:
 
 def read_queue(queue: ObjView, now: float) -> Queue:
     """Return a Queue's rules and history."""
-    spec, oldest = queue["spec"], (queue.get("status") or {}).get("oldest")
+    spec = queue["spec"]
+    oldest = (queue.get("status") or {}).get("oldest")
     waited = now - past_seconds(oldest["since"], now) if oldest else -math.inf
     return Queue(
         guaranteed=parse_amounts(spec.get("guaranteed")),
@@ -87,13 +90,16 @@ def _recent_use(status: ObjView, now: float) -> dict[str, float]:
     if "updateTime" not in status:
         return {}
     kept = 0.5 ** (max(0.0, math.floor(now) - seconds_of(status["updateTime"])) / HALF_LIFE_SECONDS)
-    used, before = parse_amounts(status.get("used")), status.get("recentUse") or {}
+    used = parse_amounts(status.get("used"))
+    before = status.get("recentUse") or {}
     return {name: kept * 1000 * before.get(name, 0) + (1 - kept) * used.get(name, 0) for name in {*used, *before}}
 
 
 def updated_job(workload: Workload, waiter: Waiter | None, now: datetime) -> Obj | None:
     """Return a Job with its condition and the number of pods that it may have, or None if both stay."""
-    job, before, wanted = workload.obj, admission_of(workload.obj), workload.wanted_pods()
+    job = workload.obj
+    before = admission_of(workload.obj)
+    wanted = workload.wanted_pods()
     condition: Obj = {}
     if workload.reading.running:
         message = f'started by Queue "{workload.reading.queue}"'
@@ -113,10 +119,12 @@ def updated_job(workload: Workload, waiter: Waiter | None, now: datetime) -> Obj
 
 def use_of(name: str, workloads: Iterable[Workload]) -> Obj:
     """Return the fields of a Queue's status that describe what runs."""
-    used, running = Amounts(), 0
+    used = Amounts()
+    running = 0
     for workload in workloads:
         slots = [slot for slot in (*workload.reading.running, *workload.reading.leaving) if slot.gang.queue == name]
-        running += bool(slots and workload.reading.running)
+        if slots and workload.reading.running:
+            running += 1
         for slot in slots:
             used.update(slot.gang.amounts)
     return {"used": format_amounts(used), "running": running}
@@ -124,17 +132,25 @@ def use_of(name: str, workloads: Iterable[Workload]) -> Obj:
 
 def entries_of(waiters: Sequence[Waiter]) -> list[Obj]:
     """Return the entries of a Queue's status."""
-    return [
-        {"job": job_key(workload.obj), "reason": wait.reason.value, "message": wait.message[:MAX_MESSAGE_LENGTH]}
-        | ({} if workload.is_job else {"kind": "Pod"})
-        | ({} if place is None else {"place": place})
-        for workload, wait, place in waiters[:MAX_LISTED_JOBS]
-    ]
+    entries = []
+    for workload, wait, place in waiters[:MAX_LISTED_JOBS]:
+        entry: Obj = {
+            "job": job_key(workload.obj),
+            "reason": wait.reason.value,
+            "message": wait.message[:MAX_MESSAGE_LENGTH],
+        }
+        if not workload.is_job:
+            entry["kind"] = "Pod"
+        if place is not None:
+            entry["place"] = place
+        entries.append(entry)
+    return entries
 
 
 def updated_queue(queue: ObjView, fields: Obj, now: datetime) -> Obj | None:
     """Return a Queue with these fields as its status, or None if it has them."""
     before = queue.get("status") or {}
+    # The API omits empty values. Treating them as changes would write the Queue after every plan.
     if all((before.get(key) or None) == (value or None) for key, value in fields.items()):
         return None
     recent_use = {name: amount / 1000 for name, amount in _recent_use(before, now.timestamp()).items()}

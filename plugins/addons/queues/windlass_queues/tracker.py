@@ -16,15 +16,18 @@ from windlass_queues.rules import Rules
 from windlass_queues.status import job_key, waiting_jobs
 from windlass_queues.workloads import Workload
 
-JOB_INDEX, SUCCEEDED_INDEX = "queues/job", "queues/succeeded"
+JOB_INDEX = "queues/job"
+SUCCEEDED_INDEX = "queues/succeeded"
 
 
 class Tracker:
     """`changed` is set when `dirty` has gained a workload, or when one of the two flags was raised."""
 
     def __init__(self, handle: SchedulerHandle) -> None:
-        self._handle, informers = handle, handle.informers
-        self.jobs, self.pods = informers.informer(JOBS), informers.informer(PODS)
+        self._handle = handle
+        informers = handle.informers
+        self.jobs = informers.informer(JOBS)
+        self.pods = informers.informer(PODS)
         self.rules = Rules(informers)
         self.workloads: dict[str, Workload] = {}
         self.dirty: dict[str, Workload] = {}
@@ -74,37 +77,46 @@ class Tracker:
 
     def is_job_unknown(self, pod: ObjView) -> bool:
         """Return whether a pod's Job is not in the informer yet, or is a queued one that has finished."""
-        if (owner := job_reference(pod)) is None:
+        owner = job_reference(pod)
+        if owner is None:
             return False
         job = self.jobs.get(pod["metadata"]["namespace"], owner["name"])
         return job is None or job["metadata"]["uid"] != owner["uid"] or queue_name(job) is not None
 
-    def _open(self, obj: ObjView, *, is_job: bool) -> Workload:
+    def _get_or_create(self, obj: ObjView, *, is_job: bool) -> Workload:
+        """Return an object's workload. A new one keeps the place that a former leader listed for it."""
         uid = obj["metadata"]["uid"]
         if uid not in self.workloads:
             sequence = self._listed.pop((None if is_job else "Pod", job_key(obj)), None)
             self.workloads[uid] = Workload(obj, is_job, next(self._sequences) if sequence is None else sequence)
         return self.workloads[uid]
 
+    def _on_job_deleted(self, job: ObjView) -> None:
+        """Keep a deleted Job as one that is being deleted, because its pods still count."""
+        workload = self.workloads.get(job["metadata"]["uid"])
+        if workload is not None:
+            deleted = {**job["metadata"], "deletionTimestamp": job["metadata"]["creationTimestamp"]}
+            workload.obj = {**job, "metadata": deleted}
+            self.mark(workload)
+
     def _on_job(self, _event: str, old: ObjView | None, new: ObjView | None) -> None:
         if new is None:
-            if old is not None and (workload := self.workloads.get(old["metadata"]["uid"])):
-                deleted = {**old["metadata"], "deletionTimestamp": old["metadata"]["creationTimestamp"]}
-                workload.obj = {**old, "metadata": deleted}  # its pods still count
-                self.mark(workload)
+            if old is not None:
+                self._on_job_deleted(old)
             return
         is_known = new["metadata"]["uid"] in self.workloads
         is_over = is_finishing(new) and not (new.get("status") or {}).get("active")
         if queue_name(new) is not None and (is_known or not is_over):
-            workload = self._open(new, is_job=True)
+            workload = self._get_or_create(new, is_job=True)
             if is_newer(new, workload.obj):
-                before, workload.obj = workload.obj, new
+                before = workload.obj
+                workload.obj = new
                 if before["spec"]["template"] != new["spec"]["template"]:
                     workload.model = None
                 is_known = _job_facts(before) == _job_facts(new) and workload.uid not in self.unwritten
             if not is_known:
                 self.mark(workload)
-        if old is None:
+        if old is None:  # pods that were seen before their Job have been held back
             for pod in self.pods.by_index(JOB_INDEX, new["metadata"]["uid"]):
                 self.assign(pod)
                 self._handle.activate([pod["metadata"]["uid"]])
@@ -128,8 +140,9 @@ class Tracker:
         workload = self.workload_of(pod)
         is_queued = workload is None and not has_terminated(pod) and self.rules.queue_of(pod) is not None
         if is_queued and (pod["spec"].get("nodeName") or not self.is_job_unknown(pod)):
-            workload = self._open(pod, is_job=False)
-        if own := self.workloads.get(pod["metadata"]["uid"]):
+            workload = self._get_or_create(pod, is_job=False)
+        own = self.workloads.get(pod["metadata"]["uid"])
+        if own:
             own.obj = pod
             self.mark(own)
         if workload is not None:
@@ -163,7 +176,8 @@ class Tracker:
             self._replan(has_new_capacity=False)
 
     def _on_queue(self, _event: str, old: ObjView | None, new: ObjView | None) -> None:
-        name, queues = (new or old or {})["metadata"]["name"], self.rules.queues
+        name = (new or old or {})["metadata"]["name"]
+        queues = self.rules.queues
         if new is None:
             queues.pop(name, None)
         elif old is None or is_newer(new, queues[name]):
@@ -212,13 +226,16 @@ class Tracker:
     def _mark_all(self, is_concerned: Callable[[Workload], bool]) -> None:
         self.needs_plan = True
         for workload in filter(is_concerned, self.workloads.values()):
-            if workload.setback and workload.setback.reason is not Reason.BACKOFF:
+            if workload.backoff and workload.backoff.reason is not Reason.BACKOFF:
                 workload.retry_at = 0.0  # the change may have removed the cause
             self.mark(workload)
 
 
 def is_newer(obj: ObjView, known: ObjView) -> bool:
-    """Return whether an object is newer. The dispatcher keeps the results of its own writes, which informers get later."""
+    """Return whether an object is newer.
+
+    The dispatcher keeps the results of its own writes, which informers get later.
+    """
     return int(obj["metadata"]["resourceVersion"]) > int(known["metadata"]["resourceVersion"])
 
 
@@ -240,6 +257,7 @@ def _has_succeeded(pod: ObjView) -> bool:
 
 
 def _job_facts(job: ObjView) -> tuple[object, ...]:
+    """Return the fields whose change makes it necessary to read a Job again."""
     status = job.get("status") or {}
     progress = status.get("succeeded"), status.get("failedIndexes"), status.get("startTime"), is_finishing(job)
     return job["spec"], annotations_of(job), admission_of(job), progress
@@ -251,6 +269,7 @@ def _use(pod: ObjView | None) -> tuple[object, ...]:
 
 
 def _pod_facts(pod: ObjView | None) -> tuple[object, ...]:
+    """Return the fields whose change can affect a plan."""
     if pod is None:
         return ()
     status = pod.get("status") or {}

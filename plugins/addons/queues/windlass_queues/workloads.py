@@ -1,8 +1,8 @@
 """A queued Job or pod: what the dispatcher remembers of it.
 
-A gang that may start is first `promised` its nodes. It counts as running from then on, while the Job controller creates
+A gang that may start first gets `nominated` nodes. It counts as running from then on, while the Job controller creates
 its pods. A real pod can differ from the model, for example by its ResourceClaims. The Job then keeps its pods while it
-waits, and is judged by them.
+waits, and the plan uses them.
 """
 
 import math
@@ -39,7 +39,7 @@ class Reading:
     due: float = math.inf
 
     def facts(self) -> object:
-        """Return what a plan depends on. Binding promised pods changes none of it."""
+        """Return what a plan depends on. Binding nominated pods changes none of it."""
         running = sorted((slot.gang.seconds, sorted(slot.holds.items())) for slot in self.running)
         gang = self.repair.missing if self.repair else self.waiting
         wanted = gang and (gang.line, gang.repeats, gang.seconds, self.repair and self.repair.may_stop)
@@ -55,15 +55,15 @@ class Workload:
     sequence: int
     reading: Reading = field(default_factory=Reading)
     model: PodInfo | None = None
-    promised: list[Placement] = field(default_factory=list)
-    promised_at: float = 0.0
+    nominated: list[Placement] = field(default_factory=list)
+    nominated_at: float = 0.0
     is_dormant: bool = False
-    """Whether promised pods did not come, as in the Job's own back-off. It takes no turn until one does."""
-    doomed: dict[str, str] = field(default_factory=dict)
+    """Whether nominated pods did not come, as in the Job's own back-off. It takes no turn until one does."""
+    to_delete: dict[str, str] = field(default_factory=dict)
     """Why each of these pods is to be deleted, by UID. The text is empty for a pod that never ran."""
     overdue: list[ObjView] = field(default_factory=list)
     """A member's leaving pods whose grace period is to be limited, because guaranteed work waits."""
-    setback: Wait | None = None
+    backoff: Wait | None = None
     retry_at: float = 0.0
     attempts: int = 0
     message: str = ""
@@ -86,21 +86,26 @@ class Workload:
 
     def back_off(self, wait: Wait, now: float, first_seconds: float, max_seconds: float) -> None:
         """Start no pod for a time that doubles with each attempt."""
-        self.setback, self.retry_at = wait, now + min(first_seconds * 2 ** min(self.attempts, 16), max_seconds)
+        self.backoff = wait
+        self.retry_at = now + min(first_seconds * 2 ** min(self.attempts, 16), max_seconds)
         self.attempts += 1
 
     def stop(self, placements: Sequence[Placement], message: str) -> None:
-        """Give up running or promised pods. A gang loses all."""
+        """Give up running or nominated pods. A gang loses all."""
         uids = {pod.uid for pod, _ in placements}
-        self.promised = [] if self.is_gang else [one for one in self.promised if one.pod.uid not in uids]
-        self.doomed |= {pod.uid: message for pod, _ in self.reading.placed if self.is_gang or pod.uid in uids}
+        self.nominated = (
+            [] if self.is_gang else [placement for placement in self.nominated if placement.pod.uid not in uids]
+        )
+        self.to_delete |= {pod.uid: message for pod, _ in self.reading.placed if self.is_gang or pod.uid in uids}
 
     def wanted_pods(self) -> int:
         """Return up to how many pods the Job controller should create."""
         reading = self.reading
         is_waiting = reading.waiting or reading.obstacle or reading.stopping
-        if self.is_gang and (reading.running or (jobs.is_admitted(self.obj) and not is_waiting) or self.is_dormant):
+        has_started = reading.running or (jobs.is_admitted(self.obj) and not is_waiting)
+        if self.is_gang and (has_started or self.is_dormant):
             return int(self.obj["spec"].get("parallelism", 1))
-        if self.is_dormant:
+        if self.is_dormant:  # only a new pod ends that state, so the controller must be allowed to create one
             return max(admitted_pods(self.obj) or 0, len(reading.placed) + 1)
-        return len(reading.placed) + max(len(self.promised), len(reading.pending) if reading.keeps_pods else 0)
+        kept = len(reading.pending) if reading.keeps_pods else 0
+        return len(reading.placed) + max(len(self.nominated), kept)

@@ -16,7 +16,7 @@ from windlass.plugin.interfaces.scheduler import SchedulerHandle
 from windlass_kinds.objects.workloads import admitted_pods
 from windlass_queues import status
 from windlass_queues.gangs import Gang, Plan
-from windlass_queues.jobs import is_admitted, is_finishing, is_foreign, is_stopping
+from windlass_queues.jobs import is_admitted, is_externally_managed, is_finishing, is_stopping
 from windlass_queues.members import IMPLICIT_QUEUE, limited_grace_seconds
 from windlass_queues.names import IN_LINE, PREEMPTED, QUEUES
 from windlass_queues.planning.backlog import Backlog
@@ -36,7 +36,9 @@ class Writer:
     """Keeps the results of its writes in the tracker, so that no plan is based on an older version."""
 
     def __init__(self, handle: SchedulerHandle, tracker: Tracker, backlog: Backlog) -> None:
-        self._handle, self._tracker, self._backlog = handle, tracker, backlog
+        self._handle = handle
+        self._tracker = tracker
+        self._backlog = backlog
         self.recorder = EventRecorder(handle.client, "queues", handle.clock)
         self._waiters: dict[str, Waiter] = {}
         self._has_failed = False
@@ -45,32 +47,50 @@ class Writer:
         self, changed: Mapping[str, Workload], active: Mapping[str, Workload], plan: Plan, *, has_planned: bool
     ) -> bool:
         """Write what differs from the API, and return whether that has succeeded."""
-        workloads, self._tracker.unwritten = {**self._tracker.unwritten, **changed}, {}
+        workloads = {**self._tracker.unwritten, **changed}
+        self._tracker.unwritten = {}
         writes: list[Write] = []
         is_reporting = not self._handle.is_offline
-        if has_planned or self._has_failed or (is_reporting and any(one.reading.obstacle for one in changed.values())):
-            self._waiters = {}
-            for name, queue in self._tracker.rules.queues.items():
-                fields = {"oldest": self._oldest(queue, plan)}
-                if is_reporting or len(self._tracker.rules.queues) > 1:  # fair shares depend on it
-                    fields |= status.use_of(name, active.values())
-                fields |= self._list_waiters(queue, active, plan) if is_reporting else {}
-                if updated := status.updated_queue(queue, fields, self._handle.clock.now()):
-                    writes.append(partial(self._write_queue, updated))
-            if IMPLICIT_QUEUE in self._backlog.lines:  # it has no status, but its pods show their places
-                self._list_waiters({"metadata": {"name": IMPLICIT_QUEUE}, "spec": {}}, active, plan)
+        has_obstacles = is_reporting and any(workload.reading.obstacle for workload in changed.values())
+        if has_planned or self._has_failed or has_obstacles:
+            writes += self._queue_writes(active, plan)
             workloads |= {uid: waiter.workload for uid, waiter in self._waiters.items()}
-        writes += filter(None, (self._write_for(one, self._waiter_of(one, plan)) for one in workloads.values()))
+        for workload in workloads.values():
+            write = self._write_for(workload, self._waiter_of(workload, plan))
+            if write is not None:
+                writes.append(write)
         self._has_failed = not await _run(writes)
         return not self._has_failed
 
     # -- Queues
 
+    def _queue_writes(self, active: Mapping[str, Workload], plan: Plan) -> list[Write]:
+        """List the waiting workloads again, and return the writes for the Queues whose status is outdated."""
+        self._waiters = {}
+        writes: list[Write] = []
+        is_reporting = not self._handle.is_offline
+        for name, queue in self._tracker.rules.queues.items():
+            fields = {"oldest": self._oldest(queue, plan)}
+            if is_reporting or len(self._tracker.rules.queues) > 1:  # fair shares depend on it
+                fields |= status.use_of(name, active.values())
+            if is_reporting:
+                fields |= self._list_waiters(queue, active, plan)
+            updated = status.updated_queue(queue, fields, self._handle.clock.now())
+            if updated:
+                writes.append(partial(self._write_queue, updated))
+        if IMPLICIT_QUEUE in self._backlog.lines:  # it has no status, but its pods show their places
+            self._list_waiters({"metadata": {"name": IMPLICIT_QUEUE}, "spec": {}}, active, plan)
+        return writes
+
     def _oldest(self, queue: ObjView, plan: Plan) -> Obj | None:
-        """Return the gang that is promoted next. A sweep that runs does not starve, and promoting it would starve others."""
+        """Return the gang that is promoted next.
+
+        A sweep that runs does not starve, and promoting it would starve others.
+        """
 
         def is_in_line(gang: Gang) -> bool:
-            return (wait := plan.wait_of(gang)) is not None and wait.reason in IN_LINE
+            wait = plan.wait_of(gang)
+            return wait is not None and wait.reason in IN_LINE
 
         def is_idle(gang: Gang) -> bool:
             return not self._tracker.workloads[gang.uid].reading.running
@@ -85,22 +105,32 @@ class Writer:
         return {"uid": gang.uid, "since": rfc3339(self._handle.clock.now())} if gang else None
 
     def _list_waiters(self, queue: ObjView, active: Mapping[str, Workload], plan: Plan) -> Obj:
+        """Record a Queue's waiting workloads in `_waiters`, and return the fields of its status that list them."""
         name = queue["metadata"]["name"]
         promoted = status.read_queue(queue, self._handle.clock.now().timestamp()).promoted
         in_line: list[Waiter] = []
-        others = [Waiter(one, one.reading.obstacle, None) for one in active.values() if one.reading.obstacle]
-        others = [waiter for waiter in others if waiter.workload.reading.queue == name]
+        others = [
+            Waiter(workload, workload.reading.obstacle, None)
+            for workload in active.values()
+            if workload.reading.obstacle and workload.reading.queue == name
+        ]
         count = len(others) + sum(map(len, self._backlog.lines.get(name, {}).values()))
         for gang in islice(self._backlog.in_order(name, promoted), MAX_LISTED_JOBS):
-            if wait := plan.wait_of(gang):
-                waiters, place = (in_line, len(in_line) + 1) if wait.reason in IN_LINE else (others, None)
-                waiters.append(Waiter(self._tracker.workloads[gang.uid], wait, place))
+            wait = plan.wait_of(gang)
+            if wait is None:
+                continue
+            workload = self._tracker.workloads[gang.uid]
+            if wait.reason in IN_LINE:
+                in_line.append(Waiter(workload, wait, len(in_line) + 1))
+            else:
+                others.append(Waiter(workload, wait, None))
         self._waiters |= {waiter.workload.uid: waiter for waiter in (*in_line, *others)}
         return {"waiting": count, "waitingJobs": status.entries_of([*in_line, *others])}
 
     async def _write_queue(self, queue: Obj) -> None:
         written = await self._handle.client.update(QUEUES, queue, subresource="status")
-        queues, name = self._tracker.rules.queues, queue["metadata"]["name"]
+        queues = self._tracker.rules.queues
+        name = queue["metadata"]["name"]
         if name in queues and is_newer(written, queues[name]):
             queues[name] = written
 
@@ -108,15 +138,19 @@ class Writer:
 
     def _waiter_of(self, workload: Workload, plan: Plan) -> Waiter | None:
         reading = workload.reading
-        if obstacle := reading.stopping or reading.obstacle:
+        obstacle = reading.stopping or reading.obstacle
+        if obstacle:
             return Waiter(workload, obstacle, None)
-        if reading.waiting is None or (wait := plan.wait_of(reading.waiting)) is None:
+        wait = plan.wait_of(reading.waiting) if reading.waiting else None
+        if wait is None:
             return None
         listed = self._waiters.get(workload.uid)
         return listed or Waiter(workload, wait, MAX_LISTED_JOBS + 1 if wait.reason in IN_LINE else None)
 
     def _write_for(self, workload: Workload, waiter: Waiter | None) -> Write | None:
-        job, message = None, status.pod_message(waiter) if waiter and not self._handle.is_offline else ""
+        """Update what a workload's pods show, and return the write that it needs, if any."""
+        job = None
+        message = status.pod_message(waiter) if waiter and not self._handle.is_offline else ""
         if workload.is_job and not is_finishing(workload.obj):
             is_needed = not (self._handle.is_offline and _keeps_waiting(workload))
             job = status.updated_job(workload, waiter, self._handle.clock.now()) if is_needed else None
@@ -124,7 +158,7 @@ class Writer:
             workload.message = message
             if workload.reading.keeps_pods:
                 self._handle.activate(pod.uid for pod in workload.reading.pending)
-        return partial(self._write_workload, workload, job) if job or workload.doomed or workload.overdue else None
+        return partial(self._write_workload, workload, job) if job or workload.to_delete or workload.overdue else None
 
     async def _write_workload(self, workload: Workload, job: Obj | None) -> None:
         """Update a Job before its pods are deleted, so that the Job controller does not replace them."""
@@ -134,10 +168,10 @@ class Writer:
             if is_newer(written, workload.obj) and not is_being_deleted(workload.obj):
                 workload.obj = written
         pods = self._tracker.pods.by_index(JOB_INDEX, workload.uid) if workload.is_job else [workload.obj]
-        doomed = [pod for pod in pods if pod["metadata"]["uid"] in workload.doomed and not is_being_deleted(pod)]
-        reasons = workload.doomed
+        to_delete = [pod for pod in pods if pod["metadata"]["uid"] in workload.to_delete and not is_being_deleted(pod)]
+        reasons = workload.to_delete
         writes: list[Write] = [
-            partial(self._withdraw, workload, pod, reasons[pod["metadata"]["uid"]]) for pod in doomed
+            partial(self._withdraw, workload, pod, reasons[pod["metadata"]["uid"]]) for pod in to_delete
         ]
         writes += [partial(self._limit_grace, pod) for pod in workload.overdue]
         workload.overdue = []  # each sync finds them again
@@ -147,7 +181,8 @@ class Writer:
 
     async def _withdraw(self, workload: Workload, pod: ObjView, reason: str) -> None:
         """Delete a pod. It loses its finalizer first, so that the Job controller does not count it as a failure."""
-        client, metadata = self._handle.client, pod["metadata"]
+        client = self._handle.client
+        metadata = pod["metadata"]
         finalizers = metadata.get("finalizers") or ()
         if JOB_FINALIZER in finalizers:
             kept = [name for name in finalizers if name != JOB_FINALIZER]
@@ -180,8 +215,8 @@ class Writer:
 
 def _keeps_waiting(job: Workload) -> bool:
     """Return whether an update could only change the reason for which a Job waits."""
-    is_held = is_foreign(job.obj) or (admitted_pods(job.obj) == 0 and not job.wanted_pods())
-    return is_held and not (job.reading.running or job.doomed or is_admitted(job.obj) or is_stopping(job.obj))
+    is_held = is_externally_managed(job.obj) or (admitted_pods(job.obj) == 0 and not job.wanted_pods())
+    return is_held and not (job.reading.running or job.to_delete or is_admitted(job.obj) or is_stopping(job.obj))
 
 
 async def _run(writes: Sequence[Write]) -> bool:

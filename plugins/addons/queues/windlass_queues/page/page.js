@@ -7,7 +7,8 @@ const QUEUES = "queues.scheduling.windlass.dev";
 const NODE_LEVELS = { Ready: "ok", Cordoned: "busy" };
 
 const amount = (name, text) => (name === "memory" ? bytes(quantity(text)) : quantity(text).toLocaleString("en"));
-const amounts = (quantities) => Object.entries(quantities ?? {}).map(([name, text]) => `${amount(name, text)} ${name}`).join(", ");
+const amounts = (quantities) =>
+  Object.entries(quantities ?? {}).map(([name, text]) => `${amount(name, text)} ${name}`).join(", ");
 const link = (resource, metadata, text) => h("a", { href: objectHref(resource, metadata) }, text);
 
 function jobLink({ job, kind }) {
@@ -16,7 +17,12 @@ function jobLink({ job, kind }) {
 }
 
 const queueColumns = (scope) => [
-  { title: "Queue", width: 140, value: ({ name }) => name, cell: ({ name }) => (scope.can("list", QUEUES) ? link(QUEUES, { name }, name) : name) },
+  {
+    title: "Queue",
+    width: 140,
+    value: ({ name }) => name,
+    cell: ({ name }) => (scope.can("list", QUEUES) ? link(QUEUES, { name }, name) : name),
+  },
   scope.namespace && { title: "Granted", width: 90, value: ({ granted }) => (granted ? "yes" : "no") },
   { title: "Guaranteed", value: ({ guaranteed }) => amounts(guaranteed) },
   { title: "Limit", value: ({ limit }) => amounts(limit) },
@@ -27,23 +33,35 @@ const queueColumns = (scope) => [
 
 const JOB_COLUMNS = [
   { title: "Queue", width: 140, value: (entry) => entry.queue },
-  { title: "Place", width: 80, value: (entry) => entry.place ?? Infinity, cell: (entry) => String(entry.place ?? "none") },
+  {
+    title: "Place",
+    width: 80,
+    value: (entry) => entry.place ?? Infinity,
+    cell: (entry) => String(entry.place ?? "none"),
+  },
   { title: "Job", width: 240, value: (entry) => entry.job, cell: jobLink },
   { title: "Reason", value: (entry) => entry.message },
 ];
 
 function nodeColumns(nodes) {
-  const devices = new Set(nodes.flatMap(({ allocatable }) => Object.keys(allocatable)).filter((name) => name.includes("/")));
+  const resources = nodes.flatMap(({ allocatable }) => Object.keys(allocatable));
+  const devices = new Set(resources.filter((name) => name.includes("/")));
   const freeColumn = (name) => ({
     title: name,
     width: 170,
     isMinor: !devices.has(name),
-    value: ({ free, allocatable }) => (name in allocatable ? `${amount(name, free[name])} of ${amount(name, allocatable[name])}` : ""),
+    value: ({ free, allocatable }) =>
+      (name in allocatable ? `${amount(name, free[name])} of ${amount(name, allocatable[name])}` : ""),
     order: ({ free }) => quantity(free[name]),
   });
   return [
     { title: "Node", value: ({ name, model }) => (model ? `${name} (${model})` : name) },
-    { title: "State", width: 124, value: ({ state }) => state, cell: ({ state }) => badge({ level: NODE_LEVELS[state] ?? "bad", label: state }) },
+    {
+      title: "State",
+      width: 124,
+      value: ({ state }) => state,
+      cell: ({ state }) => badge({ level: NODE_LEVELS[state] ?? "bad", label: state }),
+    },
     ...[...devices, "cpu", "memory"].map(freeColumn),
   ];
 }
@@ -61,7 +79,16 @@ export default function queuesPage(scope) {
   return [
     heading("Job queues"),
     card("Queues", list("queues", { columns: queueColumns(scope), wraps: true, empty: "No Queue exists." })),
-    card("Waiting Jobs", list("waiting", { columns: JOB_COLUMNS, sort: "Place", wraps: true, key: ({ kind, job }) => `${kind}/${job}`, empty: "No Job waits." })),
-    card("Free capacity", list("nodes", { columns: () => nodeColumns(view.latest?.nodes ?? []), empty: "No node has joined the cluster." })),
+    card("Waiting Jobs", list("waiting", {
+      columns: JOB_COLUMNS,
+      sort: "Place",
+      wraps: true,
+      key: ({ kind, job }) => `${kind}/${job}`,
+      empty: "No Job waits.",
+    })),
+    card("Free capacity", list("nodes", {
+      columns: () => nodeColumns(view.latest?.nodes ?? []),
+      empty: "No node has joined the cluster.",
+    })),
   ];
 }

@@ -26,7 +26,8 @@ class Backlog:
 
     def put(self, uid: str, gang: Gang | None) -> None:
         """Set the gang that waits for a Job or a pod, or with None remove it."""
-        if old := self.gangs.pop(uid, None):
+        old = self.gangs.pop(uid, None)
+        if old:
             lines = self.lines[old.queue]
             line = lines[old.line]
             del line[bisect_left(line, old.arrival, key=_arrival)]
@@ -48,7 +49,8 @@ class Backlog:
 
     def in_order(self, queue: str, promoted: str, cutoff: Cutoff = lambda _line: None) -> Iterator[Gang]:
         """Yield a Queue's gangs: the promoted one, and then by priority and arrival."""
-        if (first := self.gangs.get(promoted)) and first.queue == queue:
+        first = self.gangs.get(promoted)
+        if first and first.queue == queue:
             yield first
         heap = [(-line[0].priority, line[0].arrival, 0, line) for line in self.lines.get(queue, {}).values()]
         heapq.heapify(heap)
@@ -57,7 +59,9 @@ class Backlog:
             if line[index] is not first:
                 yield line[index]
             seconds = cutoff(line[0].line)
-            for following in range(index + 1, len(line) if seconds != 0 else 0):
+            if seconds == 0:
+                continue  # no deadline is that short, so the rest of a long line need not be scanned
+            for following in range(index + 1, len(line)):
                 if seconds is None or line[following].seconds <= seconds:
                     heapq.heappush(heap, (rank, line[following].arrival, following, line))
                     break

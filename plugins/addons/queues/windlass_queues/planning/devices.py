@@ -1,8 +1,8 @@
 """Guarantees in whole devices.
 
-A share counts as its fraction, so a guarantee of two GPUs covers three shares of 0.6, which occupy three GPUs. Work that
-occupies more devices than its guarantee is *scattered*. It gives way, but only to work that cannot become scattered
-itself, so that two Queues do not evict each other for ever.
+A share counts as its fraction, so a guarantee of two GPUs covers three shares of 0.6, which occupy three GPUs. Work
+that occupies more devices than its guarantee is *scattered*. It gives way, but only to work that cannot become
+scattered itself, so that two Queues do not evict each other for ever.
 """
 
 import math
@@ -19,7 +19,7 @@ SharedDevice = tuple[str, str, int | str]
 """The resource, the node, and the device's number. A pod without a number has a device of its own, under its UID."""
 
 
-def without_foreign_devices(queues: Mapping[str, Queue]) -> dict[str, Queue]:
+def with_zero_for_other_devices(queues: Mapping[str, Queue]) -> dict[str, Queue]:
     """Add to each guarantee none of the devices that only others have. Otherwise one of CPUs would cover any GPUs."""
     named = {name for queue in queues.values() for name, amount in queue.guaranteed.items() if amount}
     nothing = dict.fromkeys(sorted(filter(is_extended, named)), 0)

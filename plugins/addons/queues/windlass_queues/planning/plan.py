@@ -1,11 +1,11 @@
 """Decides which gangs start, stop and wait. It leaves the simulation as it was.
 
-Waiting gangs are tried in order. One that does not fit gets a reservation: the nodes on which it fits first, judged by
+Waiting gangs are tried in order. One that does not fit gets a reservation: the nodes on which it fits first, given
 the deadlines of the running gangs. A later gang starts if it delays no reservation: it uses other capacity, or its own
 deadline ends in time. Limits and ResourceQuotas are reserved in the same way. A gang that could not start even if all
 queued work ended reserves nothing, and counts for nothing.
 
-The search for a reservation is put off until a later gang could delay it, which on a full cluster is seldom.
+The search for a reservation is deferred until a later gang could delay it, which on a full cluster is seldom.
 """
 
 from collections import deque
@@ -59,7 +59,9 @@ class _Planner:
 
     def __init__(self, situation: Situation, simulation: Simulation, now: float, *, explains: bool) -> None:
         self._explains = explains
-        self._situation, self._simulation, self._now = situation, simulation, now
+        self._situation = situation
+        self._simulation = simulation
+        self._now = now
         self._plan = Plan()
         self._timeline = Timeline(simulation, situation.running, situation.leaving, situation.limits, now)
         capacity = cache(lambda resource: thousandths(resource, simulation.allocatable(resource)))
@@ -67,7 +69,7 @@ class _Planner:
         gangs = (*(slot.gang for slot in situation.running), *situation.backlog.all_heads())
         self._has_endless = any(gang.is_endless for gang in gangs)
         self._searches = 0
-        self._put_off: deque[Gang] = deque()
+        self._deferred: deque[Gang] = deque()
         self._cannot_preempt: set[tuple[str, bool]] = set()
 
     def run(self) -> Plan:
@@ -93,15 +95,18 @@ class _Planner:
 
     def _repair(self, repair: Repair) -> None:
         """Place the pods that a running gang lacks, before any other gang can take their capacity."""
-        gang, timeline = repair.missing, self._timeline
+        gang = repair.missing
+        timeline = self._timeline
         result = "a limit is used up" if timeline.exceeded(gang) else self._simulation.place(gang.pods())
         if not isinstance(result, str):
             self._plan.start.append(timeline.start(gang, result))
             self._order.claim(gang)
         elif repair.may_stop:
             self._stop(repair.running, f"it lacks {gang.size} of its pods, which cannot start: {result}")
-        elif not isinstance(result := try_place(self._simulation, gang.pods(), timeline.leaving), str):
-            timeline.reserve(gang, result, timeline.leaving)
+        else:
+            later = try_place(self._simulation, gang.pods(), timeline.leaving)
+            if not isinstance(later, str):
+                timeline.reserve(gang, later, timeline.leaving)
 
     def _stop(self, slot: Slot, message: str) -> None:
         self._plan.stop[slot] = message
@@ -112,7 +117,8 @@ class _Planner:
 
     def _hosts(self, gang: Gang) -> Sequence[str] | str:
         """Return the nodes that could run a gang, or why none can. Removing the pods is done once for all lines."""
-        hosts, backlog = self._situation.hosts, self._situation.backlog
+        hosts = self._situation.hosts
+        backlog = self._situation.backlog
         if gang.shape not in hosts:
             with freeing(self._simulation, (*self._timeline.running, *self._timeline.leaving)):
                 for head in backlog.all_heads():
@@ -122,7 +128,8 @@ class _Planner:
 
     def _find_hosts(self, gang: Gang) -> Sequence[str] | str:
         pods = gang.pods()
-        if isinstance(result := self._simulation.place(pods), str):
+        result = self._simulation.place(pods)
+        if isinstance(result, str):
             return result
         is_uniform = not gang.has_rules and all(has_same_shape(pod, pods[0]) for pod in gang.samples)
         return self._simulation.nodes_for(pods[0]) if is_uniform else list(self._simulation.free("pods"))
@@ -131,7 +138,8 @@ class _Planner:
         limits = self._situation.limits
         for key, amount in gang.charges.items():
             if amount > limits[key]:
-                needed, most = _amount(key, amount), _amount(key, max(0, limits[key]))
+                needed = _amount(key, amount)
+                most = _amount(key, max(0, limits[key]))
                 if key[0].startswith("Queue"):
                     return Wait(Reason.TOO_LARGE, f"needs {needed}, but {key[0]} is limited to {most}")
                 return Wait(Reason.QUOTA, f"needs {needed}, but {key[0]} leaves {most} for queued Jobs")
@@ -154,17 +162,25 @@ class _Planner:
             wait = (self._check_limits(gang) if gang.charges else None) or self._place(gang, known)
             if wait is None:
                 return None
-        if (wait is None or wait.reason in IN_LINE) and isinstance(why := self._hosts(gang), str):
-            # A trial does not free the devices of claims.
-            if gang.is_supplied or gang.samples[0].obj["spec"].get("resourceClaims"):
-                return Wait(Reason.UNSCHEDULABLE, f"cannot start now: {why}")
-            return Wait(Reason.UNSCHEDULABLE, f"cannot start even if all queued Jobs finish: {why}")
+        if wait is None or wait.reason in IN_LINE:  # a gang that can never start must not hold up the others
+            return self._unschedulable(gang) or wait
         return wait
+
+    def _unschedulable(self, gang: Gang) -> Wait | None:
+        """Return the wait of a gang that would not fit even if no queued pod ran."""
+        why = self._hosts(gang)
+        if not isinstance(why, str):
+            return None
+        # A trial does not free the devices of claims.
+        if gang.is_supplied or gang.samples[0].obj["spec"].get("resourceClaims"):
+            return Wait(Reason.UNSCHEDULABLE, f"cannot start now: {why}")
+        return Wait(Reason.UNSCHEDULABLE, f"cannot start even if all queued Jobs finish: {why}")
 
     def _check_limits(self, gang: Gang) -> Wait | None:
         for key in self._timeline.exceeded(gang):
             owner = "the Queue" if key[0].startswith("Queue") else key[0]
-            needed, most = _amount(key, gang.charges[key]), _amount(key, self._situation.limits[key])
+            needed = _amount(key, gang.charges[key])
+            most = _amount(key, self._situation.limits[key])
             return Wait(Reason.LIMIT, f"waits for {needed} within {owner}'s limit of {most}")
         self._search_all()
         for owner, _ in self._timeline.delays_limit(gang):
@@ -172,20 +188,24 @@ class _Planner:
         return None
 
     def _turn_wait(self, message: str) -> Wait:
-        if any(not one.is_timed and one.slot.start <= self._now for one in self._timeline.reservations):
+        untimed = (reservation.slot for reservation in self._timeline.reservations if not reservation.is_timed)
+        if any(slot.start <= self._now for slot in untimed):
             return Wait(Reason.TURN, f"{message}, which waits for running work without an activeDeadlineSeconds")
         return Wait(Reason.TURN, f"{message}; a short enough activeDeadlineSeconds lets a Job start sooner")
 
     def _place(self, gang: Gang, nodes: Sequence[str] | None) -> Wait | None:
+        """Start a gang where it delays no reservation, or return what it waits for."""
         timeline = self._timeline
         if gang.is_held or not timeline.may_fit(gang, nodes, {}):
             return gang.capacity_wait
-        while not (at_most := timeline.allowance(gang)) or timeline.may_fit(gang, nodes, at_most):
-            if not self._put_off:
+        # Each deferred reservation can only lower the allowance, so none is searched once the gang is ruled out.
+        while True:
+            at_most = timeline.allowance(gang)
+            if at_most and not timeline.may_fit(gang, nodes, at_most):
+                return self._turn_wait(_RESERVED)
+            if not self._deferred:
                 break
-            self._search(self._put_off.popleft())
-        else:
-            return self._turn_wait(_RESERVED)
+            self._search(self._deferred.popleft())
         result = self._simulation.place(gang.pods(), at_most)
         if isinstance(result, str):
             return self._turn_wait(_RESERVED) if at_most else gang.capacity_wait
@@ -194,7 +214,8 @@ class _Planner:
 
     def _preempt(self, turn: Turn) -> bool:
         """Stop the gangs that must give way to this one, unless that would not let it fit. Return whether it would."""
-        gang, timeline = turn.gang, self._timeline
+        gang = turn.gang
+        timeline = self._timeline
         preempts_own = self._situation.queues[gang.queue].preempts_own and gang.may_preempt
         if not (turn.is_guaranteed or preempts_own) or (gang.line, turn.is_guaranteed) in self._cannot_preempt:
             return False
@@ -219,6 +240,7 @@ class _Planner:
         return True
 
     def _find_victims(self, gang: Gang, candidates: Sequence[Slot]) -> tuple[list[Slot], list[Placement]] | None:
+        """Return the candidates that must stop for a gang's nodes and limits, and where it then fits."""
         timeline = self._timeline
         slots = [*timeline.leaving, *candidates]
         if not slots:
@@ -250,10 +272,11 @@ class _Planner:
         self._order.cutoffs[gang.line] = timeline.shorter_deadline(gang) if wait.reason is Reason.TURN else 0
 
     def _reserve_nodes(self, gang: Gang) -> bool:
+        """Give a gang a reservation, now or when another could delay it. Return whether it gets one."""
         if self._searches == MAX_RESERVATIONS:
             return False
         if not self._has_endless:
-            self._put_off.append(gang)
+            self._deferred.append(gang)
         elif not self._search(gang):  # only endless pods can make it fail, and then the gang must not count
             return False
         self._searches += 1
@@ -261,8 +284,8 @@ class _Planner:
         return True
 
     def _search_all(self) -> None:
-        while self._put_off:
-            self._search(self._put_off.popleft())
+        while self._deferred:
+            self._search(self._deferred.popleft())
 
     def _search(self, gang: Gang) -> bool:
         """Reserve the nodes that become free first, and name them in the gang's wait. Return whether there are any."""

@@ -42,18 +42,23 @@ def earliest_fit(
     known to be too few stay removed, because removing pods takes much of the time.
     """
     fit: list[Placement] | None = None
-    reason, too_few, enough = "", -1, len(slots) + 1
-    count, step = 0, 1
+    reason = ""
+    too_few = -1
+    enough = len(slots) + 1
+    count = 0
+    step = 1
     with ExitStack() as removed:
         while too_few + 1 < enough:
             with ExitStack() as attempt:
                 attempt.enter_context(freeing(simulation, slots[max(too_few, 0) : count]))
                 outcome = simulation.place(pods)
                 if isinstance(outcome, str):
-                    too_few, reason = count, outcome
+                    too_few = count
+                    reason = outcome
                     removed.push(attempt.pop_all())
                 else:
-                    enough, fit = count, outcome
+                    enough = count
+                    fit = outcome
             count = min(too_few + step, len(slots)) if fit is None else (too_few + enough) // 2
             step *= 2
     return slots[:enough], reason if fit is None else fit
@@ -74,5 +79,6 @@ def fewest_victims(
         if len(others) < len(victims):
             result = try_place(simulation, pods, [*leaving, *others])
             if not isinstance(result, str):
-                victims, placements = others, result
+                victims = others
+                placements = result
     return victims, placements

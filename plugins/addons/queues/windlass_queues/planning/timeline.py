@@ -1,6 +1,6 @@
 """What is free on the nodes and below the limits, now and when each reservation starts.
 
-Asking the scheduler costs about as much as all else in a plan. So the timeline counts requests, which rules out most
+Calling the scheduler costs about as much as all else in a plan. So the timeline counts requests, which rules out most
 gangs and finds most reservations. The scheduler decides whatever starts, and every reservation that counting cannot.
 """
 
@@ -40,14 +40,17 @@ class Timeline:
         limits: Mapping[Key, int],
         now: float,
     ) -> None:
-        self._simulation, self._now = simulation, now
-        self.running, self.leaving = list(running), list(leaving)
+        self._simulation = simulation
+        self._now = now
+        self.running = list(running)
+        self.leaving = list(leaving)
         self.reservations: list[Reservation] = []
         self._headroom = dict(limits)
         self._free: Free = {}
         self._totals: dict[str, float] = {}
-        for slot in (*self.running, *self.leaving) if limits else ():
-            self._charge(slot.gang)
+        if limits:
+            for slot in (*self.running, *self.leaving):
+                self._charge(slot.gang)
 
     @property
     def reserved(self) -> list[Slot]:
@@ -64,7 +67,8 @@ class Timeline:
                 reservation.spare[key] -= slot.holds.get(key, 0)
         self.running.append(slot)
         self._charge(gang)
-        self._free, self._totals = {}, {}
+        self._free = {}
+        self._totals = {}
         return slot
 
     def stop(self, slot: Slot) -> None:
@@ -94,11 +98,12 @@ class Timeline:
     # -- starting now
 
     def _in_the_way(self, gang: Gang) -> list[Reservation]:
-        return [one for one in self.reservations if one.slot.start < self._now + gang.seconds]
+        """Return the reservations that start before a gang would end if it started now."""
+        return [reservation for reservation in self.reservations if reservation.slot.start < self._now + gang.seconds]
 
     def shorter_deadline(self, gang: Gang) -> float:
         """Return the longest deadline with which a gang would be in the way of fewer reservations."""
-        return max((one.slot.start - self._now for one in self._in_the_way(gang)), default=0.0)
+        return max((reservation.slot.start - self._now for reservation in self._in_the_way(gang)), default=0.0)
 
     def exceeded(self, gang: Gang) -> list[Key]:
         """Return the limits that have too little left for a gang."""
@@ -106,8 +111,8 @@ class Timeline:
 
     def delays_limit(self, gang: Gang) -> list[Key]:
         """Return the limits of which a gang would still use a part when a reservation needs it."""
-        spares = [one.spare for one in self._in_the_way(gang)] if gang.charges else []
-        return [key for key, amount in gang.charges.items() if any(amount > one.get(key, amount) for one in spares)]
+        spares = [reservation.spare for reservation in self._in_the_way(gang)] if gang.charges else []
+        return [key for key, amount in gang.charges.items() if any(amount > spare.get(key, amount) for spare in spares)]
 
     def allowance(self, gang: Gang) -> dict[str, int]:
         """Return how many of a gang's pods the reserved nodes can take without delaying a reservation."""
@@ -128,7 +133,8 @@ class Timeline:
         for name, need in gang.needs.items():
             if need * gang.size > self._total(name):
                 return False
-        needs, missing = self._counted(gang), gang.size
+        needs = self._counted(gang)
+        missing = gang.size
         for node in self._free_now("pods") if nodes is None else nodes:
             missing -= min(_count(self._free, node, needs), at_most.get(node, missing))
             if missing <= 0:
@@ -136,6 +142,7 @@ class Timeline:
         return False
 
     def _counted(self, gang: Gang) -> dict[str, int]:
+        """Return a pod's needs, without the resources that no node has."""
         return {name: need for name, need in gang.needs.items() if self._total(name) < math.inf or name == "pods"}
 
     # -- starting later
@@ -158,8 +165,11 @@ class Timeline:
     def to_end_for_limits(self, gang: Gang, slots: Iterable[Slot]) -> list[Slot] | None:
         """Return the first slots whose end lets a gang stay within its limits, or None if all are too few."""
         reserved = [slot.gang.charges for slot in self.reserved]
-        wanted = {key: amount + sum(one.get(key, 0) for one in reserved) for key, amount in gang.charges.items()}
-        short = +Counter({key: amount - self._headroom[key] for key, amount in wanted.items()})
+        wanted = {
+            key: amount + sum(charges.get(key, 0) for charges in reserved) for key, amount in gang.charges.items()
+        }
+        excess = {key: amount - self._headroom[key] for key, amount in wanted.items()}
+        short = Counter({key: amount for key, amount in excess.items() if amount > 0})
         needed = []
         for slot in slots:
             if not short.keys().isdisjoint(slot.gang.charges):
@@ -169,13 +179,15 @@ class Timeline:
 
     def reserve_limits(self, gang: Gang) -> None:
         """Reserve a gang's part of its limits, but no nodes, which other Queues can use meanwhile."""
-        if (awaited := self.to_end_for_limits(gang, self._by_expected_end(gang))) is not None:
+        awaited = self.to_end_for_limits(gang, self._by_expected_end(gang))
+        if awaited is not None:
             self.reserve(gang, (), awaited)
 
     def reserve_earliest(self, gang: Gang, nodes: Sequence[str]) -> Reservation | None:
         """Reserve the nodes on which a gang fits first. Return None if it waits for pods that never end."""
         slots = self._by_expected_end(gang)
-        count, placements = 0, list[Placement]()
+        count = 0
+        placements = list[Placement]()
         if gang.is_countable and not gang.has_rules and not any(slot.gang.has_shares for slot in slots):
             count, placements = self._count_until_fit(gang, nodes, slots)
             if not placements:
@@ -185,7 +197,8 @@ class Timeline:
                 freed, result = earliest_fit(self._simulation, gang.pods(), slots)
             if isinstance(result, str):
                 return None
-            count, placements = len(freed), result
+            count = len(freed)
+            placements = result
         chosen = {placement.node_name for placement in placements}
         return self.reserve(gang, placements, [slot for slot in slots[:count] if chosen.intersection(slot.node_names)])
 
@@ -194,13 +207,14 @@ class Timeline:
         needs = self._counted(gang)
         free = {name: dict(self._free_now(name)) for name in needs}
         for slot in self.reserved:
-            _give(free, slot, -1)
+            _add_holds(free, slot, -1)
         counts = {node: _count(free, node, needs) for node in nodes}
-        total, ended = sum(counts.values()), 0
+        total = sum(counts.values())
+        ended = 0
         while total < gang.size:
             if ended == len(slots):
                 return ended, []
-            _give(free, slots[ended], 1)
+            _add_holds(free, slots[ended], 1)
             for node in slots[ended].node_names:
                 if node in counts:
                     total -= counts.pop(node)
@@ -214,10 +228,13 @@ class Timeline:
         """Return the slots in the order in which a waiting gang counts on them to become free.
 
         Slots without a deadline follow the others, the oldest first, so that the gang keeps waiting for the same nodes
-        while they drain. Each time that its wait doubles, the slots that have lasted through the previous period go last.
+        while they drain. Each time that its wait doubles, the slots that have lasted through the previous period go
+        last.
         """
-        created, persistent_before = waiting.arrival[0], -math.inf
-        if (waited := self._now - created) > PERSISTENT_AFTER_SECONDS:
+        created = waiting.arrival[0]
+        persistent_before = -math.inf
+        waited = self._now - created
+        if waited > PERSISTENT_AFTER_SECONDS:
             persistent_before = created + 2 ** math.floor(math.log2(waited)) / 2
 
         def rank(slot: Slot) -> tuple[float, bool, float]:
@@ -238,7 +255,8 @@ def _count(free: Free, node: str, needs: Mapping[str, int]) -> int:
     return max(0, min([free[name].get(node, 0) // need for name, need in needs.items()]))
 
 
-def _give(free: Free, slot: Slot, sign: int) -> None:
+def _add_holds(free: Free, slot: Slot, sign: int) -> None:
+    """Add what a slot holds to `free`, or with the sign -1 subtract it."""
     for (node, name), amount in slot.holds.items():
         if name in free and node in free[name]:
             free[name][node] += sign * amount

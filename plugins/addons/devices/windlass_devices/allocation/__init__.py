@@ -1,9 +1,9 @@
 """Allocates devices for ResourceClaims, as the scheduler plugin `DynamicResources`.
 
-1. `demands` reads what a pod's unallocated claims request. Pods with equal demands share a survey (`inventory`): the
+1. `demands` reads what a pod's unallocated claims request. Pods with equal demands share a scan (`inventory`): the
    result of the `search` on each node, which is repeated only for nodes whose devices have changed.
-2. One search has a cost limit, and so has the work in one call of the scheduler. A survey that needs more continues
-   in the background (`surveyor`), while other pods are scheduled.
+2. One search has a cost limit, and so has the work in one call of the scheduler. A scan that needs more continues
+   in the background (`scanner`), while other pods are scheduled.
 3. When the scheduler has chosen a node, the `ledger` holds the devices until the API shows the allocation.
 4. `writes` stores the finalizer, the allocation and the reservation before the pod is bound. The binding then waits
    for the conditions that the devices' drivers require (`waiting`).

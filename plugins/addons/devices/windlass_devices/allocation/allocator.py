@@ -16,12 +16,12 @@ from windlass.plugin.interfaces.scheduler import SUCCESS, Code, PluginStatus, Re
 from windlass_devices.allocation import rejections
 from windlass_devices.allocation.demands import Requests, UnusableClaimError, read_requests
 from windlass_devices.allocation.extended import ENTRY_NAME, ExtendedClaim, plan_claim
-from windlass_devices.allocation.inventory import Inventory, Survey
+from windlass_devices.allocation.inventory import Inventory, Scan
 from windlass_devices.allocation.ledger import Hold, ledger_of
 from windlass_devices.allocation.pools import is_selected
 from windlass_devices.allocation.results import build_allocation, occupying_results
+from windlass_devices.allocation.scanner import Scanner
 from windlass_devices.allocation.selection import AllocationError, LimitError
-from windlass_devices.allocation.surveyor import Surveyor
 from windlass_devices.allocation.waiting import ClaimWaiter, unmet_conditions
 from windlass_devices.allocation.writes import ClaimChangedError, ClaimWriter
 from windlass_devices.claims import references
@@ -69,7 +69,7 @@ class Allocator:
         self._ledger = ledger_of(handle.client)
         self._inventory = Inventory(handle.informers, self._ledger)
         self._inventory.nodes.add_index(OLD_AGENT_INDEX, _index_old_agent)
-        self._surveyor = Surveyor(self._inventory, handle, self._spawn)
+        self._scanner = Scanner(self._inventory, handle, self._spawn)
         self._writer = ClaimWriter(handle.client, self._claims)
         self._waiter = ClaimWaiter(self._claims, handle.clock)
         self._holds_by_pod: dict[str, list[Hold]] = {}
@@ -96,7 +96,8 @@ class Allocator:
         self._inventory.close()
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        # The extension points that start background work are synchronous: they get no task group, and may run in a thread.
+        # The extension points that start background work are synchronous:
+        # they get no task group, and may run in a thread.
         self._loop.call_soon_threadsafe(self._start_task, work)
 
     def _start_task(self, work: Coroutine[Any, Any, None]) -> None:
@@ -109,11 +110,13 @@ class Allocator:
 
     def _on_claim(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
         metadata = (new or old or {})["metadata"]
-        if hold := self._ledger.holds.get(metadata["uid"]):
+        hold = self._ledger.holds.get(metadata["uid"])
+        if hold:
             self._settle(hold)
         if old is None:  # a pod that only waited for its claim need not wait for its back-off too
             used = references.index_value("ResourceClaim", metadata["namespace"], metadata["name"])
-            if pods := self._pods.by_index(POD_INDEX, used):
+            pods = self._pods.by_index(POD_INDEX, used)
+            if pods:
                 self._handle.activate([pod["metadata"]["uid"] for pod in pods])
 
     def _on_held_devices(self, allocation: ObjView | None) -> None:
@@ -189,8 +192,8 @@ class Allocator:
         unallocated = [(claim.entry_name, claim.obj) for claim in claims if claim.allocation is None]
         return read_requests(unallocated, self._find_class)
 
-    def _survey(self, pod: PodInfo, claims: Sequence[PodClaim], resources: Sequence[str]) -> Survey | None:
-        """Return the survey for the unallocated claims and these extended resources. Raises UnusableClaimError.
+    def _scan(self, pod: PodInfo, claims: Sequence[PodClaim], resources: Sequence[str]) -> Scan | None:
+        """Return the scan for the unallocated claims and these extended resources. Raises UnusableClaimError.
 
         Return None if they request nothing.
         """
@@ -199,20 +202,20 @@ class Allocator:
         requests = self._requests(claims)
         if not requests:
             return None
-        survey = self._surveyor.survey(pod, requests)
-        if survey is None:
+        scan = self._scanner.scan(pod, requests)
+        if scan is None:
             raise UnusableClaimError(SEARCHING)
-        return survey
+        return scan
 
     # -- the scheduling cycle
 
     def pre_filter(self, pod: PodInfo, nodes: NodeColumns) -> PluginStatus:
-        """Check a pod's claims, and bring their survey up to date."""
+        """Check a pod's claims, and bring their scan up to date."""
         self._waiting[pod.requirements] = pod.uid
         try:
             claims = self._claims_of(pod)
             for resources in rejections.by_missing_resources(self._unclaimed_resources(pod), nodes):
-                self._survey(pod, claims, resources)
+                self._scan(pod, claims, resources)
         except UnusableClaimError as error:
             return PluginStatus(Code.UNSCHEDULABLE_AND_UNRESOLVABLE, str(error))
         return SUCCESS
@@ -226,9 +229,9 @@ class Allocator:
             if claim.allocation is not None and "nodeSelector" in claim.allocation
         ]
         for resources, rows in rejections.by_missing_resources(self._unclaimed_resources(pod), nodes).items():
-            survey = self._survey(pod, claims, resources)
-            if survey is not None:
-                rejected = rejections.from_survey(survey, pod, nodes, self._inventory.nodes)
+            scan = self._scan(pod, claims, resources)
+            if scan is not None:
+                rejected = rejections.from_scan(scan, pod, nodes, self._inventory.nodes)
                 found += [rejection._replace(rows=rejection.rows & rows) for rejection in rejected]
             if resources:
                 is_old = nodes.name_in(self._inventory.nodes.index_values(OLD_AGENT_INDEX))
@@ -242,19 +245,21 @@ class Allocator:
             requests = self._requests(claims)
         except UnusableClaimError:
             return ""
-        if requests and self._surveyor.survey(pod, requests) is None:
-            return ""
+        if requests and self._scanner.scan(pod, requests) is None:
+            return ""  # the search continues, and may still find a node for the present allocations
         for claim in self._pinning_claims(pod, claims):
             self._spawn(self._give_up(claim.obj, pod))
             return f'Releasing resourceclaim "{claim.entry_name}", so that other nodes can be tried.'
         return ""
 
     def _pinning_claims(self, pod: PodInfo, claims: Sequence[PodClaim]) -> Iterator[PodClaim]:
+        """Yield the allocated claims that keep a pod from a node on which it could otherwise run."""
         for claim in claims:
             hold = self._ledger.holds.get(claim.obj["metadata"]["uid"])
-            is_others = consumers_of(claim.obj) and not references.is_reserved_for(claim.obj, pod.uid)
-            if claim.allocation is None or is_others or (hold is not None and hold.pod_uids):
-                continue
+            is_used_by_others = consumers_of(claim.obj) and not references.is_reserved_for(claim.obj, pod.uid)
+            is_being_bound = hold is not None and bool(hold.pod_uids)
+            if claim.allocation is None or is_used_by_others or is_being_bound:
+                continue  # giving it up would take the devices from another pod
             selector = claim.allocation.get("nodeSelector")
             excluded = (node for node in self._inventory.nodes.list() if not is_selected(node, selector))
             if selector and any(rejections.is_eligible(pod, node) for node in excluded):

@@ -1,4 +1,4 @@
-"""What other claims leave of a node's devices: whole devices, the capacity of shared ones, and their pools' counters."""
+"""What other claims leave of a node's devices: whole devices, the capacity of shared ones, and pools' counters."""
 
 from collections.abc import Hashable, Sequence
 from decimal import Decimal

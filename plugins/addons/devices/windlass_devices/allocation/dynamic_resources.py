@@ -79,7 +79,10 @@ class DynamicResources:
         return bool(self._class_by_resource) and any(map(self.supplies, pod_requests(pod["spec"])))
 
     def equivalence_key(self, pod: ObjView) -> str:
-        """See `EquivalencePlugin`. A waiting pod with claims equals no other, because it may be one of their consumers."""
+        """See `EquivalencePlugin`.
+
+        A waiting pod with claims equals no other, because it may be one of their consumers.
+        """
         if not self._needs_claims(pod):
             return ""
         if pod["spec"].get("nodeName"):

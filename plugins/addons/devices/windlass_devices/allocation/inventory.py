@@ -10,17 +10,21 @@ from windlass.objects import labels_of
 from windlass_devices.allocation.demands import Requests
 from windlass_devices.allocation.ledger import Ledger
 from windlass_devices.allocation.pools import Slice, gather_pools
-from windlass_devices.allocation.reasons import TOO_COSTLY, Verdict, evaluate
+from windlass_devices.allocation.reasons import TOO_COSTLY, Outcome, evaluate
 from windlass_devices.allocation.results import occupying_results, used_devices
 from windlass_devices.allocation.search import Search
 from windlass_devices.claims import references
 from windlass_devices.claims.references import allocation_of, pool_key
 
-DEVICE_INDEX, NODE_INDEX, POOL_INDEX = "devices", "node", "pool"
+DEVICE_INDEX = "devices"
+NODE_INDEX = "node"
+POOL_INDEX = "pool"
 SHARED = ""
 """In place of a node's name, for slices with `allNodes`, a `nodeSelector` or `perDeviceNodeSelection`."""
-NODE_COST, SEARCH_COST = 3, 40
+NODE_COST = 3
+SEARCH_COST = 40
 MAX_DELETED_NODES = 1000
+"""Beyond this many, the list of changed nodes is dropped, so that it cannot grow without limit."""
 MAX_RESUMPTIONS = 20
 """How often the search of one node is repeated because it spent its limit on selectors, whose results are cached."""
 
@@ -33,33 +37,36 @@ def _devices_of(claim: ObjView | None) -> list[str]:
     return used_devices(allocation_of(claim or {}))
 
 
-class Survey:
-    """The verdict of each node for one set of requests, as of the inventory's `version`. `pending` are still to search."""
+class Scan:
+    """The outcome of each node for one set of requests, as of the inventory's `version`.
+
+    `pending` are still to search.
+    """
 
     def __init__(self, requests: Requests) -> None:
         self.requests = requests
         self.version = -1
         self.resumptions = 0
         self.pending: dict[str, None] = {}
-        self.nodes_by_verdict: dict[Verdict, set[str]] = {}
-        self._verdicts: dict[str, Verdict] = {}
+        self.nodes_by_outcome: dict[Outcome, set[str]] = {}
+        self._outcomes: dict[str, Outcome] = {}
 
-    def record(self, node_name: str, verdict: Verdict | None) -> None:
-        """Set a node's verdict, or with None forget it."""
-        old = self._verdicts.pop(node_name, None)
+    def record(self, node_name: str, outcome: Outcome | None) -> None:
+        """Set a node's outcome, or with None forget it."""
+        old = self._outcomes.pop(node_name, None)
         if old is not None:
-            self.nodes_by_verdict[old].remove(node_name)
-            if not self.nodes_by_verdict[old]:
-                del self.nodes_by_verdict[old]
-        if verdict is not None:
-            self._verdicts[node_name] = verdict
-            self.nodes_by_verdict.setdefault(verdict, set()).add(node_name)
+            self.nodes_by_outcome[old].remove(node_name)
+            if not self.nodes_by_outcome[old]:
+                del self.nodes_by_outcome[old]
+        if outcome is not None:
+            self._outcomes[node_name] = outcome
+            self.nodes_by_outcome.setdefault(outcome, set()).add(node_name)
 
     def restart(self, node_names: Iterable[str]) -> None:
-        """Forget all verdicts."""
+        """Forget all outcomes."""
         self.pending = dict.fromkeys(node_names)
-        self.nodes_by_verdict.clear()
-        self._verdicts.clear()
+        self.nodes_by_outcome.clear()
+        self._outcomes.clear()
 
 
 class Inventory:
@@ -170,35 +177,35 @@ class Inventory:
             self._parsed[name] = Slice(obj)
         return self._parsed[name]
 
-    def advance(self, survey: Survey, allowance: int) -> int:
+    def advance(self, scan: Scan, allowance: int) -> int:
         """Search the nodes that have changed, until `allowance` is spent. Return the cost."""
-        if survey.version < self._all_changed_at:
-            survey.restart(name for _, name in self.nodes.keys)
+        if scan.version < self._all_changed_at:
+            scan.restart(name for _, name in self.nodes.keys)
         else:
-            recent = takewhile(lambda change: change[1] > survey.version, reversed(self._changed_at.items()))
-            survey.pending.update((name, None) for name, _ in recent)
-        survey.version = self._version
+            recent = takewhile(lambda change: change[1] > scan.version, reversed(self._changed_at.items()))
+            scan.pending.update((name, None) for name, _ in recent)
+        scan.version = self._version
         spent = 0
         node_cost = self._node_cost()
-        by_slices: dict[tuple[Slice, ...], Verdict] = {}  # nodes without devices of their own share a search
-        while survey.pending and spent < allowance:
-            name, _ = survey.pending.popitem()
+        by_slices: dict[tuple[Slice, ...], Outcome] = {}  # nodes without devices of their own share a search
+        while scan.pending and spent < allowance:
+            name, _ = scan.pending.popitem()
             node = self.nodes.get("", name)
             if node is None:
-                survey.record(name, None)
+                scan.record(name, None)
                 continue
             slices = self._slices_of(node)
             if slices not in by_slices:
                 search = Search(gather_pools(slices, self._slices_of_pool), self)
-                verdict = evaluate(search, survey.requests)
+                outcome = evaluate(search, scan.requests)
                 spent += SEARCH_COST + search.meter.spent
-                has_progressed = verdict.reason == TOO_COSTLY and 2 * search.meter.cached > search.meter.spent
-                if has_progressed and survey.resumptions < MAX_RESUMPTIONS:
-                    survey.resumptions += 1
-                    survey.pending[name] = None
+                has_progressed = outcome.reason == TOO_COSTLY and 2 * search.meter.cached > search.meter.spent
+                if has_progressed and scan.resumptions < MAX_RESUMPTIONS:
+                    scan.resumptions += 1
+                    scan.pending[name] = None
                     continue
-                survey.resumptions = 0
-                by_slices[slices] = verdict
-            survey.record(name, by_slices[slices])
+                scan.resumptions = 0
+                by_slices[slices] = outcome
+            scan.record(name, by_slices[slices])
             spent += node_cost
         return spent

@@ -60,9 +60,8 @@ class Ledger:
         """Drop a hold that no pod needs, once the cached claim shows the outcome of its writes."""
         if hold.pod_uids or self.holds.get(hold.uid) is not hold:
             return
-        exists = cached is not None and cached["metadata"]["uid"] == hold.uid
-        if cached is not None and exists and int(cached["metadata"]["resourceVersion"]) <= hold.sent_version:
-            return
+        if cached is not None and _may_still_be_written(hold, cached):
+            return  # freeing the devices now could allocate them twice
         del self.holds[hold.uid]
         for key in used_devices(hold.allocation):
             self.devices[key].remove(hold)
@@ -73,6 +72,11 @@ class Ledger:
     def _notify(self, allocation: ObjView | None) -> None:
         for listener in self.listeners:
             listener(allocation)
+
+
+def _may_still_be_written(hold: Hold, cached: ObjView) -> bool:
+    metadata = cached["metadata"]
+    return metadata["uid"] == hold.uid and int(metadata["resourceVersion"]) <= hold.sent_version
 
 
 _LEDGERS: WeakKeyDictionary[Client, Ledger] = WeakKeyDictionary()

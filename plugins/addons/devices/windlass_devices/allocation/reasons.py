@@ -13,28 +13,28 @@ TOGETHER = "node(s) had too few free devices for all requests of the pod's resou
 MAX_LISTED_DRIVERS = 3
 
 
-class Verdict(NamedTuple):
+class Outcome(NamedTuple):
     """Why a node cannot satisfy the requests, or '' if it can. With `is_error`, the reason is an AllocationError's."""
 
     reason: str = ""
     is_error: bool = False
 
 
-def evaluate(search: Search, requests: Requests) -> Verdict:
+def evaluate(search: Search, requests: Requests) -> Outcome:
     """Search a node, and find the reason if that fails."""
     try:
         if search.solve(requests) is not None:
-            return Verdict()
+            return Outcome()
     except AllocationError as error:
-        return Verdict(str(error), is_error=True)
+        return Outcome(str(error), is_error=True)
     except LimitError:
-        return Verdict(TOO_COSTLY)
+        return Outcome(TOO_COSTLY)
     if not any(pool.devices for pool in search.pools):
-        return Verdict(NO_DEVICES)
+        return Outcome(NO_DEVICES)
     try:
-        return Verdict(_single_request(search, requests) or _constraint(search, requests) or TOGETHER)
+        return Outcome(_single_request(search, requests) or _constraint(search, requests) or TOGETHER)
     except (AllocationError, LimitError):
-        return Verdict(TOGETHER)
+        return Outcome(TOGETHER)
 
 
 def _single_request(search: Search, requests: Requests) -> str:

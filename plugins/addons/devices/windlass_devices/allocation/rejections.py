@@ -9,7 +9,7 @@ from windlass.client import Informer
 from windlass.plugin.interfaces.arrays import Mask
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo, Taint
 from windlass.plugin.interfaces.scheduler import Rejection
-from windlass_devices.allocation.inventory import Survey
+from windlass_devices.allocation.inventory import Scan
 from windlass_devices.allocation.pools import is_selected
 from windlass_kinds.objects.pods import matches_node
 
@@ -48,20 +48,20 @@ def _named_nodes(selector: ObjView) -> Sequence[str]:
     return ()
 
 
-def from_survey(survey: Survey, pod: PodInfo, nodes: NodeColumns, cache: Informer) -> list[Rejection]:
+def from_scan(scan: Scan, pod: PodInfo, nodes: NodeColumns, cache: Informer) -> list[Rejection]:
     """Reject the nodes on which the search failed. Preemption cannot help, because it does not deallocate claims."""
-    groups = sorted(survey.nodes_by_verdict.items(), key=lambda group: (len(group[1]), group[0]))
+    groups = sorted(scan.nodes_by_outcome.items(), key=lambda group: (len(group[1]), group[0]))
     remaining = np.ones(nodes.size, dtype=np.bool_)
     rejections = []
-    for verdict, names in groups:
+    for outcome, names in groups:
         # The largest group is what the others leave, so that its names need not be looked up.
         rows = remaining if names is groups[-1][1] else nodes.name_in(names)
         remaining = remaining & ~rows
-        if verdict.is_error and _fits_any(pod, names, nodes, cache):
-            reason = f"node(s) were ruled out by an error in {verdict.reason}"
+        if outcome.is_error and _fits_any(pod, names, nodes, cache):
+            reason = f"node(s) were ruled out by an error in {outcome.reason}"
             return [Rejection(reason, np.ones(nodes.size, dtype=np.bool_), unresolvable=True)]
-        if verdict.reason:
-            reason = f"node(s) could not satisfy {verdict.reason}" if verdict.is_error else verdict.reason
+        if outcome.reason:
+            reason = f"node(s) could not satisfy {outcome.reason}" if outcome.is_error else outcome.reason
             rejections.append(Rejection(reason, rows, unresolvable=True))
     if len(rejections) <= MAX_REASONS:
         return rejections

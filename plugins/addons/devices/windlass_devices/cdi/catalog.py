@@ -17,7 +17,10 @@ REPORTED_PROBLEMS = 3
 
 @dataclass(frozen=True, slots=True)
 class Catalog:
-    """The valid specifications of each directory, and why the other files were ignored. A later directory has precedence."""
+    """The valid specifications of each directory, and why the other files were ignored.
+
+    A later directory has precedence.
+    """
 
     specifications: Mapping[str, Sequence[Specification]]
     problems: Sequence[str]
@@ -38,7 +41,8 @@ class Catalog:
     def of_kind(self, kind: str) -> list[Specification]:
         """Return the specifications of a kind in the last directory that has any."""
         for specifications in reversed(list(self.specifications.values())):
-            if matching := [found for found in specifications if found.kind == kind]:
+            matching = [found for found in specifications if found.kind == kind]
+            if matching:
                 return matching
         return []
 
@@ -54,7 +58,8 @@ class CatalogReader:
     def read(self) -> Catalog:
         """Return the current catalog. Blocks."""
         with self._lock:
-            earlier, self._parsed = self._parsed, {}
+            earlier = self._parsed
+            self._parsed = {}
             entries = {directory: self._read_directory(directory, earlier) for directory in self._directories}
         specifications = {
             directory: [entry for entry in found if isinstance(entry, Specification)]

@@ -13,9 +13,11 @@ from windlass_devices.cdi import nvidia
 from windlass_devices.cdi.catalog import Catalog, CatalogReader
 from windlass_devices.cdi.edits import REGENERATE, check_device
 from windlass_devices.cdi.models import query_models
+from windlass_devices.cdi.specification import Specification
 
 CHECK = "gpus"
-PCI_VENDOR, PCI_DISPLAY_CLASS = "0x10de", "0x03"
+PCI_VENDOR = "0x10de"
+PCI_DISPLAY_CLASS = "0x03"
 
 
 def check(directories: Sequence[str], *, offers_gpus: bool, root: Path = Path("/")) -> Iterator[Finding]:
@@ -23,7 +25,6 @@ def check(directories: Sequence[str], *, offers_gpus: bool, root: Path = Path("/
     catalog = CatalogReader(directories).read()
     for problem in catalog.problems:
         yield Finding(Level.WARNING, "cdi", f"ignored {problem}", "correct or remove it")
-    specifications = catalog.of_kind(nvidia.KIND) if offers_gpus else []
     everything = [found for listed in catalog.specifications.values() for found in listed]
     for found in everything:
         if not (offers_gpus and found.kind == nvidia.KIND):
@@ -32,18 +33,30 @@ def check(directories: Sequence[str], *, offers_gpus: bool, root: Path = Path("/
                 f"{len(found.devices)} of {found.kind} in {found.path}, for a device plugin or a DRA driver to offer"
             )
             yield Finding(Level.WARNING if problem else Level.OK, "cdi", problem or detail)
-    if not offers_gpus:
-        return
+    if offers_gpus:
+        yield from _check_gpus(catalog, everything, directories, root)
+
+
+def _check_gpus(
+    catalog: Catalog, everything: Sequence[Specification], directories: Sequence[str], root: Path
+) -> Iterator[Finding]:
+    """Report the GPUs that the node offers, or what it lacks for that. `everything` has all valid specifications."""
+    specifications = catalog.of_kind(nvidia.KIND)
     names = nvidia.gpu_names(specifications)
     offered = [found.devices[name] for found in specifications for name in names if name in found.devices]
-    if unused := nvidia.left_out(everything, offered):
+    unused = nvidia.left_out(everything, offered)
+    if unused:
         detail = f"not offered, because they overlap other GPUs or a later directory has GPUs: {', '.join(unused)}"
         yield Finding(Level.WARNING, "cdi", detail, "correct or remove the file")
     if not names:
         yield from _missing_software(directories, root, is_expected=bool(specifications))
-    elif problem := _first_problem(catalog, nvidia.KIND, names):
+        return
+    problem = _first_problem(catalog, nvidia.KIND, names)
+    if problem:
         yield Finding(Level.WARNING, CHECK, problem.removesuffix(f"; {REGENERATE}"), _generate(specifications[0].path))
-    elif models := query_models(specifications, names):
+        return
+    models = query_models(specifications, names)
+    if models:
         products = ", ".join(sorted({model.product for model in models.values()}))
         yield Finding(Level.OK, CHECK, f"{len(names)} of {nvidia.KIND} ({products}) in {specifications[0].path}")
     else:
@@ -64,12 +77,14 @@ def _missing_software(directories: Sequence[str], root: Path, *, is_expected: bo
         return
     generate = _generate(f"{directories[0]}/nvidia.yaml")
     if not has_driver:
-        missing, fix = "its kernel driver is not loaded", "install NVIDIA's driver, and check it with `nvidia-smi`"
+        missing = "its kernel driver is not loaded"
+        fix = "install NVIDIA's driver, and check it with `nvidia-smi`"
     elif shutil.which("nvidia-ctk") is None:
         missing = "nvidia-ctk is not installed"
         fix = f"with NVIDIA's package repository, {install_hint('nvidia-container-toolkit-base')}, and {generate}"
     else:
-        missing, fix = f"no CDI specification in {' or '.join(directories)} has it", generate
+        missing = f"no CDI specification in {' or '.join(directories)} has it"
+        fix = generate
     yield Finding(Level.WARNING, CHECK, f"this machine has an NVIDIA GPU, but {missing}", fix)
 
 

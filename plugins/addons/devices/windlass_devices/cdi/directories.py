@@ -7,8 +7,14 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-_IN_ATTRIB, _IN_CLOSE_WRITE, _IN_MOVED_FROM, _IN_MOVED_TO, _IN_CREATE, _IN_DELETE = 0x4, 0x8, 0x40, 0x80, 0x100, 0x200
-_IN_MOVE_SELF, _IN_MASK_ADD = 0x800, 0x2000_0000
+_IN_ATTRIB = 0x4
+_IN_CLOSE_WRITE = 0x8
+_IN_MOVED_FROM = 0x40
+_IN_MOVED_TO = 0x80
+_IN_CREATE = 0x100
+_IN_DELETE = 0x200
+_IN_MOVE_SELF = 0x800
+_IN_MASK_ADD = 0x2000_0000
 _APPEARS = _IN_CREATE | _IN_MOVED_TO
 _CHANGES = _APPEARS | _IN_ATTRIB | _IN_CLOSE_WRITE | _IN_MOVED_FROM | _IN_DELETE | _IN_MOVE_SELF
 
@@ -57,9 +63,11 @@ async def watch_directories(
 def _watch(libc: ctypes.CDLL, descriptor: int, directory: Path) -> bool:
     """Watch a directory, or while it is missing its closest ancestor. Return whether that succeeded."""
     watched = None
-    while (closest := next(filter(os.path.exists, (directory, *directory.parents)))) != watched:
+    while True:
+        closest = next(filter(os.path.exists, (directory, *directory.parents)))
+        if closest == watched:
+            return True
         events = _CHANGES if closest == directory else _APPEARS
         if libc.inotify_add_watch(descriptor, os.fsencode(closest), events | _IN_MASK_ADD) < 0:
             return False
         watched = closest  # the loop checks that no closer one was created before the watch began
-    return True

@@ -65,7 +65,7 @@ class CdiDevices:
         return {RESOURCE: previewed} if devices else {}
 
     def watch_devices(self) -> AsyncIterator[None]:
-        """Yield when a specification may have changed, and regularly while there are GPUs, whose files may disappear."""
+        """Yield when a specification may have changed, and regularly while there are GPUs, whose files may vanish."""
         directories = self._directories if self._offers_gpus else ()
         return watch_directories(directories, self._changed, lambda: HEALTH_SECONDS if self._has_gpus else None)
 
@@ -86,7 +86,10 @@ class CdiDevices:
         return {"NVIDIA_VISIBLE_DEVICES": "void"} if self._has_gpus else {}
 
     async def add_cdi_devices(self, config: ContainerConfig, names: Sequence[str], user: str) -> ContainerConfig:
-        """Return a configuration with the devices' edits. The files are read now, because a driver has just written its own."""
+        """Return a configuration with the devices' edits.
+
+        The files are read now, because a driver has just written its own.
+        """
         from windlass_devices.cdi.edits import with_devices  # noqa: PLC0415
 
         catalog = await self._catalog()

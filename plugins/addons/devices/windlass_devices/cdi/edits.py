@@ -51,10 +51,11 @@ def check_device(catalog: Catalog, name: str) -> str:
 
 
 def _check(edits: Obj) -> None:
-    if field := next((field for field in UNSUPPORTED if edits.get(field) not in (None, [])), None):
-        raise RuntimeDriverError(f"{field} is not supported")
+    for field in UNSUPPORTED:
+        if edits.get(field) not in (None, []):
+            raise RuntimeDriverError(f"{field} is not supported")
     for node in edits.get("deviceNodes", ()):
-        _described_node(node)
+        _described_node(node)  # called for its errors
     for mount in edits.get("mounts", ()):
         _check_mount(mount)
     for hook in edits.get("hooks", ()):
@@ -125,7 +126,7 @@ def with_devices(
     hooks = [_hook(hook) for hook in gathered("hooks")]
     tmpfs = {path: _options(mount) for path, mount in mounts.items() if _is_tmpfs(mount)}
     binds = {path: mount for path, mount in mounts.items() if path not in tmpfs}
-    options = {path: found for path, mount in binds.items() if (found := _restrictions(mount))}
+    options = {path: _restrictions(mount) for path, mount in binds.items() if _restrictions(mount)}
     return replace(
         config,
         devices=list({device.container_path: device for device in devices}.values()),
@@ -166,8 +167,11 @@ def _host_node(path: str) -> _Node | None:
 
 def _changed_number(node: Obj) -> str:
     """Return how the numbers of the host's node differ from the specified ones, or ''."""
-    host, specified = _host_node(_host_path(node)), f"{node.get('major')}:{node.get('minor', 0)}"
-    actual = f"{os.major(host.number)}:{os.minor(host.number)}" if host and node.get("major") else specified
+    host = _host_node(_host_path(node))
+    if host is None or not node.get("major"):
+        return ""
+    specified = f"{node['major']}:{node.get('minor', 0)}"
+    actual = f"{os.major(host.number)}:{os.minor(host.number)}"
     return "" if actual == specified else f"{_host_path(node)} is now {actual}, not {specified}; {REGENERATE}"
 
 
@@ -177,7 +181,8 @@ def _described_node(node: Obj) -> _Node:
     A driver such as nvidia-uvm gets any free major number when it is loaded, so the host's counts. Another minor number
     may mean that the path is now another device of the same driver.
     """
-    path, kind = _host_path(node), node.get("type", "")
+    path = _host_path(node)
+    kind = node.get("type", "")
     if kind == "p" or set(path) & set("*?[") or not node["path"].startswith("/"):
         raise RuntimeDriverError(f"{path}: FIFOs, relative paths and patterns are not supported as device nodes")
     host = _host_node(path)
@@ -197,7 +202,8 @@ def _for_user(described: _Node, node: Obj, user: str) -> _Node:
     """Give a node without an owner to the container's user, unless that user can open it anyway."""
     name = user.partition(":")[0]
     owner_access = described.mode >> 6 & 0o7
-    if "uid" in node or name in ("", "0", "root") or described.mode & owner_access == owner_access:
+    is_open_to_all = described.mode & owner_access == owner_access
+    if "uid" in node or name in ("", "0", "root") or is_open_to_all:
         return described
     if name.isdecimal():
         return replace(described, uid=int(name))

@@ -69,7 +69,8 @@ class Gpus:
             return
         await asyncio.wait([self._query], timeout=WAIT_SECONDS)
         if self._query.done():
-            query, self._query = self._query, None
+            query = self._query
+            self._query = None
             self._models = query.result() or self._models
             if not self._models:
                 log.warning("gpu_models_unknown", reason="neither NVML nor nvidia-smi described the GPUs")

@@ -32,7 +32,10 @@ def _query(command: Sequence[str]) -> dict[str, Model]:
         return {}
     models: dict[str, Model] = {}
     for line in printed.decode(errors="replace").splitlines():
-        *names, model, memory = ["", *(cell.strip() for cell in line.split(","))]
+        cells = [cell.strip() for cell in line.split(",")]
+        if len(cells) < 3:
+            continue  # a warning or an empty line names no GPU
+        *names, model, memory = cells
         mebibytes = int(memory) if memory.isdecimal() else 0  # otherwise `[N/A]`
         models |= {name: Model(model, mebibytes) for name in names if name}
     return models

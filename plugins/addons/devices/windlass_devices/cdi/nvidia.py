@@ -1,7 +1,7 @@
 """The GPUs in a specification that `nvidia-ctk cdi generate` has written. Pure.
 
-It names each GPU by index (`0` or `gpu0`) and by UUID, with the same edits, and all of them together as `all`. With MIG,
-it has the GPU's instances (`0:1`, `MIG-UUID`) instead of the GPU. It has neither models nor memory sizes.
+It names each GPU by index (`0` or `gpu0`) and by UUID, with the same edits, and all of them together as `all`. With
+MIG, it has the GPU's instances (`0:1`, `MIG-UUID`) instead of the GPU. It has neither models nor memory sizes.
 """
 
 import re
@@ -85,8 +85,9 @@ def node_labels(names: Sequence[str], models: Mapping[str, Model]) -> dict[str, 
     labels = {f"{KIND}.present": "true", f"{KIND}.count": str(len(names))}
     known = [models.get(name, Model("", 0)) for name in names]
     products = {model.product for model in known}
-    if len(products) == 1 and (product := products.pop()):
-        labels[f"{KIND}.product"] = product
-    if memory := min(model.memory_mebibytes for model in known):
+    if len(products) == 1 and known[0].product:
+        labels[f"{KIND}.product"] = known[0].product
+    memory = min(model.memory_mebibytes for model in known)
+    if memory:
         labels[f"{KIND}.memory"] = str(memory)
     return labels

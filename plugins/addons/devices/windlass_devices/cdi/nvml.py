@@ -28,7 +28,8 @@ def describe(library: ctypes.CDLL, name: str) -> str:
 def main(path: str, *names: str) -> None:
     """Describe the GPUs."""
     library = ctypes.CDLL(path)
-    if status := library.nvmlInit_v2():
+    status = library.nvmlInit_v2()
+    if status:
         sys.exit(f"nvmlInit failed with the code {status}")
     sys.stdout.writelines(describe(library, name) for name in names)
     library.nvmlShutdown()

@@ -44,7 +44,10 @@ class _Text(fields.String):
 
 
 class _Fields(Schema):
-    """Rejects unknown fields, which may be edits of a later version. As in Go, case is ignored, and null is no field."""
+    """Rejects unknown fields, which may be edits of a later version.
+
+    As in Go, case is ignored, and null is no field.
+    """
 
     @pre_load
     def _normalize(self, data: Any, **_options: Any) -> Any:

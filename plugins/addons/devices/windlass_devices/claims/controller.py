@@ -77,7 +77,8 @@ class ClaimController:
     def _claims_of(self, pod: ObjView) -> Iterator[str]:
         yield from map(_key, self._claims.by_index(CLAIM_INDEX, pod["metadata"]["uid"]))
         for entry in entries_of(pod):
-            if name := entry.get("resourceClaimName"):
+            name = entry.get("resourceClaimName")
+            if name:
                 yield index_value(CLAIM, pod["metadata"]["namespace"], name)
 
     async def _reconcile(self, key: str) -> None:
@@ -226,7 +227,10 @@ class ClaimController:
         return pod["metadata"]["uid"] == consumer["uid"] and not is_done(pod)
 
     def _has_done_owner(self, claim: ObjView) -> bool:
-        """Return whether the claim's pod is done and still exists. Otherwise the garbage collector deletes the claim."""
+        """Return whether the claim's pod is done and still exists.
+
+        Otherwise the garbage collector deletes the claim.
+        """
         owner = get_controller_of(claim)
         pod = self._pods.get(claim["metadata"]["namespace"], owner["name"]) if owner else None
         return pod is not None and is_owned_by(claim, pod) and is_done(pod)

@@ -54,9 +54,11 @@ def index_pod(pod: ObjView) -> Sequence[str]:
     namespace = pod["metadata"]["namespace"]
     values = []
     for entry in entries:
-        if name := claim_name_of(pod, entry):
+        name = claim_name_of(pod, entry)
+        if name:
             values.append(index_value("ResourceClaim", namespace, name))
-        if template := entry.get("resourceClaimTemplateName"):
+        template = entry.get("resourceClaimTemplateName")
+        if template:
             values.append(index_value("ResourceClaimTemplate", namespace, template))
     return list(dict.fromkeys(values))
 

@@ -1,4 +1,4 @@
-"""The kubelet's interfaces for devices, for programs that run unchanged. Each is a device driver that is a `DeviceBroker`.
+"""The kubelet's interfaces for devices, for programs that run unchanged. Each is a `DeviceBroker`.
 
 - `device_plugins` offers the devices of Kubernetes' device plugins.
 - `dra` has DRA drivers prepare the ResourceClaims of pods.

@@ -1,7 +1,8 @@
 """What NVIDIA's device plugin and DRA driver leave to NVIDIA's OCI runtime. Pure.
 
 With the strategies `envvar` and `volume-mounts`, the plugin only names the GPUs. Any other runtime would start the
-container without them, so they are added from the specification of `nvidia-ctk`, as NVIDIA's runtime does in its CDI mode.
+container without them, so they are added from the specification of `nvidia-ctk`, as NVIDIA's runtime does in its CDI
+mode.
 """
 
 import re
@@ -10,13 +11,15 @@ from dataclasses import replace
 
 from windlass.plugin.interfaces.devices import DeviceAllocation
 
-VARIABLE, MOUNTS = "NVIDIA_VISIBLE_DEVICES", "/var/run/nvidia-container-devices"
+VARIABLE = "NVIDIA_VISIBLE_DEVICES"
+MOUNTS = "/var/run/nvidia-container-devices"
 _DEVICE_ID = re.compile(r"((?:GPU|MIG)-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})(::\d+)?")
 
 
 def gpu_of(device_id: str) -> str:
     """Return the UUID in an ID of NVIDIA's plugin, which may be a time slice, or '' for another ID."""
-    return found[1] if (found := _DEVICE_ID.fullmatch(device_id)) else ""
+    found = _DEVICE_ID.fullmatch(device_id)
+    return found[1] if found else ""
 
 
 def with_fallbacks(given: DeviceAllocation) -> DeviceAllocation:

@@ -44,7 +44,8 @@ class LearningPolicy(ABC):
         """Count a pod, once even if it is placed several times."""
         if pod.uid in self._recent:
             return
-        shape = self._recent[pod.uid] = Shape.of(pod.requirements)
+        shape = Shape.of(pod.requirements)
+        self._recent[pod.uid] = shape
         if len(self._recent) > RECENT_PODS:
             self._recent.popitem(last=False)
         self._last_resource = shape.resource or self._last_resource

@@ -34,7 +34,8 @@ def _policy(
         return [f"accepts only the options enabled and weight, but got {option}" for option in options]
 
     def build(options: Mapping[str, Any]) -> object:
-        if errors := check_options(options):
+        errors = check_options(options)
+        if errors:
             raise ValueError(errors[0])
         return policy()
 

@@ -36,16 +36,18 @@ class Shape(NamedTuple):
         """Return a pod's shape."""
         resource = device_resource(pod)
         if pod.device_share is not None:
-            devices, thousandths = 1, pod.device_share.thousandths
+            devices = 1
+            thousandths = pod.device_share.thousandths
         else:
-            devices, thousandths = pod.requests.get(resource, 0), WHOLE
+            devices = pod.requests.get(resource, 0)
+            thousandths = WHOLE
         cpu = pod.requests.get("cpu", 0)
         memory = pod.requests.get("memory", 0)
         return cls(resource, devices, thousandths, cpu, memory, _terms(pod))
 
 
 def _terms(pod: PodRequirements) -> tuple[Term, ...]:
-    """Return the node selector and the `In` expressions of the required affinity, by which pods choose device models."""
+    """Return the node selector and the `In` expressions of the required affinity, by which pods choose models."""
     selector = tuple((key, (value,)) for key, value in pod.node_selector.items())
     required = pod.node_affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or {}
     terms = []

@@ -21,11 +21,13 @@ class DeviceShares:
 
     def validate(self, request: AdmissionRequest) -> None:
         """Raise InvalidError."""
-        pod, old = request.obj, request.old
+        pod = request.obj
+        old = request.old
         if pod is None or (request.group, request.resource, request.subresource) != ("", "pods", ""):
             return
         if old is None:
-            if SHARE_ANNOTATION in annotations_of(pod) and (problem := _share_problem(pod)):
+            problem = _share_problem(pod) if SHARE_ANNOTATION in annotations_of(pod) else ""
+            if problem:
                 raise _invalid(pod, SHARE_ANNOTATION, problem)
             return
         for key in (SHARE_ANNOTATION, NUMBER_ANNOTATION):
@@ -37,13 +39,16 @@ def _share_problem(pod: ObjView) -> str:
     share = device_share(pod)
     if share is None:
         return "write a resource and thousandths from 1 to 999, such as nvidia.com/gpu=500"
-    if (count := pod_requests(pod["spec"]).get(share.resource, 0)) != 1:
-        return f"a share is a part of one device, but the pod requests {count}; set `{share.resource}: 1` in one container's limits"
+    count = pod_requests(pod["spec"]).get(share.resource, 0)
+    if count != 1:
+        fix = f"set `{share.resource}: 1` in one container's limits"
+        return f"a share is a part of one device, but the pod requests {count}; {fix}"
     return ""
 
 
 def _invalid(pod: ObjView, key: str, problem: str) -> InvalidError:
-    name, path = pod["metadata"].get("name", ""), f"metadata.annotations[{key}]"
+    name = pod["metadata"].get("name", "")
+    path = f"metadata.annotations[{key}]"
     details = ErrorDetails(
         "", "Pod", name, causes=(FieldError(path, f"Invalid value: {problem}", "FieldValueInvalid"),)
     )

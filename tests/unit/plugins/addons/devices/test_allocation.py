@@ -13,7 +13,7 @@ from tests.support.device_claims import DRIVER, allocated, claim, demand, device
 from windlass.apis.resources import NODES, PODS, RESOURCECLAIMS, RESOURCESLICES
 from windlass.errors import ApiError, ConflictError, ForbiddenError, RequestTimeoutError
 from windlass.plugin.isolation.guarding import GuardedMethods, PluginCalls
-from windlass_devices.allocation import inventory, ledger, surveyor
+from windlass_devices.allocation import inventory, ledger, scanner
 from windlass_scheduler.framework.explain.explanation import explain
 from windlass_scheduler.framework.loop import Scheduler
 
@@ -336,8 +336,8 @@ async def test_the_search_ends(hard, message):
 
 
 async def test_a_long_search_lets_other_pods_pass_and_then_places_its_pod(monkeypatch):
-    monkeypatch.setattr(surveyor, "CALL_ALLOWANCE", 200)
-    monkeypatch.setattr(surveyor, "BACKGROUND_ALLOWANCE", 200)
+    monkeypatch.setattr(scanner, "CALL_ALLOWANCE", 200)
+    monkeypatch.setattr(scanner, "BACKGROUND_ALLOWANCE", 200)
     cluster = cluster_of(3, *[2] * 9)
     cluster.add(*with_claim("slow", demand(f"{INDEX} == 2"), priority=10), pod("plain"))
     reader = Scheduler(cluster, cluster, cluster, clock=cluster.clock, registrations=PLUGINS)
@@ -354,7 +354,7 @@ async def test_a_long_search_continues_when_the_plugin_is_guarded_as_a_third_par
     calls = PluginCalls("devices", 60, lambda why, _hangs: pytest.fail(why))
     guarded = replace(ALLOCATION, build=lambda options: GuardedMethods(ALLOCATION.build(options), calls))
     monkeypatch.setattr(claim_cluster, "PLUGINS", [guarded if one is ALLOCATION else one for one in PLUGINS])
-    monkeypatch.setattr(surveyor, "CALL_ALLOWANCE", 200)
+    monkeypatch.setattr(scanner, "CALL_ALLOWANCE", 200)
     cluster = cluster_of(3, *[2] * 9)
     cluster.add(*with_claim("slow", demand(f"{INDEX} == 2")))
     async with cluster.running():

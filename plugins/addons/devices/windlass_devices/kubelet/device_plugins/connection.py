@@ -10,8 +10,9 @@ from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass_devices.kubelet import nvidia
 from windlass_hostlib.kubelet import UNREACHABLE, Methods, RpcError, call, follow
 
-CONNECT_SECONDS, CONNECT_RETRY_SECONDS = 10.0, 0.25
-"""Like the kubelet, wait for a plugin that registers before it listens."""
+# Like the kubelet, wait for a plugin that registers before it listens.
+CONNECT_SECONDS = 10.0
+CONNECT_RETRY_SECONDS = 0.25
 CALL_SECONDS = 30.0
 
 
@@ -53,7 +54,8 @@ class Connection:
     async def request_previews(self, devices: Sequence[DeviceInfo]) -> None:
         """Call Allocate once for each of NVIDIA's GPUs. Other plugins may reserve or reset a device in that call."""
         for device in devices:
-            if device.healthy and (gpu := nvidia.gpu_of(device.id)) and gpu not in self.previews:
+            gpu = nvidia.gpu_of(device.id)
+            if device.healthy and gpu and gpu not in self.previews:
                 self.previews[gpu] = await self.allocate([device.id])
 
     async def pre_start(self, device_ids: Sequence[str]) -> None:
@@ -90,7 +92,10 @@ def _devices(response: Any) -> list[DeviceInfo]:
 
 
 def _allocation(response: Any) -> DeviceAllocation:
-    """Translate a container's response. Like the kubelet, keep the first of the entries for one path in the container."""
+    """Translate a container's response.
+
+    Like the kubelet, keep the first of the entries for one path in the container.
+    """
     devices: dict[str, Device] = {}
     for spec in response.devices:
         devices.setdefault(spec.container_path, Device(spec.host_path, spec.container_path, spec.permissions))

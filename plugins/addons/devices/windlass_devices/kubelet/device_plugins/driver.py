@@ -33,7 +33,8 @@ from windlass_hostlib.kubelet import (
     watcher_of,
 )
 
-TYPE, VERSION = "DevicePlugin", "v1beta1"
+TYPE = "DevicePlugin"
+VERSION = "v1beta1"
 GRACE_SECONDS = 300.0
 """The kubelet's time for a plugin to come back."""
 MAX_RESOURCES = 256
@@ -45,7 +46,10 @@ log = get_logger(__name__)
 
 @dataclass(slots=True)
 class _Resource:
-    """`socket` is the name of the plugin's socket in `device-plugins`, or ''. `connection` is None before it registers."""
+    """`socket` is the name of the plugin's socket in `device-plugins`, or ''.
+
+    `connection` is None before it registers.
+    """
 
     socket: str
     devices: Sequence[DeviceInfo] = ()
@@ -212,6 +216,7 @@ async def _with_previews(entry: _Resource) -> Sequence[DeviceInfo]:
 
 
 def _socket_name(endpoint: str) -> str:
+    """Return a plugin's socket relative to the folder. A new agent deletes it, so it must not name another file."""
     path = Path(endpoint.lstrip("/"))
     if ".." in path.parts or "\0" in endpoint or path.name in ("", *KubeletSocket.FILE_NAMES):
         raise RuntimeDriverError(f"the endpoint {endpoint!r} must be the plugin's own socket in {DEVICE_PLUGINS}")

@@ -94,7 +94,8 @@ class AllocateResponse(proto.Message):
     container_responses = repeated(ContainerAllocateResponse, 1)
 
 
-REGISTRATION, DEVICE_PLUGIN = "v1beta1.Registration", "v1beta1.DevicePlugin"
+REGISTRATION = "v1beta1.Registration"
+DEVICE_PLUGIN = "v1beta1.DevicePlugin"
 METHODS: Methods = {
     "Register": (REGISTRATION, RegisterRequest, Empty),
     "GetDevicePluginOptions": (DEVICE_PLUGIN, Empty, Options),

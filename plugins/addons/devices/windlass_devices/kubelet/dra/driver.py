@@ -21,7 +21,8 @@ from windlass_devices.kubelet.no_devices import NoDevices
 from windlass_hostlib.kubelet import KubeletDirectory, is_driver_pod
 from windlass_kinds.objects.pods import extended_claim_mappings, extended_claim_name
 
-PREPARE, UNPREPARE = "NodePrepareResources", "NodeUnprepareResources"
+PREPARE = "NodePrepareResources"
+UNPREPARE = "NodeUnprepareResources"
 
 
 class _NotReservedError(RuntimeDriverError):
@@ -61,7 +62,10 @@ class DraDrivers(NoDevices):
             self._access.update_status(pod_uid)
 
     async def prepare_pod(self, pod: Obj) -> None:
-        """Create the kubelet's directory for a driver's pod. The CSI plugin makes it a shared mount, and reports failures."""
+        """Create the kubelet's directory for a driver's pod.
+
+        The CSI plugin makes it a shared mount, and reports failures.
+        """
         if is_driver_pod(pod, self._directory.root):
             with suppress(RuntimeDriverError, OSError):
                 await asyncio.to_thread(self._directory.claim)

@@ -44,7 +44,8 @@ class Records:
     """The records by the claim's uid. Change `claims`, and then call `save`."""
 
     def __init__(self, path: Path) -> None:
-        self._path, self._writing = path, asyncio.Lock()
+        self._path = path
+        self._writing = asyncio.Lock()
         self.claims: dict[str, Record] = {}
         try:
             for stored in json.loads(read_or_empty(path) or "[]"):

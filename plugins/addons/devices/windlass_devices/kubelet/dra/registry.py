@@ -58,7 +58,8 @@ class DriverRegistry:
         """Return the instances of a driver. A new agent first waits for the running ones. Raises RuntimeDriverError."""
         if all(plugin.name != driver for plugin in self.plugins()):
             await self.watcher.wait_started(clock)
-        if found := [plugin for plugin in self.plugins() if plugin.name == driver]:
+        found = [plugin for plugin in self.plugins() if plugin.name == driver]
+        if found:
             return found
         problem = await asyncio.to_thread(self._directory.problem)
         raise RuntimeDriverError(f"DRA driver {driver} is not registered; {problem or 'check its pod on this node'}")

@@ -27,7 +27,9 @@ class SliceWiper:
     """Tracks since when each driver that may have slices is missing; None while it runs."""
 
     def __init__(self, registry: DriverRegistry, node_name: str, path: Path) -> None:
-        self._registry, self._node_name, self._path = registry, node_name, path
+        self._registry = registry
+        self._node_name = node_name
+        self._path = path
         self._missing_since: dict[str, float | None] = {}
         with suppress(ValueError, TypeError):
             self._missing_since = dict.fromkeys(json.loads(read_or_empty(path)))

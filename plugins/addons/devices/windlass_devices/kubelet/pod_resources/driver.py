@@ -24,7 +24,10 @@ class PodResources(NoDevices):
         await self._socket.run(access.clock)
 
     async def prepare_pod(self, pod: Obj) -> None:
-        """Serve the socket for a pod that mounts it. Monitoring agents do so just in case, so a failure does not stop it."""
+        """Serve the socket for a pod that mounts it.
+
+        Monitoring agents do so just in case, so a failure does not stop it.
+        """
         if self._access is not None and self._socket.is_mounted_by(pod):
             with suppress(RuntimeDriverError):
                 await self._socket.open()
@@ -56,7 +59,8 @@ class _Lister:
         raise RuntimeDriverError(f"pod {request.pod_name} in namespace {request.pod_namespace} not found")
 
     def _pod(self, pod: Obj) -> Obj:
-        spec, metadata = pod["spec"], pod["metadata"]
+        spec = pod["spec"]
+        metadata = pod["metadata"]
         containers = [
             {
                 "name": container["name"],

@@ -43,7 +43,10 @@ def compression_of(file: IO[bytes]) -> str:
 
 
 def layer_entries(file: IO[bytes], size: int) -> Iterator[tuple[Entry, Callable[[int], bytes]]]:
-    """Yield each entry of a layer, with a function that reads that many bytes of it. Iterate within `as_archive_errors`."""
+    """Yield each entry of a layer, with a function that reads that many bytes of it.
+
+    Iterate within `as_archive_errors`.
+    """
     stream = decompressed(file, 0, size, MAX_UNPACKED_BYTES)
     for entry in TarReader(stream):
         yield entry, stream.read

@@ -42,7 +42,10 @@ def sync_file_system(directory: Path) -> None:
 
 
 async def sync_daemon(directories: Iterable[str], reason: str) -> None:
-    """Wait until a daemon's images are on the disk. Docker and containerd sync their records, but not the layers' files."""
+    """Wait until a daemon's images are on the disk.
+
+    Docker and containerd sync their records, but not the layers' files.
+    """
     for directory in set(directories) - {""}:
         try:
             # `partial` makes the call unique. Joining a sync that has already begun would miss the latest writes.

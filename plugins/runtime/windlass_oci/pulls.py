@@ -29,7 +29,9 @@ _NODE_ADVICE = {
 
 @asynccontextmanager
 async def open_repository(image: str) -> AsyncIterator[Repository]:
-    """Connect with the user's `docker login`, Docker's CA for the registry and the proxy variables. Raises WindlassError.
+    """Connect with the user's `docker login`, Docker's CA for the registry and the proxy variables.
+
+    Raises WindlassError.
 
     The result has `async resolve(machine)`, which returns a `RemoteImage`, and `async download(Download)`.
     Its `async current_digest()` returns the image's digest or '', and does not count as a pull.

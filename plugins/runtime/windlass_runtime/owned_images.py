@@ -38,7 +38,10 @@ class OwnedImages:
         return image_id in self._tags and self._tags[image_id].issuperset(tags)
 
     def add(self, before: Tags, loaded: Tags) -> None:
-        """Record a pull or an import. `before` is every image that the daemon had, `loaded` what the operation named."""
+        """Record a pull or an import.
+
+        `before` is every image that the daemon had, `loaded` what the operation named.
+        """
         users_tags = {tag for i, tags in before.items() for tag in tags if tag not in self._tags.get(i, ())}
         added = {
             image_id: self._tags.get(image_id, set()) | (set(tags) - users_tags)

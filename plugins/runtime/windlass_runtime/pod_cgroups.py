@@ -38,7 +38,9 @@ def group_of(parent: str) -> str:
 
 
 class PodCgroups:
-    """Creates pods' cgroups, and keeps the CPU weights of the cgroups above them. Every method blocks and raises OSError.
+    """Creates pods' cgroups, and keeps the CPU weights of the cgroups above them.
+
+    Every method blocks and raises OSError.
 
     Those parents are removed with their last pod, so their weights are set again whenever a pod's cgroup is created.
     """
@@ -71,7 +73,10 @@ class PodCgroups:
 
 
 def check_memory_limit(parent: str, limit_bytes: int, root: Path = cgroups.ROOT) -> None:
-    """Raise OSError if a pod uses more than a limit. Version 2 would accept it, and kill the pod's processes. Blocking."""
+    """Raise OSError if a pod uses more than a limit.
+
+    Version 2 would accept it, and kill the pod's processes. Blocking.
+    """
     used = group_usage(group_of(parent), root).working_set_bytes
     if 0 < limit_bytes < used:
         raise OSError(f"the pod uses {used} bytes of memory, which is more than the new limit of {limit_bytes}")

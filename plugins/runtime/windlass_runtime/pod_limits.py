@@ -27,7 +27,10 @@ class PodLimits:
         self.is_permitted = can(Ability.CGROUPS) or (systemd and os.geteuid() == 0)
 
     def parent_of(self, config: SandboxConfig) -> str:
-        """Return a sandbox's cgroup: a path, or a slice's name. It is '' without permission; containers have their own limits too."""
+        """Return a sandbox's cgroup: a path, or a slice's name.
+
+        It is '' without permission; containers have their own limits too.
+        """
         if not self.is_permitted and not config.resources.pids_limit:
             return ""
         return pod_cgroups.docker_parent(config.cgroup_parent, systemd=self._systemd)

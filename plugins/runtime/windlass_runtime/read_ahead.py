@@ -1,8 +1,8 @@
 """Takes the rest of a process's output from the runtime as soon as the process has exited.
 
-While a process runs, a slow client slows it down, and nothing is buffered here. After its exit the runtime no longer waits:
-Docker discards what is left in its pipes after two seconds, and then reports the exit code as if nothing were missing.
-containerd closes its socket. That rest is limited by the runtime's buffers, so it can be kept in memory.
+While a process runs, a slow client slows it down, and nothing is buffered here. After its exit the runtime no longer
+waits: Docker discards what is left in its pipes after two seconds, and then reports the exit code as if nothing were
+missing. containerd closes its socket. That rest is limited by the runtime's buffers, so it can be kept in memory.
 """
 
 import asyncio
@@ -33,7 +33,10 @@ def process_exists(pid: int) -> bool:
 
 
 class ReadAhead:
-    """Wraps `receive`, which returns None at the end. Neither it nor `is_running` may raise. The owner must call `close`."""
+    """Wraps `receive`, which returns None at the end.
+
+    Neither it nor `is_running` may raise. The owner must call `close`.
+    """
 
     def __init__(
         self,

@@ -29,7 +29,10 @@ def loadable(archive: str) -> Iterator[IO[bytes]]:
 
 
 def _write_saved(archive: ImageArchive, images: Sequence[ArchivedImage], copy: IO[bytes]) -> None:
-    """Write images as `docker save` does. Configurations are copied unchanged, because their digests are the image ids."""
+    """Write images as `docker save` does.
+
+    Configurations are copied unchanged, because their digests are the image ids.
+    """
     rows = []
     with tarfile.open(fileobj=copy, mode="w") as out:
         # Each layer is written once, so that the copy is no larger than the archive.

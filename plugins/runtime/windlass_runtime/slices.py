@@ -78,7 +78,8 @@ class _Systemd:
             return None
 
     async def _wait(self, job: str | None) -> None:
-        while job and await self._call("GetJob", "u", int(job.rpartition("/")[2]), unless="NoSuchJob"):  # noqa: ASYNC110
+        number = job.rpartition("/")[2] if job else ""
+        while number and await self._call("GetJob", "u", int(number), unless="NoSuchJob"):  # noqa: ASYNC110
             await asyncio.sleep(JOB_POLL_SECONDS)
 
     async def start(self, unit: str, limits: Mapping[str, Variant]) -> None:
@@ -88,7 +89,10 @@ class _Systemd:
         await self._wait(await self._call("StartTransientUnit", "ssa(sv)a(sa(sv))", *arguments, unless="UnitExists"))
 
     async def update(self, unit: str, limits: Mapping[str, Variant]) -> None:
-        """Change a slice of ours. An implicit one is made transient first, so that the change ends when it is stopped."""
+        """Change a slice of ours.
+
+        An implicit one is made transient first, so that the change ends when it is stopped.
+        """
         if await self.is_ours(unit):
             await self.start(unit, limits)
             await self._call("SetUnitProperties", "sba(sv)", unit, True, [list(pair) for pair in limits.items()])

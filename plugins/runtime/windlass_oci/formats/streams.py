@@ -156,7 +156,10 @@ DECOMPRESSORS: dict[str | None, Any] = {"gzip": gzip.open, "bzip2": bz2.open, "x
 
 
 def decompressed(file: IO[bytes], offset: int, size: int, limit: int) -> BoundedReader:
-    """Return the data in a range of a file, whatever its compression. Reading more than `limit` bytes raises ArchiveError."""
+    """Return the data in a range of a file, whatever its compression.
+
+    Reading more than `limit` bytes raises ArchiveError.
+    """
     raw = io.BufferedReader(_Slice(file, offset, size), PIECE_BYTES)
     magic = MAGIC.match(raw.peek(MAGIC_BYTES))
     source = DECOMPRESSORS[magic.lastgroup](raw) if magic else raw

@@ -224,7 +224,10 @@ def _has_prefix(magic: bytes, prefix: bytes) -> bool:
 
 
 def _pax_records(data: bytes) -> dict[bytes, bytes]:
-    """Parse records of the form `LENGTH KEY=VALUE`. The repeated keys of sparse format 0.0 become a map of format 0.1."""
+    """Parse records of the form `LENGTH KEY=VALUE`.
+
+    The repeated keys of sparse format 0.0 become a map of format 0.1.
+    """
     records = {}
     sparse = []
     start = 0

@@ -32,7 +32,10 @@ def check_settings(settings: RegistrySettings) -> Iterator[Finding]:
 
 
 def check_docker(settings: RegistrySettings, info: Mapping[str, Any], certs: Path = DOCKER_CERTS) -> Iterator[Finding]:
-    """Report each setting that the Docker daemon lacks, given its `docker info`. Windlass never configures that daemon."""
+    """Report each setting that the Docker daemon lacks, given its `docker info`.
+
+    Windlass never configures that daemon.
+    """
     for what, fix in _missing_in_docker(settings, info, certs):
         yield Finding(Level.WARNING, CHECK, f"Docker ignores the setting `registries`, and lacks {what}", fix)
 

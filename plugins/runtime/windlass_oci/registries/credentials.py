@@ -1,4 +1,6 @@
-"""The logins that `docker login` stored for the agent's user, for all runtimes. The calls block, so use `in_own_thread`.
+"""The logins that `docker login` stored for the agent's user, for all runtimes.
+
+The calls block, so use `in_own_thread`.
 
 They are in `config.json` in `$DOCKER_CONFIG` or `~/.docker`. The Docker SDK reads the same files, but its import costs
 15 MB, and it waits for a credential helper without a timeout.
@@ -35,7 +37,10 @@ def config_path() -> Path:
 
 
 def read_config() -> Mapping[str, Any]:
-    """Return Docker's client configuration, or else the older `~/.dockercfg` in its form. Raises one of `UNREADABLE`."""
+    """Return Docker's client configuration, or else the older `~/.dockercfg` in its form.
+
+    Raises one of `UNREADABLE`.
+    """
     if config_path().exists():
         return dict(decode(config_path().read_bytes().strip() or "{}", CONFIG, allow_trailing=True))
     legacy = Path.home() / ".dockercfg"
@@ -43,7 +48,10 @@ def read_config() -> Mapping[str, Any]:
 
 
 def node_credentials(registry: str) -> RegistryAuth | None:
-    """Return the login for a registry, or None. A broken file or helper is logged, because public images need neither."""
+    """Return the login for a registry, or None.
+
+    A broken file or helper is logged, because public images need neither.
+    """
     registry = canonical(registry)
     try:
         config = read_config()
@@ -74,7 +82,9 @@ def _run_helper(program: str, server: str) -> subprocess.CompletedProcess[str]:
     """Run a helper in its own session, so that a timeout also ends what it waits for, such as a password prompt."""
     pipe = subprocess.PIPE
     command = [program, "get"]
-    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True, start_new_session=True) as helper:  # noqa: S603 - the administrator's choice
+    with subprocess.Popen(  # noqa: S603 - the administrator's choice
+        command, stdin=pipe, stdout=pipe, stderr=pipe, text=True, start_new_session=True
+    ) as helper:
         try:
             stdout, stderr = helper.communicate(server, timeout=HELPER_SECONDS)
         except subprocess.TimeoutExpired:

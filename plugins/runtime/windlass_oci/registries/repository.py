@@ -53,7 +53,10 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class RemoteImage:
-    """An image for this machine. `id` is the digest of its configuration, and `digest` that of what its name refers to."""
+    """An image for this machine.
+
+    `id` is the digest of its configuration, and `digest` that of what its name refers to.
+    """
 
     id: str
     digest: str
@@ -119,7 +122,10 @@ class Repository:
             yield cls(transport, network.clock, endpoint, reference, auth)
 
     async def current_digest(self) -> str:
-        """Return the digest that the name refers to, or '' if only `resolve` can tell. Docker Hub counts no pull for this."""
+        """Return the digest that the name refers to, or '' if only `resolve` can tell.
+
+        Docker Hub counts no pull for this.
+        """
 
         async def head() -> str:
             async with self._request("HEAD", "manifests", self._reference.version, ACCEPT) as response:
@@ -173,7 +179,10 @@ class Repository:
         return self._session.request(method, url, headers, is_verified=kind == "blobs")
 
     async def _retrying(self, attempt: Callable[[], Awaitable[T]], progress: Callable[[], int] = int) -> T:
-        """Repeat an attempt after transient failures. One that gets further than all before it starts the count again."""
+        """Repeat an attempt after transient failures.
+
+        One that gets further than all before it starts the count again.
+        """
         delays, furthest = iter(self._retry_seconds), 0
         while True:
             try:

@@ -1,8 +1,8 @@
 """Requests for one repository: redirects, and basic and token authentication.
 
-Authorization is kept by origin, so a redirect never carries it to another server. Only the registry's own origin, and the
-token service that it names, see the credentials. Another origin may still request an anonymous token, as Docker Hub does
-behind the domains that projects redirect to it.
+Authorization is kept by origin, so a redirect never carries it to another server. Only the registry's own origin, and
+the token service that it names, see the credentials. Another origin may still request an anonymous token, as Docker Hub
+does behind the domains that projects redirect to it.
 """
 
 import asyncio

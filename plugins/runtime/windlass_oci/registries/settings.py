@@ -104,7 +104,10 @@ class RegistrySettings:
         return None if is_direct else self.proxies.get(parts.scheme)
 
     def proxy_environment(self) -> dict[str, str]:
-        """Return the proxy as the variables that a daemon such as containerd reads. Empty ones override inherited ones."""
+        """Return the proxy as the variables that a daemon such as containerd reads.
+
+        Empty ones override inherited ones.
+        """
         values = {f"{scheme}_proxy": self.proxies.get(scheme, "") for scheme in ("http", "https")}
         values["no_proxy"] = ",".join(self.no_proxy)
         return values | {name.upper(): value for name, value in values.items()}

@@ -21,7 +21,12 @@ class SocksConnector(aiohttp.TCPConnector):
         self._settings = settings
         self._context = context
 
-    async def _create_connection(self, req: aiohttp.ClientRequest, traces: Any, timeout: Any) -> Any:  # noqa: ASYNC109 - aiohttp's name
+    async def _create_connection(
+        self,
+        req: aiohttp.ClientRequest,
+        traces: Any,
+        timeout: Any,  # noqa: ASYNC109 - aiohttp's name
+    ) -> Any:
         proxy_url = self._settings.proxy_for(str(req.url)) or ""
         if not is_socks(proxy_url):
             return await super()._create_connection(req, traces, timeout)

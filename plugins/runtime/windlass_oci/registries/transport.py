@@ -95,7 +95,8 @@ class Transport:
             case aiohttp.ClientConnectorSSLError(os_error=cause):
                 why = getattr(cause, "reason", cause)
                 return NoTlsError(
-                    f"the TLS handshake with {host} failed: {why}; a registry without TLS belongs in `registries.plain_http`"
+                    f"the TLS handshake with {host} failed: {why}; "
+                    "a registry without TLS belongs in `registries.plain_http`"
                 )
             case aiohttp.ClientConnectorError(os_error=cause):
                 is_proxy = isinstance(error, aiohttp.ClientProxyConnectionError) or error.host not in host
@@ -170,7 +171,10 @@ def _tls_context(ca_file: str) -> ssl.SSLContext:
 
 
 def _os_message(error: OSError) -> str:
-    """Return the system's text for an error. The resolver's numbers are negative, and asyncio replaces the others' text."""
+    """Return the system's text for an error.
+
+    The resolver's numbers are negative, and asyncio replaces the others' text.
+    """
     return os.strerror(error.errno) if error.errno and error.errno > 0 else error.strerror or "the connection failed"
 
 
@@ -181,7 +185,10 @@ def _status_line(status: int) -> str:
 
 
 def _explanation(body: bytes) -> str:
-    """Return the messages of a registry's error body. Other content is never shown, since a redirect can lead anywhere."""
+    """Return the messages of a registry's error body.
+
+    Other content is never shown, since a redirect can lead anywhere.
+    """
     with suppress(ValueError, KeyError):
         found = go_json.decode(body, {"details": str, "errors": [{"code": str, "message": str}]})
         # Docker Hub's token service has `details` instead of `errors`.

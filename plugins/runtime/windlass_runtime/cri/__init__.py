@@ -1,7 +1,7 @@
 """Runs pods through CRI, the API between the kubelet and containerd or CRI-O.
 
-One driver has two names. `cri` connects to a socket that the user names. `containerd` connects to a daemon of the node's
-own, which `windlass up` starts with the configuration of `containerd.py`.
+One driver has two names. `cri` connects to a socket that the user names. `containerd` connects to a daemon of the
+node's own, which `windlass up` starts with the configuration of `containerd.py`.
 
 The `RuntimeDriver` Protocol has CRI's verbs, so most calls are only translated (`translate.py`). The other modules fill
 the gaps between the two:

@@ -1,11 +1,11 @@
 """The CNI plugin through which a CRI runtime leaves the pods' network to Windlass.
 
-The runtime runs a plugin for each sandbox, and fails unless it reports an address. This one reports a placeholder, and the
-network driver attaches the sandbox afterwards, as with every other runtime.
+The runtime runs a plugin for each sandbox, and fails unless it reports an address. This one reports a placeholder, and
+the network driver attaches the sandbox afterwards, as with every other runtime.
 
-That is too late for gVisor and Kata, which take over the interfaces that they find at their start. For such a sandbox the
-driver creates two FIFOs. The plugin then writes the sandbox's namespace to one, and waits for the addresses on the other.
-It is a shell script without external commands, because it runs four times for each pod.
+That is too late for gVisor and Kata, which take over the interfaces that they find at their start. For such a sandbox
+the driver creates two FIFOs. The plugin then writes the sandbox's namespace to one, and waits for the addresses on the
+other. It is a shell script without external commands, because it runs four times for each pod.
 """
 
 import asyncio
@@ -40,7 +40,8 @@ ADD)
         printf '%s %s' "$CNI_CONTAINERID" "$CNI_NETNS" 1<>"$fifo.request"
         read -r ips <"$fifo.response" && [ -n "$ips" ] || exit
     fi
-    printf '{{"cniVersion": "0.3.1", "interfaces": [{{"name": "%s", "sandbox": "pod"}}], "ips": %s}}\n' "$CNI_IFNAME" "$ips" ;;
+    printf '{{"cniVersion": "0.3.1", "interfaces": [{{"name": "%s", "sandbox": "pod"}}], "ips": %s}}\n' \
+        "$CNI_IFNAME" "$ips" ;;
 esac
 """
 Attach = Callable[[str, str], Awaitable[Sequence[str]]]
@@ -86,7 +87,10 @@ def _fifo(path: Path) -> Iterator[int]:
 
 
 async def run_attached(run: Callable[[], Awaitable[str]], pod_uid: str, attach: Attach) -> str:
-    """Await the run of a sandbox, and attach it when the plugin reports it. Another plugin never does. Raises OSError."""
+    """Await the run of a sandbox, and attach it when the plugin reports it.
+
+    Another plugin never does. Raises OSError.
+    """
     failures: list[NetworkDriverError] = []
     with _fifo(Path(f"{FIFOS}{pod_uid}.response")) as response, _fifo(Path(f"{FIFOS}{pod_uid}.request")) as request:
         running = asyncio.ensure_future(run())

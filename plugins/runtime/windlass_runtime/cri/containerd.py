@@ -97,7 +97,9 @@ def installed_version() -> tuple[int, ...]:
     """Return the version of the machine's containerd, or () if it is unknown. Blocks."""
     command = [find_tool("containerd") or "containerd", "--version"]
     try:
-        printed = subprocess.run(command, capture_output=True, text=True, timeout=VERSION_SECONDS, check=False).stdout  # noqa: S603
+        printed = subprocess.run(  # noqa: S603
+            command, capture_output=True, text=True, timeout=VERSION_SECONDS, check=False
+        ).stdout
     except (OSError, subprocess.TimeoutExpired):
         return ()
     found = re.search(r"(\d+)\.(\d+)\.(\d+)", printed)

@@ -228,7 +228,10 @@ class CriDriver:
         return str((await self._client.call("RunPodSandbox", CHANGE_SECONDS, **request)).id)
 
     async def _recover_sandbox(self, config: SandboxConfig) -> str:
-        """After a failed run, return the sandbox of an earlier call. Without one, remove what the run left and return ''."""
+        """After a failed run, return the sandbox of an earlier call.
+
+        Without one, remove what the run left and return ''.
+        """
         for listed in await self._inventory.listed_sandboxes():
             if (listed.metadata.uid, listed.metadata.attempt) == (config.uid, config.attempt):
                 if listed.state == messages.SANDBOX_READY:

@@ -1,8 +1,10 @@
-"""Terminates the command of a client that has disconnected. The runtime would leave it running, and CRI cannot signal it.
+"""Terminates the command of a client that has disconnected.
 
-CRI does not name a command's process either. It is a sibling of the container's first process, and it starts between the
-request and the first output. A process is signalled only if it started in the window of an abandoned command and in that of
-no open one. So in case of doubt it keeps running, until the other command has ended too.
+The runtime would leave it running, and CRI cannot signal it.
+
+CRI does not name a command's process either. It is a sibling of the container's first process, and it starts between
+the request and the first output. A process is signalled only if it started in the window of an abandoned command and in
+that of no open one. So in case of doubt it keeps running, until the other command has ended too.
 """
 
 import asyncio
@@ -46,7 +48,10 @@ def _processes(first_pid: int, container_id: str) -> Iterator[tuple[int, int]]:
 
 @dataclass(eq=False, slots=True)
 class Command:
-    """A command, and the ticks in which its process starts. `first_pid` is the container's; 0 if the node cannot see it."""
+    """A command, and the ticks in which its process starts.
+
+    `first_pid` is the container's; 0 if the node cannot see it.
+    """
 
     container_id: str
     first_pid: int

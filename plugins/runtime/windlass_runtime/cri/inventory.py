@@ -1,10 +1,10 @@
 """The statuses of a node's sandboxes and containers, and the events of their exits.
 
-A list is cheap in CRI, but lacks times, exit codes and processes. A verbose status has them, and makes the runtime query
-the container's shim. So every query here is one list, and a status is read once for each state of an object.
+A list is cheap in CRI, but lacks times, exit codes and processes. A verbose status has them, and makes the runtime
+query the container's shim. So every query here is one list, and a status is read once for each state of an object.
 
-Each running object has a task that waits for its process to exit, and then polls until the runtime has recorded that. Under
-gVisor or Kata the node cannot see the process, so the task polls from the start, at the kubelet's rate.
+Each running object has a task that waits for its process to exit, and then polls until the runtime has recorded that.
+Under gVisor or Kata the node cannot see the process, so the task polls from the start, at the kubelet's rate.
 """
 
 import asyncio

@@ -1,7 +1,7 @@
 """Executes its arguments with the default action for every signal.
 
-Containers inherit ignored signals from containerd. glibc's `posix_spawn`, which starts all daemons, leaves the two signals
-ignored that it reserves, and only the system call can change those.
+Containers inherit ignored signals from containerd. glibc's `posix_spawn`, which starts all daemons, leaves the two
+signals ignored that it reserves, and only the system call can change those.
 """
 
 import os

@@ -20,14 +20,15 @@ class CriSchema(Schema):
         keys=fields.String(validate=validate.Regexp(r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?\Z", error="Must be a DNS label.")),
         values=fields.String(validate=validate.Length(min=1)),
         metadata={
-            "description": "`containerd` only. More handlers for RuntimeClasses, by name: an OCI runtime's program, or a "
-            "shim's type such as `io.containerd.wasmtime.v1`.",
+            "description": "`containerd` only. More handlers for RuntimeClasses, by name: an OCI runtime's program, "
+            "or a shim's type such as `io.containerd.wasmtime.v1`.",
             "default": "none besides `runc`, `crun`, `runsc`, `kata` and `nvidia`",
         },
     )
     selinux = fields.Boolean(
         metadata={
-            "description": "`containerd` only. Confine containers with SELinux. The node needs the policy `container-selinux`.",
+            "description": "`containerd` only. Confine containers with SELinux. "
+            "The node needs the policy `container-selinux`.",
             "default": "`false`",
         },
     )
@@ -41,7 +42,8 @@ class CriSchema(Schema):
     cgroup_driver = fields.String(
         validate=validate.OneOf(("cgroupfs", "systemd")),
         metadata={
-            "description": "`cri` only. The cgroup driver of a runtime that does not report it, such as containerd 1.x.",
+            "description": "`cri` only. The cgroup driver of a runtime that does not report it, "
+            "such as containerd 1.x.",
             "default": "`cgroupfs`",
         },
     )
@@ -55,8 +57,8 @@ class CriSchema(Schema):
     cni_conf_dir = fields.String(
         validate=_ABSOLUTE,
         metadata={
-            "description": "`cri` only. The runtime's directory of CNI configurations. If it is set, the agent installs a "
-            "CNI plugin that leaves the pods' network to Windlass.",
+            "description": "`cri` only. The runtime's directory of CNI configurations. If it is set, the agent "
+            "installs a CNI plugin that leaves the pods' network to Windlass.",
             "default": "pods use the runtime's own network",
         },
     )

@@ -95,7 +95,7 @@ def _check_socket(context: PrerequisitesContext) -> Iterator[Finding]:
 
 
 async def _inspect(endpoint: str, context: PrerequisitesContext) -> list[Finding]:
-    from windlass_runtime.cri.client import UNAVAILABLE, CriClient  # noqa: PLC0415 - other runtimes' commands need no gRPC
+    from windlass_runtime.cri.client import UNAVAILABLE, CriClient  # noqa: PLC0415 - only this runtime needs gRPC
 
     client = CriClient(endpoint)
     try:

@@ -21,7 +21,8 @@ async def readable(descriptor: int) -> None:
 def belongs_to(pid: int, container_id: str) -> bool:
     """Return whether a process is in the cgroup of a container or sandbox.
 
-    The pid that a runtime reports may have been reused, or be that of gVisor or a virtual machine, which outlive a container.
+    The pid that a runtime reports may have been reused, or be that of gVisor or a virtual machine, which outlive a
+    container.
     """
     return container_id in read_or_empty(f"/proc/{pid}/cgroup")
 

@@ -17,7 +17,10 @@ SHARED_LEVEL = "s0"
 
 
 def is_enabled(info: Mapping[str, str]) -> bool:
-    """Return whether a verbose status is that of a runtime that uses SELinux. CRI-O does so by default, and omits this."""
+    """Return whether a verbose status is that of a runtime that uses SELinux.
+
+    CRI-O does so by default, and omits this.
+    """
     try:
         return bool(json.loads(info["config"])["enableSelinux"])
     except (KeyError, ValueError, TypeError):

@@ -1,7 +1,7 @@
 """The resource usage of containers.
 
-The runtime measures a container through its shim, which costs far more than reading its cgroup here. So it is queried only
-for the size of a writable layer, and for containers whose processes the node cannot see.
+The runtime measures a container through its shim, which costs far more than reading its cgroup here. So it is queried
+only for the size of a writable layer, and for containers whose processes the node cannot see.
 """
 
 import asyncio

@@ -16,14 +16,17 @@ from windlass_runtime.cri.spdy import SpdyConnection
 from windlass_runtime.read_ahead import ReadAhead, process_exists
 
 KILL_SECONDS = 2.0
-"""How long the runtime may take to kill a command that has timed out. containerd also waits for the command's children."""
+"""How long the runtime may take to kill a command that has timed out. containerd also waits for its children."""
 DETACHED_SECONDS = 2.0
 """If a container still runs this long after its streams have ended, the client has only detached."""
 KILLED = 137
 
 
 def exit_code(result: bytes) -> int:
-    """Return the exit code in the `Status` that ends a command. Raises RuntimeDriverError if the command did not run."""
+    """Return the exit code in the `Status` that ends a command.
+
+    Raises RuntimeDriverError if the command did not run.
+    """
     try:
         status = json.loads(result)
     except ValueError:

@@ -100,7 +100,7 @@ def resource_fields(resources: ContainerResources) -> Fields:
 
 def sandbox_fields(config: SandboxConfig, node_name: str) -> Fields:
     """Build a `PodSandboxConfig`. The `cgroup_parent` of `config` is a path or a slice's name."""
-    # Compiling a seccomp filter is a large part of a sandbox's start, and protects only a process that containers can see.
+    # Compiling a seccomp filter is much of a sandbox's start, and protects only a process that containers can see.
     is_visible = config.share_process_namespace or config.host_pid
     return {
         "metadata": {"name": config.name, "namespace": config.namespace, "uid": config.uid, "attempt": config.attempt},
@@ -177,7 +177,8 @@ def _security_context(config: ContainerConfig, sandbox: SandboxConfig) -> Fields
 def container_fields(config: ContainerConfig, sandbox: SandboxConfig, node_name: str) -> Fields:
     """Build a `ContainerConfig`.
 
-    The pod's annotations are left out, as by the kubelet: on a container, `cdi.k8s.io/` would add any of the node's devices.
+    The pod's annotations are left out, as by the kubelet: on a container, `cdi.k8s.io/` would add any of the node's
+    devices.
     """
     return {
         "metadata": {"name": config.name, "attempt": config.attempt},
@@ -237,7 +238,10 @@ def features_of(response: Any, *, has_cgroups: bool = True) -> dict[str, Runtime
 
 
 def details_of(response: Any) -> Mapping[str, Any]:
-    """Return the details in a verbose status. CRI does not define them, but containerd and CRI-O agree on those used here."""
+    """Return the details in a verbose status.
+
+    CRI does not define them, but containerd and CRI-O agree on those used here.
+    """
     try:
         return dict(json.loads(response.info.get("info", "{}")))
     except (ValueError, TypeError):

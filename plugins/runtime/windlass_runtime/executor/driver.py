@@ -143,7 +143,7 @@ class ExecutorDriver(ProcessDriver):
         command = self._executor.signal(container_of(shim.load(directory), directory, found.pid), number)
         if command is None:
             return False
-        done = subprocess.run(command, capture_output=True, timeout=SIGNAL_SECONDS, check=False)  # noqa: S603 - no shell
+        done = subprocess.run(command, capture_output=True, timeout=SIGNAL_SECONDS, check=False)  # noqa: S603
         if done.returncode:
             raise OSError(f"{command[0]} exited with {done.returncode}: {done.stderr.decode(errors='replace')}")
         return True

@@ -1,7 +1,7 @@
 """A simulated runtime that keeps records but starts no processes. For tests and simulations of thousands of nodes.
 
-Containers run at once, and exit according to their behaviour or on `stop_container`. Time comes from the injected clock. A due
-exit is applied by the next read or by the event stream, so a pod costs a record and no task.
+Containers run at once, and exit according to their behaviour or on `stop_container`. Time comes from the injected
+clock. A due exit is applied by the next read or by the event stream, so a pod costs a record and no task.
 """
 
 import asyncio
@@ -134,11 +134,19 @@ class HollowDriver:
         """Return all features, so that any pod can be simulated."""
         return {"": FEATURES}
 
-    async def update_pod_sandbox_resources(self, sandbox_id: str, resources: ContainerResources) -> None:  # noqa: ARG002 - no cgroups here
+    async def update_pod_sandbox_resources(
+        self,
+        sandbox_id: str,
+        resources: ContainerResources,  # noqa: ARG002 - no cgroups here
+    ) -> None:
         """Apply the configured delay and failure."""
         await self._act("update_pod_sandbox_resources", self._sandbox_annotations.get(sandbox_id))
 
-    async def update_container_resources(self, container_id: str, resources: ContainerResources) -> None:  # noqa: ARG002 - as above
+    async def update_container_resources(
+        self,
+        container_id: str,
+        resources: ContainerResources,  # noqa: ARG002 - as above
+    ) -> None:
         """Apply the configured delay and failure."""
         if container := self._containers.get(container_id):
             await self._act("update_container_resources", container.annotations)

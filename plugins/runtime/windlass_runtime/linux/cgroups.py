@@ -1,4 +1,7 @@
-"""Manages cgroups of version 1 and 2 through their files. A group is named by its path in each hierarchy. Standard library only."""
+"""Manages cgroups of version 1 and 2 through their files.
+
+A group is named by its path in each hierarchy. Standard library only.
+"""
 
 import contextlib
 import errno
@@ -145,8 +148,8 @@ def _create_v1(group: str, resources: Mapping[str, int], devices: Sequence[str] 
 def _clear_conflicting_limits(directory: Path, values: Mapping[str, str]) -> None:
     """Remove what makes version 1 reject a new limit of an existing group.
 
-    The memory limit cannot exceed that of memory plus swap. The CPU quota cannot be less than a child's, even if that is
-    a container that has exited.
+    The memory limit cannot exceed that of memory plus swap. The CPU quota cannot be less than a child's, even if that
+    is a container that has exited.
     """
     with contextlib.suppress(OSError):
         _write_values(directory, {file: value for file, value in values.items() if file in OPTIONAL})

@@ -27,7 +27,7 @@ LIMITS = {
 """Soft and hard limits. CPU, memory and processes are limited by cgroups instead."""
 LAST_GROUP = 2**31 - 1
 IGNORED_SIGNALS = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
-"""The signals that the launcher ignores: SIGCHLD so that the kernel reaps its children, and the last two as Python does."""
+"""The launcher ignores these: SIGCHLD so that the kernel reaps its children, and the last two as Python does."""
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 
 

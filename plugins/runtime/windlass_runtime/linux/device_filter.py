@@ -18,7 +18,10 @@ _PROG_LOAD, _PROG_ATTACH = 5, 8
 _PROG_TYPE_CGROUP_DEVICE, _CGROUP_DEVICE, _ALLOW_MULTI = 15, 6, 2
 _LOAD_WORD, _MOVE, _MOVE_NUMBER, _AND, _SHIFT_RIGHT, _JUMP_UNLESS, _EXIT = 0x61, 0xBF, 0xB7, 0x57, 0x77, 0x55, 0x95
 _KIND, _WANTED, _MAJOR, _MINOR, _SPARE = 2, 3, 4, 5, 1
-"""The registers for the request's type, access and device numbers. Register 1 points to the request until it is loaded."""
+"""The registers for the request's type, access and device numbers.
+
+Register 1 points to the request until it is loaded.
+"""
 
 
 def _instruction(operation: int, target: int = 0, source: int = 0, offset: int = 0, number: int = 0) -> bytes:

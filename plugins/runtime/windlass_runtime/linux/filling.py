@@ -1,7 +1,7 @@
 """Fills an empty volume with what the image has at its mount point, as Docker does. Standard library only.
 
-Another container may write to the volume meanwhile, so everything is created relative to a descriptor, and no symlink is
-followed. Hard links become copies, and special files and extended attributes are left out.
+Another container may write to the volume meanwhile, so everything is created relative to a descriptor, and no symlink
+is followed. Hard links become copies, and special files and extended attributes are left out.
 """
 
 import fcntl

@@ -66,7 +66,8 @@ def resolve(
 ) -> Identity:
     """Look `user[:group]` up in the container's files; numbers need no entry.
 
-    `group_root` is the layer that has /etc/group, if that is not `root`. Raises OSError for an unknown name or an invalid ID.
+    `group_root` is the layer that has /etc/group, if that is not `root`. Raises OSError for an unknown name or an
+    invalid ID.
     """
     name, _, group = (user or "0").partition(":")
     entry = next((e for e in _entries(root / "etc/passwd", 6) if _matches(name, e)), None)

@@ -19,8 +19,9 @@ LINKS = (
 )  # fmt: skip
 SCRATCH_SIZE = "size=512m"
 MASKED = (
-    "/proc/acpi", "/proc/asound", "/proc/interrupts", "/proc/kcore", "/proc/keys", "/proc/latency_stats", "/proc/timer_list",
-    "/proc/timer_stats", "/proc/sched_debug", "/proc/scsi", "/sys/firmware", "/sys/devices/virtual/powercap",
+    "/proc/acpi", "/proc/asound", "/proc/interrupts", "/proc/kcore", "/proc/keys", "/proc/latency_stats",
+    "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug", "/proc/scsi", "/sys/firmware",
+    "/sys/devices/virtual/powercap",
     *sorted(map(str, Path("/sys/devices/system/cpu").glob("cpu[0-9]*/thermal_throttle"))),
 )  # fmt: skip
 READONLY = ("/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger")
@@ -199,7 +200,9 @@ def propagation_of(path: str, table: Path = Path("/proc/self/mountinfo")) -> set
 
 
 def _overlay(directory: Path, root: Path, lower: str, layers: Path, *, in_memory: bool) -> None:
-    """Mount a writable layer over the image. Over the host's root it must be `in_memory`, because layers must not overlap.
+    """Mount a writable layer over the image.
+
+    Over the host's root it must be `in_memory`, because layers must not overlap.
 
     Layers are named relative to their directory, because the kernel accepts only one page of options.
     """
@@ -214,7 +217,10 @@ def _overlay(directory: Path, root: Path, lower: str, layers: Path, *, in_memory
 
 
 def mount_overlay(target: Path, options: str) -> None:
-    """Mount an overlay that is `volatile` if the kernel can. Unmounting any other syncs the whole file system below it."""
+    """Mount an overlay that is `volatile` if the kernel can.
+
+    Unmounting any other syncs the whole file system below it.
+    """
     try:
         sys_.mount("overlay", str(target), "overlay", data=f"{options},volatile")
     except OSError as error:
@@ -397,7 +403,10 @@ def _mask(root: Path) -> None:
 
 
 def overlay_options(lower: str, scratch: Path) -> str:
-    """Return the mount options of an overlay whose `upper` and `work` are in `scratch`, which a user has named. Pure."""
+    """Return the mount options of an overlay whose `upper` and `work` are in `scratch`, which a user has named.
+
+    Pure.
+    """
     escaped = re.sub(r"[\\,:]", r"\\\g<0>", str(scratch))
     return f"lowerdir={lower},upperdir={escaped}/upper,workdir={escaped}/work"
 

@@ -96,7 +96,10 @@ def setns(path: str) -> None:
 
 
 def enter(pidfd: int, flags: int) -> None:
-    """Enter several namespaces of the process behind a pidfd, or the one of a namespace's descriptor. Raises OSError."""
+    """Enter several namespaces of the process behind a pidfd, or the one of a namespace's descriptor.
+
+    Raises OSError.
+    """
     _check(_libc.setns(pidfd, flags), "setns")
 
 

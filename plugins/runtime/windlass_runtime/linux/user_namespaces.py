@@ -1,8 +1,8 @@
 """A pod's user namespace, in which the IDs from 0 are the host's IDs from `first_id`. Standard library only.
 
-The namespace owns the pod's network, IPC and UTS namespaces, so a container's capabilities apply to those and to nothing
-else. A container's root file system is built with the host's privileges, from mounts that map the IDs of their files. Its
-process enters the namespace only then, which also locks those mounts.
+The namespace owns the pod's network, IPC and UTS namespaces, so a container's capabilities apply to those and to
+nothing else. A container's root file system is built with the host's privileges, from mounts that map the IDs of their
+files. Its process enters the namespace only then, which also locks those mounts.
 """
 
 import contextlib

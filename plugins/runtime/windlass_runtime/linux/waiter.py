@@ -2,8 +2,8 @@
 
     wait4(-1, &status, 0, NULL); write(1, &status, 4); close(1); for (;;) pause();
 
-Only a parent learns an exit status, and a pipe needs a reader or its writer gets SIGPIPE. The waiter does these two jobs in a
-few pages of memory. It never reads the descriptors that it inherits: other processes open them through /proc.
+Only a parent learns an exit status, and a pipe needs a reader or its writer gets SIGPIPE. The waiter does these two
+jobs in a few pages of memory. It never reads the descriptors that it inherits: other processes open them through /proc.
 """
 
 import os

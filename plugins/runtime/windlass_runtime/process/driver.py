@@ -1,7 +1,10 @@
-"""The `process` runtime needs no daemon. It uses namespaces and an overlay file system, or plain processes without root.
+"""The `process` runtime needs no daemon.
 
-Each container has a shim (`shim.py`) that outlives the agent. All state is in files (`records.py`), so a new agent finds it.
-Images come from registries and archives (`images/`). The image `host` is a copy-on-write view of this machine's file system.
+It uses namespaces and an overlay file system, or plain processes without root.
+
+Each container has a shim (`shim.py`) that outlives the agent. All state is in files (`records.py`), so a new agent
+finds it. Images come from registries and archives (`images/`). The image `host` is a copy-on-write view of this
+machine's file system.
 
 On cgroup v2 it enables the controllers `cpu`, `memory` and `pids`, and leaves them on.
 """

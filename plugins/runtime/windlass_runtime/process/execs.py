@@ -26,8 +26,8 @@ def run_exec(
 ) -> None:
     """Start the command, and report over the socket until it has exited.
 
-    Sends `T` with the terminal's descriptor, `E<reason>` if the start failed, `S` once it runs, and `X<code>` at its exit.
-    `H` or a closed connection hangs the command up, and `K` kills it with all its descendants.
+    Sends `T` with the terminal's descriptor, `E<reason>` if the start failed, `S` once it runs, and `X<code>` at its
+    exit. `H` or a closed connection hangs the command up, and `K` kills it with all its descendants.
     """
     run = read_json(directory / "run.json") or {}
     pid = int(run.get("pid") or 0)

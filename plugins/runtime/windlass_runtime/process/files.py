@@ -74,7 +74,10 @@ def receive(connection: socket.socket, size: int, max_descriptors: int) -> tuple
 
 
 def open_pipes(*, stdin: bool) -> tuple[tuple[int, int, int], tuple[int, ...]]:
-    """Return our ends and a child's ends of its three standard streams. Without `stdin`, ours is -1 and its input is empty."""
+    """Return our ends and a child's ends of its three standard streams.
+
+    Without `stdin`, ours is -1 and its input is empty.
+    """
     child_in, our_in = os.pipe() if stdin else (os.open(os.devnull, os.O_RDONLY), -1)
     (our_out, child_out), (our_err, child_err) = os.pipe(), os.pipe()
     return (our_in, our_out, our_err), (child_in, child_out, child_err)

@@ -1,4 +1,7 @@
-"""Messages between a shim and those attached to its container: type (1 byte), length (4), content. Standard library only."""
+"""Messages between a shim and those attached to its container: type (1 byte), length (4), content.
+
+Standard library only.
+"""
 
 import struct
 from collections.abc import Iterator

@@ -12,7 +12,8 @@ PLAIN_PROCESSES = "To run plain processes instead, set `isolated = false` for th
 def is_default(state_dir: Path) -> bool:
     """Return whether to isolate if the configuration does not choose.
 
-    A node that has lost privileges keeps isolating, and its pods fail. Otherwise they would change the machine's own files.
+    A node that has lost privileges keeps isolating, and its pods fail. Otherwise they would change the machine's own
+    files.
     """
     has_isolated = (state_dir / waiter.NAME).exists()  # only an isolating driver installs it
     return has_isolated or can(Ability.CONTAINERS)

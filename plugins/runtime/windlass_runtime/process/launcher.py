@@ -1,8 +1,9 @@
 """The launcher: one small process that forks sandboxes, shims, commands and the monitor. Standard library only.
 
-Starting an interpreter for each container would cost 30 to 50 ms of CPU time, and a fork costs less than 1 ms. The launcher exits
-with the driver, and its children keep running. Requests are JSON on a SEQPACKET socket (descriptor number in `argv[1]`). Each
-carries a socket for the response, and then the launch lock or a command's three standard streams.
+Starting an interpreter for each container would cost 30 to 50 ms of CPU time, and a fork costs less than 1 ms. The
+launcher exits with the driver, and its children keep running. Requests are JSON on a SEQPACKET socket (descriptor
+number in `argv[1]`). Each carries a socket for the response, and then the launch lock or a command's three standard
+streams.
 
 It is run by path, without site packages: `python -I -S launcher.py FD [isolated]`.
 """

@@ -28,8 +28,8 @@ log = get_logger(__name__)
 async def launch_lock(directory: Path) -> AsyncIterator[int]:
     """Wait until no launch of a sandbox or container is in progress, and yield its lock; -1 if it has no record.
 
-    The descriptor is sent with the launch request, and the helper process closes it after writing `run.json`. So the lock
-    stays held if the agent dies in between, and the next agent cannot mistake a launch in progress for none.
+    The descriptor is sent with the launch request, and the helper process closes it after writing `run.json`. So the
+    lock stays held if the agent dies in between, and the next agent cannot mistake a launch in progress for none.
     """
     try:
         lock = os.open(directory / "config.json", os.O_RDWR)
@@ -110,7 +110,10 @@ class Launcher:
         return mine
 
     async def send(self, request: Mapping[str, Any], streams: Sequence[int] = ()) -> socket.socket:
-        """Send a request and return the socket for its responses. Raises RuntimeDriverError if the launcher cannot start."""
+        """Send a request and return the socket for its responses.
+
+        Raises RuntimeDriverError if the launcher cannot start.
+        """
         mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         mine.setblocking(False)
         with its:
@@ -167,7 +170,10 @@ class MonitorLink:
         self._supervisor: asyncio.Task[None] | None = None
 
     async def serve(self, container_id: str) -> None:
-        """Return once the monitor serves a container. A new monitor also finds all others. Raises RuntimeDriverError."""
+        """Return once the monitor serves a container.
+
+        A new monitor also finds all others. Raises RuntimeDriverError.
+        """
         for _ in range(MONITOR_ATTEMPTS):
             connection = await self._connect()
             mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)

@@ -1,8 +1,10 @@
-"""The monitor: one process that writes the logs and exit statuses of containers whose shim is a waiter. Standard library only.
+"""The monitor: one process that writes the logs and exit statuses of containers whose shim is a waiter.
 
-No container depends on it. Each waiter (`linux/waiter.py`) keeps its container's pipes open, so while no monitor runs, the
-output and the exit status stay in those pipes. A monitor outlives the agent until its last container has exited, or until the
-next agent's monitor replaces it.
+Standard library only.
+
+No container depends on it. Each waiter (`linux/waiter.py`) keeps its container's pipes open, so while no monitor runs,
+the output and the exit status stay in those pipes. A monitor outlives the agent until its last container has exited, or
+until the next agent's monitor replaces it.
 """
 
 import contextlib
@@ -31,7 +33,10 @@ FINISH_SECONDS = 5.0
 
 
 class Served:
-    """One container, whose pipes are opened through its waiter. Raises ProcessLookupError if that has exited, and OSError."""
+    """One container, whose pipes are opened through its waiter.
+
+    Raises ProcessLookupError if that has exited, and OSError.
+    """
 
     def __init__(self, directory: Path, run: shim.Config) -> None:
         self._directory = directory
@@ -68,7 +73,10 @@ class Served:
 
 
 class Monitor:
-    """Serves the containers of one state directory. The driver sends the id of each new one, with a socket for the response."""
+    """Serves the containers of one state directory.
+
+    The driver sends the id of each new one, with a socket for the response.
+    """
 
     def __init__(self, state_dir: Path, driver: socket.socket) -> None:
         self._containers = state_dir / "containers"
@@ -167,7 +175,10 @@ class Monitor:
 
 
 def _take_over(path: Path) -> int:
-    """Become the only monitor, by locking a FIFO. Return its descriptor, which is readable once a successor waits for it."""
+    """Become the only monitor, by locking a FIFO.
+
+    Return its descriptor, which is readable once a successor waits for it.
+    """
     with contextlib.suppress(FileExistsError):
         os.mkfifo(path, 0o600)
     fifo = os.open(path, os.O_RDWR | os.O_NONBLOCK)

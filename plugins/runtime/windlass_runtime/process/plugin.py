@@ -82,7 +82,7 @@ def _prerequisites(context: PrerequisitesContext) -> Prerequisites:
 
 @hookimpl
 def register_prerequisites() -> Sequence[DriverRegistration]:
-    """Register the checks for pulls, and make this the runtime that `auto` chooses without Docker, if it can isolate."""
+    """Register the checks for pulls, and let `auto` choose this runtime without Docker, if it can isolate."""
     return [DriverRegistration("runtimes/process", _prerequisites)]
 
 

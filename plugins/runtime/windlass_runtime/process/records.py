@@ -1,4 +1,7 @@
-"""The process runtime's records: one directory per sandbox and container, with atomically written files. Blocks briefly."""
+"""The process runtime's records: one directory per sandbox and container, with atomically written files.
+
+Blocks briefly.
+"""
 
 import contextlib
 import os
@@ -165,7 +168,10 @@ class Records:
             cache.pop(identifier, None)
 
     def remove(self, directory: Path) -> None:
-        """Remove a record with its cgroup and mounts. `config.json` is deleted first, so a partly removed record is ignored."""
+        """Remove a record with its cgroup and mounts.
+
+        `config.json` is deleted first, so a partly removed record is ignored.
+        """
         config = read_json(directory / "config.json") or {}
         (directory / "config.json").unlink(missing_ok=True)
         self._forget(directory.name)

@@ -1,9 +1,9 @@
 """A container's shim starts it, is its parent, and outlives the agent. Standard library only.
 
-A shim is a fork of the launcher (`launcher.py`). It reports to the driver over a socket whether the container started. It then
-becomes a waiter, and leaves the log and the exit status to the monitor (`monitor.py`). A terminal or an open stdin cannot be
-passed from one monitor to the next, so the shim of such a container does that work itself, as do all shims without root
-and those that have hooks to run after the exit.
+A shim is a fork of the launcher (`launcher.py`). It reports to the driver over a socket whether the container started.
+It then becomes a waiter, and leaves the log and the exit status to the monitor (`monitor.py`). A terminal or an open
+stdin cannot be passed from one monitor to the next, so the shim of such a container does that work itself, as do all
+shims without root and those that have hooks to run after the exit.
 
 All state is in atomically written files in the container's directory: `config.json`, `run.json` and `exit.json`.
 """

@@ -84,7 +84,7 @@ class StatsReader:
         )
 
     def _written(self, found: ContainerStatus, config: Mapping[str, Any], now: float) -> int:
-        """Return the size of the container's writable layer; -1 if it is unknown, or the container writes to the host."""
+        """Return the size of the writable layer; -1 if it is unknown, or the container writes to the host."""
         if not config["namespaces"]:
             return -1
         if config["lower"] == "/":  # its layer is a tmpfs in its own mount namespace, reachable through its root

@@ -25,7 +25,10 @@ CONTROL_BYTE = b"\x04"
 
 
 class ExecStream:
-    """A command that the launcher has started. Bytes pass through pipes or a terminal, never through another process."""
+    """A command that the launcher has started.
+
+    Bytes pass through pipes or a terminal, never through another process.
+    """
 
     def __init__(self, responses: socket.socket, outputs: Mapping[int, str], stdin: int, *, terminal: bool) -> None:
         self._responses = responses

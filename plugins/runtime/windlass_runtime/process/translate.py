@@ -116,7 +116,10 @@ def _limits(config: ContainerConfig, settings: Settings) -> dict[str, int]:
 
 
 def _security(config: ContainerConfig) -> Record:
-    """Return the container's capabilities, devices and seccomp filter. Raises RuntimeDriverError if one is unsupported."""
+    """Return the container's capabilities, devices and seccomp filter.
+
+    Raises RuntimeDriverError if one is unsupported.
+    """
     try:
         kept = capabilities.allowed(config.add_capabilities, config.drop_capabilities, privileged=config.privileged)
         rules = cgroups.device_rules([asdict(device) for device in config.devices])
@@ -196,7 +199,9 @@ def container_record(
 
 
 def numeric_user(record: Record, passwd_layer: Path | None, group_layer: Path | None) -> Record:
-    """Return a record's user and groups as the image has them, whatever the pod mounts or writes. Raises RuntimeDriverError.
+    """Return a record's user and groups as the image has them, whatever the pod mounts or writes.
+
+    Raises RuntimeDriverError.
 
     Without the layers, the container resolves them when it starts.
     """

@@ -1,7 +1,8 @@
 """The unpacked layers that images share. Blocking; use in a thread.
 
 `<id>` is one layer in overlayfs' format, and `<id>.json` marks it as complete. Its id is a chain id, derived from its
-content and that of all layers below, so that equal layers are stored once. Names with a leading dot are work in progress.
+content and that of all layers below, so that equal layers are stored once. Names with a leading dot are work in
+progress.
 
 A new layer is not synced to the disk. The store syncs once before it records an image, and at its start removes the
 layers that no image refers to, which a power failure may have damaged.
@@ -144,7 +145,10 @@ class Layers:
 
 
 def _mount_overlay(layers: Sequence[Path], work: Path) -> None:
-    """Mount layers at `work/merged`. They are named by descriptors, because the kernel accepts only one page of options."""
+    """Mount layers at `work/merged`.
+
+    They are named by descriptors, because the kernel accepts only one page of options.
+    """
     with contextlib.ExitStack() as stack:
         names = []
         for layer in layers:

@@ -1,7 +1,8 @@
 """Pulls images into the store.
 
 Layers are downloaded in parallel, into files without a name, so that not even a crash leaves one behind. A layer is
-unpacked as soon as its digest is verified and the layer below it is in place. Pulls that share a layer download it once.
+unpacked as soon as its digest is verified and the layer below it is in place. Pulls that share a layer download it
+once.
 
 With `imagePullPolicy: Always`, an unchanged image costs one `HEAD` request. When a tag moves, the previous image stays
 as `NAME@DIGEST` until it is collected.

@@ -119,7 +119,10 @@ class ImageStore:
         return None
 
     def layer_with(self, image: LocalImage, name: str) -> Path | None:
-        """Return the layer that determines a file in the image's /etc. None if only a container could follow its symlink."""
+        """Return the layer that determines a file in the image's /etc.
+
+        None if only a container could follow its symlink.
+        """
         for layer in [self.layers_dir / layer for layer in reversed(image.layers)] or [Path(image.lower)]:
             file = layer / "etc" / name
             if file.parent.is_symlink() or file.is_symlink():
@@ -294,4 +297,4 @@ def _with_digest(name: str, manifest_digest: str) -> str:
 
 
 def _size(root: Path) -> int:
-    return sum(os.lstat(os.path.join(folder, name)).st_size for folder, _, names in os.walk(root) for name in names)  # noqa: PTH118 - walks quickly
+    return sum(os.lstat(f"{folder}/{name}").st_size for folder, _, names in os.walk(root) for name in names)

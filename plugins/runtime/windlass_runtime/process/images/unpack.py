@@ -105,7 +105,10 @@ class LayerUnpacker:
             self._written.add(hash(f"{directory}/{name}"))
 
     def _mark_directory(self, path: str) -> None:
-        """Mark a directory and those above it as written. One that had no entry was created or copied up, so it counts."""
+        """Mark a directory and those above it as written.
+
+        One that had no entry was created or copied up, so it counts.
+        """
         while path and hash(path) not in self._written:
             self._count_entry()
             self._written.add(hash(path))
@@ -140,7 +143,10 @@ class LayerUnpacker:
                 self._hide(descriptor, directory, child.name)
 
     def _parent_of(self, path: str) -> int:
-        """Open a directory, and create it if it is missing. The last one is cached, because a tar groups its entries."""
+        """Open a directory, and create it if it is missing.
+
+        The last one is cached, because a tar groups its entries.
+        """
         if self._parent[1] < 0 or self._parent[0] != path:
             self._forget_parent()
             place = self._open_plain_directory(path)

@@ -1,6 +1,7 @@
 """Accessors for the fields of a pod that several parts of the agent read. Pure."""
 
 import json
+from collections.abc import Mapping
 
 from windlass import Obj, ObjView
 from windlass.objects import annotations_of
@@ -34,6 +35,19 @@ def desired_resources(pod: ObjView) -> dict[str, Obj]:
     if shared := pod["spec"].get("resources"):
         desired[POD_LEVEL] = shared
     return desired
+
+
+def with_resources(pod: Obj, resources: Mapping[str, Obj]) -> Obj:
+    """Return a pod whose containers have the given resources, which is the pod itself if they do already. Pure."""
+    if desired_resources(pod) == resources:
+        return pod
+    spec = dict(pod["spec"])
+    for key in spec.keys() & {"initContainers", "containers"}:
+        spec[key] = [{**container, "resources": resources[container["name"]]} for container in spec[key]]
+    spec.pop("resources", None)
+    if resources.get(POD_LEVEL):
+        spec["resources"] = resources[POD_LEVEL]
+    return {**pod, "spec": spec}
 
 
 def unpacked_volumes(pod: ObjView) -> list[tuple[str, str]]:

@@ -28,19 +28,6 @@ class Allocation:
     generation: int | None = None
 
 
-def with_resources(pod: Obj, resources: Mapping[str, Obj]) -> Obj:
-    """Return a pod whose containers have the given resources, which is the pod itself if they do already. Pure."""
-    if desired_resources(pod) == resources:
-        return pod
-    spec = dict(pod["spec"])
-    for key in spec.keys() & {"initContainers", "containers"}:
-        spec[key] = [{**container, "resources": resources[container["name"]]} for container in spec[key]]
-    spec.pop("resources", None)
-    if resources.get(POD_LEVEL):
-        spec["resources"] = resources[POD_LEVEL]
-    return {**pod, "spec": spec}
-
-
 def effective(resources: Mapping[str, Obj], name: str) -> Obj:
     """Return a container's resources with the pod-level limits that it inherits. Pure."""
     own = resources.get(name, {})

@@ -7,13 +7,13 @@ from windlass import Obj, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerResources, ContainerState, ContainerStatus
 from windlass.plugin.interfaces.runtime_features import Resizing
 from windlass_hostagent.failpoints import fail_point
-from windlass_hostagent.pod_fields import POD_LEVEL, desired_resources
+from windlass_hostagent.pod_fields import POD_LEVEL, desired_resources, with_resources
 from windlass_hostagent.pods.config.resources import container_resources, pod_resources
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import PodObservation
 from windlass_hostagent.pods.plan import spec_of
 from windlass_hostagent.pods.resize import allocation
-from windlass_hostagent.pods.resize.allocation import Allocation, effective, with_resources
+from windlass_hostagent.pods.resize.allocation import Allocation, effective
 from windlass_hostagent.pods.resize_queue import INFEASIBLE, Pending
 from windlass_hostagent.pods.status.conditions import RESIZE_IN_PROGRESS, RESIZE_PENDING, condition
 from windlass_hostagent.pods.steps.node_files import SIMULATED

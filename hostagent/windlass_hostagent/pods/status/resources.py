@@ -2,9 +2,8 @@
 
 from windlass import Obj
 from windlass.apimachinery.memoize import memoize_by_value
-from windlass_hostagent.pod_fields import POD_LEVEL, declared_containers, desired_resources
+from windlass_hostagent.pod_fields import POD_LEVEL, declared_containers, desired_resources, with_resources
 from windlass_hostagent.pods.observation import PodObservation
-from windlass_hostagent.pods.resize.allocation import with_resources
 from windlass_kinds.core.v1.pods.quantities import container_amounts, containers_total, pod_amounts
 
 

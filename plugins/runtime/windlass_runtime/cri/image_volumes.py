@@ -10,8 +10,8 @@ from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
 from windlass_runtime.cri.client import CriClient
 from windlass_runtime.cri.filling import PROGRAM, paused_container, shows_image
 from windlass_runtime.ids import digest
-from windlass_runtime.image_copies import copy_tree
 from windlass_runtime.linux.filling import opened
+from windlass_runtime.process.images.copies import copy_tree
 
 RUNTIME_PATHS = (
     "proc",

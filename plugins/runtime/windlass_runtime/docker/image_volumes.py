@@ -8,7 +8,7 @@ from tempfile import TemporaryFile
 from windlass import RuntimeDriverError
 from windlass_oci.disk import check_free_space
 from windlass_runtime.docker.scratch import Scratch
-from windlass_runtime.image_copies import unpack_archive
+from windlass_runtime.process.images.copies import unpack_archive
 
 STALL_SECONDS = 60.0
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import is_host_image
-from windlass_runtime.image_copies import copy_tree
+from windlass_runtime.process.images.copies import copy_tree
 from windlass_runtime.process.images.store import ImageStore
 
 

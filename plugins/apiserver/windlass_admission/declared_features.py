@@ -2,7 +2,7 @@
 
 from windlass import AdmissionRequest
 from windlass.errors import ForbiddenError
-from windlass_kinds.rules.declared_features import missing_on, required_for_scheduling, required_for_update
+from windlass_kinds.objects.pods import missing_on, required_for_scheduling, required_for_update
 
 
 class NodeDeclaredFeatureValidator:

@@ -7,7 +7,6 @@ from typing import Any
 import orjson
 from falcon.asgi import Response
 
-from windlass.api.health import PATHS
 from windlass.api.http.request import ApiRequest
 from windlass.apiserver.context import Server
 from windlass.clock import Clock, rfc3339
@@ -50,7 +49,7 @@ class StatusPage:
             "goVersion": f"python{platform.python_version()}",
             "binaryVersion": KUBERNETES_VERSION.removeprefix("v"),
             "emulationVersion": KUBERNETES_LEVEL,
-            "paths": sorted([*PATHS, "/version"]),
+            "paths": ["/healthz", "/livez", "/readyz", "/version"],
         }
         _respond(req, resp, "Statusz", fields=status, lines=status)
 

@@ -2,7 +2,12 @@
 
 from windlass.apimachinery.meta import is_sidecar
 from windlass_kinds.core.v1.containers.security_validation import validate_user
-from windlass_kinds.rules.declared_features import ignores_extended_claims, missing_on, required_for_scheduling
+from windlass_kinds.rules.declared_features import (
+    ignores_extended_claims,
+    missing_on,
+    required_for_scheduling,
+    required_for_update,
+)
 from windlass_kinds.rules.downward_values import field_value, resource_value
 from windlass_kinds.rules.extended_resources import classes_by_resource, extended_claim_mappings, extended_claim_name
 from windlass_kinds.rules.node_selection import matches_node

@@ -3,7 +3,7 @@
 The control plane needs 40 seconds to declare a node lost, and may be failing over at that moment. So every sender decides
 for itself, from probes that the peer's kernel responds to. The verdict changes nothing in the API.
 
-1. `probes.py` sends TCP SYNs. A reset is a response, so nothing has to listen on the peer.
+1. `windlass.tcp_probes` sends TCP SYNs. A reset is a response, so nothing has to listen on the peer.
 2. `detector.py` chooses the probes of each round, and turns the responses into verdicts.
 3. A large cluster has more peers than a round has probes. `unanswered.py` finds those that real traffic is waiting for.
 4. `monitor.py` runs the rounds for the host agent and for the ingress controller, which pass each Service's

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
+from windlass.apimachinery.apply.fieldset import FieldSet
 from windlass.apimachinery.apply.managers import Entry
 from windlass.apimachinery.decoding.nulls import drop_nulls, null_fields, with_nulls
 from windlass.apimachinery.types import Obj
@@ -83,7 +84,7 @@ def parse_as_sent(encoded: bytes) -> Envelope:
     obj = orjson.loads(encoded)
     metadata = obj.get("metadata") if isinstance(obj, dict) else None
     entries = metadata.pop("managedFields", None) if isinstance(metadata, dict) else None
-    return Envelope(obj, dump(entries or []))
+    return Envelope(obj, orjson.dumps(entries) if entries else b"")
 
 
 class SharingParser:
@@ -159,4 +160,18 @@ def _skeleton(managed: bytes) -> tuple[Entry, ...] | None:
 
 def dump(entries: list[Entry]) -> bytes:
     """Encode entries, or return b'' if there are none."""
-    return orjson.dumps(entries) if entries else b""
+    return orjson.dumps([_with_encoded_fields(entry) for entry in entries]) if entries else b""
+
+
+def _with_encoded_fields(entry: Entry) -> Entry:
+    if "fieldsV1" not in entry:  # a plugin's restore rule may write any entry
+        return entry
+    return {**entry, "fieldsV1": orjson.Fragment(dump_fields(entry["fieldsV1"]))}
+
+
+def dump_fields(fields: FieldSet) -> bytes:
+    """Encode a field set with sorted keys.
+
+    Go's typed client keeps these bytes, and its dynamic client sorts them. Their objects must compare as equal.
+    """
+    return orjson.dumps(fields, option=orjson.OPT_SORT_KEYS)

@@ -106,12 +106,12 @@ def _fields_of(shape: FieldsShape, obj: Obj) -> bytes:
     """Return the fields of a new object, encoded. The result is cached for objects from one template."""
     metadata = {key: value for key, value in obj["metadata"].items() if key not in UNOWNED_METADATA}
     owned = {**obj, "metadata": metadata}
-    return _encoder_of_fields(shape)(owned) if "spec" in obj else orjson.dumps(shape.created(owned))
+    return _encoder_of_fields(shape)(owned) if "spec" in obj else envelope.dump_fields(shape.created(owned))
 
 
 @lru_cache(maxsize=8)
 def _encoder_of_fields(shape: FieldsShape) -> Callable[[Obj], bytes]:
-    return memoize_by_value(lambda owned: orjson.dumps(shape.created(owned)))
+    return memoize_by_value(lambda owned: envelope.dump_fields(shape.created(owned)))
 
 
 def _sent(sent: Any, live: list[Entry]) -> list[Entry]:

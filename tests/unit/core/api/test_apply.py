@@ -1,5 +1,7 @@
 """Server-side apply over the API: who owns what, who is refused, what goes."""
 
+import json
+
 import pytest
 
 from tests.unit.core.api.conftest import deployment
@@ -44,6 +46,19 @@ async def test_apply_creates_and_owns_exactly_what_it_names(ssa, api):
         "fieldsType": "FieldsV1", "fieldsV1": {"f:data": {"f:a": {}}},
     }  # fmt: skip
     assert (await api.get(f"{CMS}/one"))["metadata"]["managedFields"] == [entry]
+
+
+async def test_field_sets_have_sorted_keys_after_every_kind_of_write(ssa, api):
+    written = [
+        await api.ok("POST", CMS, config(z="1", a="1")),
+        await api.patch(f"{CMS}/one", {"data": {"m": "1", "b": "1"}}),
+        await ssa(f"{CMS}/one", config(y="1", c="1")),
+        await ssa(f"{CMS}/two", config("two", z="1", a="1")),
+        await api.ok("POST", DEPLOYMENTS, deployment()),
+    ]
+    for obj in written:
+        fields = [entry["fieldsV1"] for entry in obj["metadata"]["managedFields"]]
+        assert json.dumps(fields) == json.dumps(fields, sort_keys=True)
 
 
 async def test_yaml_is_what_an_apply_sends(api):

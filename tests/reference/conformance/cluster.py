@@ -9,7 +9,7 @@ import os
 import shlex
 import shutil
 import tempfile
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from tests.reference.conformance import images
@@ -48,7 +48,7 @@ def two_nodes(runtime, archives, logs):
         for archive in archives:
             images.push(archive, registry)
 
-        stack.callback(cgroups.remove, cgroup)
+        stack.callback(_remove_cgroup, cgroup)
         first = Machine(internet.server("node1"), root)
         second = Machine(internet.server("node2", beside=first.host), root)
         for machine in (first, second):
@@ -127,6 +127,15 @@ def _pull(cluster, nodes, names):
 
     wait_until(have_ended, PULL_SECONDS, interval=1, details=statuses)
     cluster.request("DELETE", "/api/v1/namespaces/default/pods")
+
+
+def _remove_cgroup(cgroup):
+    cgroups.remove(cgroup)
+    # With cgroup v1, runc also uses hierarchies that Windlass does not.
+    for hierarchy in cgroups.hierarchies(cgroups.ROOT):
+        for folder, _, _ in os.walk(hierarchy / cgroup, topdown=False):
+            with suppress(OSError):
+                Path(folder).rmdir()
 
 
 def _save_logs(machine, folder):

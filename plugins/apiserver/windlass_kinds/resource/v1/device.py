@@ -26,14 +26,8 @@ _BUILD = "[0-9a-zA-Z-]+"
 SEMANTIC_VERSION = rf"{_NUMBER}\.{_NUMBER}\.{_NUMBER}(-{_PRERELEASE}(\.{_PRERELEASE})*)?(\+{_BUILD}(\.{_BUILD})*)?"
 
 
-def _has_one_value(attribute: Mapping[str, Any], path: str) -> list[FieldError]:
-    return [] if len(attribute) == 1 else [required(path, "exactly one value must be specified")]
-
-
 class DeviceAttribute(ObjectSchema):
     """The value of an attribute. Exactly one field is set."""
-
-    object_checks = (_has_one_value,)
 
     bool_ = Bool("A boolean.")
     bools = ListOf(f"Several booleans. {GATED}", Bool("A boolean."))
@@ -76,14 +70,16 @@ class Counter(ObjectSchema):
     value = Quantity("The amount.", required=True, allow_empty=True)
 
 
-def _limit_counters(counters: Mapping[str, Any], path: str) -> list[FieldError]:
+def _check_counters(counters: Mapping[str, Any], path: str) -> list[FieldError]:
     if not counters:
         return [required(path)]
+    if "" in counters:
+        return [invalid(path, "", "a counter must have a name")]
     return [too_many(path, len(counters), MAX_COUNTERS)] if len(counters) > MAX_COUNTERS else []
 
 
 def _counters(description: str) -> MapOf:
-    return MapOf(description, Counter, required=True, key_checks=(checks.dns_label,), checks=(_limit_counters,))
+    return MapOf(description, Counter, required=True, key_checks=(checks.dns_label,), checks=(_check_counters,))
 
 
 class CounterSet(ObjectSchema):
@@ -154,6 +150,9 @@ def validate_device(device: Obj, path: str) -> list[FieldError]:
     """Check a device, except for its choice of nodes."""
     found = validate_binding_conditions(device, path)
     found += duplicates(f"{path}.consumesCounters", (item["counterSet"] for item in device.get("consumesCounters", ())))
+    for name, attribute in (device.get("attributes") or {}).items():
+        if len(attribute) != 1:  # not a check of the schema, which would count the fields that are dropped
+            found.append(required(f"{path}.attributes[{name}]", "exactly one value must be specified"))
     for name, capacity in (device.get("capacity") or {}).items():
         if "requestPolicy" not in capacity:
             continue

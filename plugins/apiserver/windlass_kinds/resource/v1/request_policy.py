@@ -39,7 +39,7 @@ def _validate_values(values: list[str], default: str, capacity: str, path: str) 
 
 
 def _validate_range(limits: Obj, default: str, capacity: str, path: str) -> list[FieldError]:
-    minimum = limits["min"]
+    minimum: str = limits["min"]
     found = _at_most(f"{path}.min", minimum, capacity, "the capacity")
     found += _at_most(f"{path}.min", minimum, default, "the default")
     if "max" in limits:

@@ -17,7 +17,8 @@ def consumed_capacity(demand: Demand, device: Device) -> dict[str, str] | None:
     consumed = {}
     for name, capacity in capacities.items():
         policy = capacity.get("requestPolicy") or {}
-        amount = _round_up(requested[name], policy) if name in requested else policy.get("default", capacity["value"])
+        default = policy.get("default") or capacity["value"]
+        amount = _round_up(requested[name], policy) if name in requested else default
         # The API accepts a negative request, which would add capacity for other claims.
         if amount is None or not 0 <= parse_quantity(amount) <= parse_quantity(capacity["value"]):
             return None

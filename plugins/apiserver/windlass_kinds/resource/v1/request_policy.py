@@ -15,7 +15,7 @@ def validate_request_policy(policy: Obj, capacity: str, path: str) -> list[Field
         return []
     if len(rules) > 1:
         return [forbidden(path, "may have `validValues` or `validRange`, but not both")]
-    if "default" not in policy:
+    if policy.get("default") is None:
         return [required(f"{path}.default", f"must be set together with {rules[0]}")]
     if "validValues" in policy:
         return _validate_values(policy["validValues"], policy["default"], capacity, f"{path}.validValues")

@@ -67,6 +67,9 @@ class ResourceSliceStrategy(Strategy):
     def default(self, obj: Obj) -> None:
         """Date the taints, because `tolerationSeconds` count from then."""
         for device in obj["spec"].get("devices") or ():
+            for capacity in (device.get("capacity") or {}).values():
+                if "requestPolicy" in capacity:
+                    capacity["requestPolicy"].setdefault("default", None)  # kube-apiserver never omits it
             for taint in device.get("taints") or ():
                 if not taint.get("timeAdded"):
                     taint["timeAdded"] = rfc3339(SystemClock().now())

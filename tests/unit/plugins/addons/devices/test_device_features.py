@@ -65,7 +65,7 @@ async def test_shares_never_exceed_the_capacity(lags):
 @pytest.mark.parametrize(
     ("policy", "wanted", "consumed"),
     [
-        ({}, None, 8),
+        ({"default": None}, None, 8),
         ({"default": "2"}, None, 2),
         ({"validValues": ["2", "4"]}, "3", 4),
         ({"validValues": ["2", "4"]}, "5", None),

@@ -64,3 +64,16 @@ async def test_every_kind_of_patch_stores_an_empty_allocation(api, patch_type):
     headers = {"content-type": f"application/{patch_type}"}
     await api.ok("PATCH", f"{path}/a/status?fieldManager=test&fieldValidation=Strict", patch, headers=headers)
     assert (await api.get(f"{path}/a/status"))["status"] == {"allocation": {"devices": {}}}
+
+
+async def test_a_slice_with_defaults_can_be_written_back_unchanged(api):
+    device = {
+        "name": "a",
+        "allowMultipleAllocations": True,
+        "capacity": {"memory": {"value": "1", "requestPolicy": {}}},
+        "taints": [{"key": "hot", "effect": "None"}],
+    }
+    spec = {"driver": "d", "pool": {"name": "p", "resourceSliceCount": 1}, "allNodes": True, "devices": [device]}
+    created = await api.ok("POST", f"{DEVICES}/resourceslices", {"metadata": {"name": "s"}, "spec": spec})
+    assert created["spec"]["devices"][0]["taints"][0]["timeAdded"]
+    assert await api.ok("PUT", f"{DEVICES}/resourceslices/s", created) == created

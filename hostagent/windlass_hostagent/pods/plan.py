@@ -27,13 +27,7 @@ from windlass_hostagent.pods.observation import LABEL_HASH, LOST, NOTHING, PodOb
 from windlass_hostagent.pods.restart import SETTLE_SECONDS, BackOff, remaining_seconds, should_restart
 from windlass_kinds.objects.pods import restart_limits
 from windlass_kinds.rules.restart_limits import runs_once, single_runs
-from windlass_kinds.rules.restart_rules import (
-    RESTART_ALL,
-    action_for,
-    can_restart_all,
-    policy_after,
-    policy_of,
-)
+from windlass_kinds.rules.restart_rules import RESTART_ALL, action_for, can_restart_all, policy_after, policy_of
 
 
 @dataclass(frozen=True, slots=True)
@@ -216,9 +210,8 @@ class _Planner:
             attempt = last.attempt + 1 if has_started(last) else last.attempt
             self.start.append(ContainerStart(container, attempt, restart=True))
             return
-        if self.is_final(last) and not action_for(
-            container, last.exit_code
-        ):  # by then, it is known whether the exit was its own
+        if self.is_final(last) and not action_for(container, last.exit_code):
+            # After the delay, it is known whether the exit was the container's own.
             self.wake = min(self.wake or SETTLE_SECONDS, SETTLE_SECONDS)
             return
         is_interrupted = last.id in self.observed.interrupted

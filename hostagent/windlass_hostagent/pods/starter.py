@@ -21,9 +21,7 @@ from windlass_hostagent.pods.steps.start_checks import check_start
 from windlass_hostagent.pods.steps.termination import Terminator, pod_grace
 from windlass_kinds.objects.pods import restart_limits
 from windlass_kinds.rules.restart_limits import single_runs
-from windlass_kinds.rules.restart_rules import (
-    policy_of,
-)
+from windlass_kinds.rules.restart_rules import policy_of
 
 
 class Starter:

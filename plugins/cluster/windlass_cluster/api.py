@@ -49,7 +49,8 @@ class Api(ApiConnection):
     @classmethod
     def of_agent(cls, cluster: Cluster, data_dir: DataDir) -> "Api":
         """Connect as `of` does, or to another control plane if only that one is ready, as this machine's agent would."""
-        if others := other_servers(cluster, data_dir):
+        others = other_servers(cluster, data_dir)
+        if others:
             context = admin_context(data_dir)
             for server in (cluster.server, *others):
                 if fetch(server, "/readyz", context)[0] == 200:

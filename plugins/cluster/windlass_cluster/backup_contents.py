@@ -1,7 +1,8 @@
 """Edit a file of `windlass backup` before `windlass restore` reads it. Public. The calls block.
 
-`decrypt` returns the plain backup, and the files of the data directory by name. Of these, `OPTIONS_FILE` has the options
-of `up` as JSON, `CONFIG_FILE` the configuration, and `INHERITED_FILE` the sections that a joined machine has received.
+`decrypt` returns the plain backup, and the files of the data directory by name. Of these, `OPTIONS_FILE` has the
+options of `up` as JSON, `CONFIG_FILE` the configuration, and `INHERITED_FILE` the sections that a joined machine has
+received.
 
 Restore the result of `plan_recovery` with `--planned recovery` or `--planned drill`, so that no rule is applied twice.
 """

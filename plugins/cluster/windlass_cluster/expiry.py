@@ -35,7 +35,8 @@ def _read_all(data_dir: DataDir) -> dict[str, Validity]:
 
 def describe_expiry(cluster: Cluster, data_dir: DataDir, now: datetime | None = None) -> Expiry:
     """Describe the certificate that expires first, and the CA."""
-    now, found = now or datetime.now(UTC), _read_all(data_dir)
+    now = now or datetime.now(UTC)
+    found = _read_all(data_dir)
     leaves = {name: validity for name, validity in found.items() if not name.endswith("ca.crt")}
     if not leaves or "ca.crt" not in found:
         return Expiry(f"{data_dir.pki} is incomplete", REJOIN if cluster.joined else "run `windlass up`", expired=True)
@@ -44,7 +45,8 @@ def describe_expiry(cluster: Cluster, data_dir: DataDir, now: datetime | None = 
     if now < last.starts:
         return Expiry(f"{name} is not valid until {rfc3339(last.starts)}", fix, expired=True)
     name, first = min(leaves.items(), key=lambda pair: pair[1].expires)
-    expired, authority = first.expires < now, found["ca.crt"].expires
+    expired = first.expires < now
+    authority = found["ca.crt"].expires
     detail = f"{name} {'expired' if expired else 'expires first, at'} {rfc3339(first.expires)}; the CA at {rfc3339(authority)}"
     if expired or authority < now:
         return Expiry(detail, fix, expired=True)
@@ -62,5 +64,6 @@ def describe_expiry(cluster: Cluster, data_dir: DataDir, now: datetime | None = 
 def check_node_certificate(cluster: Cluster, data_dir: DataDir) -> None:
     """Raise ConfigError if a joined node can no longer authenticate."""
     finish_replacements(data_dir.pki)
-    if (expiry := describe_expiry(cluster, data_dir)).expired:
+    expiry = describe_expiry(cluster, data_dir)
+    if expiry.expired:
         raise ConfigError(f"{expiry.detail}; {expiry.advice}")

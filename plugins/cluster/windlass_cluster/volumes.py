@@ -8,7 +8,8 @@ from windlass.plugin.hostfs.files import read_or_empty
 
 CLAIM_NAMES = "agent/*/claim-names/[!.]*"
 """The agents' records: each has the name of a volume, and contains NAMESPACE/NAME of its claim."""
-VOLUMES, SNAPSHOTS = "agent/*/volumes/*/pvc-*", "agent/*/volumes/*/.snapshots/[!.]*"
+VOLUMES = "agent/*/volumes/*/pvc-*"
+SNAPSHOTS = "agent/*/volumes/*/.snapshots/[!.]*"
 REMOTE_DRIVERS = "agent/*/remote-drivers/[!.]*"
 RETAINED_NOTES = "agent/*/volumes/local/.retained/[!.]*"
 """Each has a path outside the data directory, and on the next line what to know about it."""

@@ -1,7 +1,7 @@
 """`windlass up --api-address`: one address for all API servers.
 
-The address is that of the LoadBalancer Service `kube-system/windlass-api`, so it is in the store and its backups, and moves
-between the control planes as a pool address does. Every node's proxy forwards it to the API servers.
+The address is that of the LoadBalancer Service `kube-system/windlass-api`, so it is in the store and its backups, and
+moves between the control planes as a pool address does. Every node's proxy forwards it to the API servers.
 
 1. `checks.py` rejects an address that cannot work, and `setting.py` writes the Service.
 2. The load balancer controller assigns the address, and names the control planes that announce it.

@@ -31,7 +31,8 @@ def check_possible(cluster: Cluster, address: str) -> None:
     missing = lacking(Ability.POD_NETWORK)
     if missing:
         raise ConfigError(f"--api-address needs {missing}; {remedy()}")
-    if problem := next(_conflicts_with_options(cluster, address), ""):
+    problem = next(_conflicts_with_options(cluster, address), "")
+    if problem:
         raise ConfigError(f"--api-address {address} {problem}; {ADVICE}")
 
 
@@ -51,7 +52,8 @@ def _conflicts_with_options(cluster: Cluster, address: str) -> Iterator[str]:
 
 def check_unused(cluster: Cluster, address: str, api: Api) -> None:
     """Raise ConfigError if a Node, a Service or a machine on the link has the address."""
-    if user := next(_users(cluster, address, api), ""):
+    user = next(_users(cluster, address, api), "")
+    if user:
         raise ConfigError(f"--api-address {address} is in use by {user}; {ADVICE}")
 
 

@@ -60,7 +60,8 @@ class ApiAddressController:
         return INTERVAL_SECONDS if service else None
 
     async def _once(self, service: ObjView | None) -> None:
-        reader, port = self._server.reader, self._server.settings.port
+        reader = self._server.reader
+        port = self._server.settings.port
         running = [address for address in server_addresses(reader) if ":" not in address]
         known = await asyncio.to_thread(ApiAccess.load, self._data_dir)
         if service is None and len(running) < 2 and known == ApiAccess():

@@ -4,7 +4,8 @@ from collections.abc import Mapping
 
 from windlass.apimachinery.types import Obj, ObjView
 
-NAMESPACE, NAME = "kube-system", "windlass-api"
+NAMESPACE = "kube-system"
+NAME = "windlass-api"
 PATH = f"/api/v1/namespaces/{NAMESPACE}/services/{NAME}"
 WHY = f"see `windlass why service/{NAME} -n {NAMESPACE}`, or remove it with `windlass up --no-api-address`"
 
@@ -18,8 +19,8 @@ def assigned_address(service: ObjView) -> str:
 def endpoint_slice(service: ObjView, servers: Mapping[str, str], port: int) -> Obj:
     """Return the slice for the API servers, which are given as addresses with their Nodes' names.
 
-    The hints make a control plane prefer its own API server. So a client depends only on the machine that has the address,
-    and the API server sees the client's own address.
+    The hints make a control plane prefer its own API server. So a client depends only on the machine that has the
+    address, and the API server sees the client's own address.
     """
     endpoints: list[Obj] = []
     for address, node in sorted(servers.items()):

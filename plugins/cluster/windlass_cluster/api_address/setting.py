@@ -30,7 +30,8 @@ def set_address(cluster: Cluster, data_dir: DataDir, address: str) -> None:
             if address:
                 check_unused(cluster, address, api)
         _write_service(api, address, cluster.port)
-    if problem := _wait(cluster, data_dir, address):
+    problem = _wait(cluster, data_dir, address)
+    if problem:
         raise WindlassError(f"{problem}; {WHY}")
 
 

@@ -180,7 +180,8 @@ def reset_identity(store: str, data_dir: DataDir, config_path: Path | None) -> N
 def _passphrase(file: Path | None, *, confirm: bool = False) -> str:
     if file is not None:
         return read_passphrase(file)
-    if passphrase := os.environ.get(PASSPHRASE_VARIABLE):
+    passphrase = os.environ.get(PASSPHRASE_VARIABLE)
+    if passphrase:
         return passphrase
     if not is_interactive():
         raise BackupError(f"the backup needs a passphrase; pass --passphrase-file, or set {PASSPHRASE_VARIABLE}")

@@ -42,11 +42,13 @@ def show(data_dir: DataDir, config_path: Path | None) -> None:
 
     These are the values of the next start. A key that is missing has no value, or one that its plugin chooses.
     """
-    path, cluster = recall_plugins(data_dir, config_path), Cluster.load(data_dir)
+    path = recall_plugins(data_dir, config_path)
+    cluster = Cluster.load(data_dir)
     plugins = load_checked_plugins(path)
     planned = _planned_options(cluster, data_dir, plugins) if cluster else {name: {} for name in PROCESS_SECTIONS}
     with silenced():
-        commands, settings = process_commands(plugins), _plugin_settings(plugins)
+        commands = process_commands(plugins)
+        settings = _plugin_settings(plugins)
     shown = {name: _effective(commands[name], options, path) for name, options in planned.items() if name in commands}
     click.echo(f"# Configuration file: {ascii(str(path))[1:-1] if path else 'none'}\n")
     click.echo(tomli_w.dumps(_plain({**shown, "plugins": settings})), nl=False)

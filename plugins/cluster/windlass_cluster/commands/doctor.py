@@ -84,7 +84,8 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
         yield from check_ensemble(data_dir, is_running=bool(running))
     has_sqlite = cluster is not None and cluster.store.startswith("sqlite") and data_dir.database.exists()
     yield from [check_encryption(data_dir)] if has_sqlite else ()
-    if retired := check_retired_database(data_dir):
+    retired = check_retired_database(data_dir)
+    if retired:
         yield retired
     if cluster is not None:
         expiry = describe_expiry(cluster, data_dir)

@@ -26,7 +26,8 @@ from windlass_cluster.zookeeper.observation import observe
 from windlass_cluster.zookeeper.report import summary
 
 REQUEST_SECONDS = 30.0
-ELECTION_SECONDS, RETRY_SECONDS = 60.0, 0.5
+ELECTION_SECONDS = 60.0
+RETRY_SECONDS = 0.5
 """The loss of a machine can interrupt the API servers until ZooKeeper has a new leader and they have reconnected."""
 
 

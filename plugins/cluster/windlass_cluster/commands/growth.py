@@ -66,7 +66,8 @@ def convert(store: str, node_ip: str, data_dir: DataDir, *, force: bool) -> None
         start(converted, converted, data_dir, processes, drivers)
         processes.keep_running()
     click.echo(f"The cluster at {converted.server} uses ZooKeeper")
-    if retired := check_retired_database(data_dir):
+    retired = check_retired_database(data_dir)
+    if retired:
         warn(f"{retired.detail}; {retired.fix}")
     if converted.auto_node_ip and not converted.nodes:
         click.echo("Before other machines can join, give it a LAN address: windlass up --node-ip ADDRESS")
@@ -75,7 +76,8 @@ def convert(store: str, node_ip: str, data_dir: DataDir, *, force: bool) -> None
 
 
 def _load(data_dir: DataDir) -> tuple[Cluster, ProcessTable]:
-    known, processes = Cluster.load(data_dir), ProcessTable(data_dir.run, data_dir.logs)
+    known = Cluster.load(data_dir)
+    processes = ProcessTable(data_dir.run, data_dir.logs)
     if known is None:
         raise ConfigError(f"no cluster in {data_dir.root}; pass its --data-dir")
     if is_rotating(data_dir.pki):
@@ -110,13 +112,15 @@ def demote(data_dir: DataDir) -> None:
     """Turn this control plane into a worker. Its pods keep running.
 
     This stops its API server and manager, removes its ZooKeeper member, and deletes its copy of the cluster's keys.
-    Another control plane must be ready, and ZooKeeper must keep its quorum. If the command is interrupted, run it again.
+    Another control plane must be ready, and ZooKeeper must keep its quorum. If the command is interrupted, run it
+    again.
     """
     known, processes = _load(data_dir)
     if known.joined and not has_keys(data_dir):
         click.echo(f"{known.node_name} is already a worker")
         return
-    worker, drivers = known, Drivers.recall(data_dir)
+    worker = known
+    drivers = Drivers.recall(data_dir)
     inherit_settings(processes, drivers.of_runtime(known).endpoint_variable)
     with changing(known, data_dir):
         if known.joined:

@@ -114,7 +114,8 @@ def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> No
 
 def human_size(size: int) -> str:
     """Return a size in powers of 1000, such as 1.5MB."""
-    value, unit = float(size), UNITS[0]
+    value = float(size)
+    unit = UNITS[0]
     for unit in UNITS:  # noqa: B007 - the last unit is used after the loop
         if value < 1000:
             break

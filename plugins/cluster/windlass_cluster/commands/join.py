@@ -116,8 +116,8 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
     """Join this machine as a node to the cluster whose API server is at SERVER.
 
     The processes run in the background. Stop them with `windlass down` and start them again with `windlass up`. Joining
-    again gives a node a new certificate and its current address, and keeps its pods and volumes. That includes a control
-    plane that was removed. On a worker, --control-plane promotes it.
+    again gives a node a new certificate and its current address, and keeps its pods and volumes. That includes a
+    control plane that was removed. On a worker, --control-plane promotes it.
     """
     joining = Joining(_choose_server(server_url(given["server"]), data_dir), given["token"], given["ca_cert_hash"])
     if given["control_plane"] != bool(given["certificate_key"]):
@@ -167,7 +167,8 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
 
 def _choose_server(server: str, data_dir: DataDir) -> str:
     """Avoid the shared address on a former control plane, whose rules may still forward it to the machine itself."""
-    known, access = Cluster.load(data_dir), ApiAccess.load(data_dir)
+    known = Cluster.load(data_dir)
+    access = ApiAccess.load(data_dir)
     if known is None or known.joined or not access.address or server != known.server_at(access.address):
         return server
     context = client_context(ca_file=data_dir.pki / "ca.crt")
@@ -225,7 +226,8 @@ def _inherit_network(
         with suppress(JoinError):  # a node can join again with an expired token, while its certificate is valid
             return network, _fetch_sections(joining, joining.read_info(), network, own)
         return network, json.loads(data_dir.inherited.read_bytes()) if data_dir.inherited.exists() else {}
-    info, plugins = joining.read_info(), PluginManager(own)
+    info = joining.read_info()
+    plugins = PluginManager(own)
     with silenced():
         plugins.load()  # without `check`: a required key may be among the inherited ones
     network = choose_network(info, options.get("network", ""), plugins)
@@ -245,7 +247,8 @@ def _fetch_sections(joining: Joining, info: Mapping[str, str], network: str, own
         return {}
     sections = read_settings(joining.read_secret(NETWORK_PREFIX))
     for name, values in sections.items():
-        if changed := [key for key, value in values.items() if own.config.get(name, {}).get(key, value) != value]:
+        changed = [key for key, value in values.items() if own.config.get(name, {}).get(key, value) != value]
+        if changed:
             click.echo(f"warning: [plugins.config.{name}] overrides the cluster's {', '.join(changed)}", err=True)
     return sections
 

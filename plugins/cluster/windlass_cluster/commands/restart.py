@@ -96,17 +96,20 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, config_path: Pat
     click.get_current_context().with_resource(unchanged(data_dir))
     check_not_live_copy(data_dir)
     check_not_moved_live(data_dir)
-    known, processes = Cluster.load(data_dir), ProcessTable(data_dir.run, data_dir.logs)
+    known = Cluster.load(data_dir)
+    processes = ProcessTable(data_dir.run, data_dir.logs)
     if known is None or not (processes.running() or processes.supervisor_pid()) or data_dir.pods_kept.exists():
         advice = "; ".join(["start it with `windlass up`", *map(_application_advice, names[:1])])
         raise ConfigError(f"no cluster is running in {data_dir.root}; {advice}")
     own = process_names(known, data_dir)
-    if unknown := sorted(set(names) - set(own)):
+    unknown = sorted(set(names) - set(own))
+    if unknown:
         raise ConfigError(
             f"no process named {unknown[0]}; choose from {', '.join(own)}; {_application_advice(unknown[0])}"
         )
     cluster, drivers = plan_again(known, data_dir, processes, {"config": config_path})
-    if fixed := sorted(changed_options(known, cluster) - CHANGEABLE):
+    fixed = sorted(changed_options(known, cluster) - CHANGEABLE)
+    if fixed:
         if fixed == ["runtime"] and not known.has_agents:
             raise ConfigError("the plugins now include the host agent, which a restart cannot add; run `windlass up`")
         raise ConfigError(

@@ -60,7 +60,8 @@ def start(
     yes: bool,
 ) -> None:
     """Trust a new CA beside the old one, and give every node new keys. Everything old still works afterwards."""
-    cluster, staging = load_control_plane(data_dir), Staging(data_dir.pki)
+    cluster = load_control_plane(data_dir)
+    staging = Staging(data_dir.pki)
     if bool(ca_cert) != bool(ca_key):
         raise click.UsageError("--ca-cert and --ca-key go together")
     former_pki = staging.previous if staging.exists else data_dir.pki
@@ -89,11 +90,13 @@ def start(
 @data_dir_option
 def status(data_dir: DataDir) -> None:
     """Show each node's last step, and what still depends on the old CA. Exits with 1 while a rotation is unfinished."""
-    cluster, staging = load_control_plane(data_dir), Staging(data_dir.pki)
+    cluster = load_control_plane(data_dir)
+    staging = Staging(data_dir.pki)
     if not staging.exists:
         click.echo("no rotation is under way on this machine")
         return
-    confirmed, machines = read_confirmed(staging), with_admin_client(data_dir, list_machines)
+    confirmed = read_confirmed(staging)
+    machines = with_admin_client(data_dir, list_machines)
     outcomes = Driver(cluster, data_dir, [machine for machine in machines if machine in confirmed]).survey()
     click.echo(f"The new CA has the hash {certificate_key_hash(staging.authority)}")
     for machine in machines:
@@ -117,7 +120,8 @@ def status(data_dir: DataDir) -> None:
 @data_dir_option
 def finish(data_dir: DataDir, skip: Sequence[str], *, ignore_pods: bool, yes: bool) -> None:
     """Drop the old CA and the old token key. Their certificates, tokens and open connections stop working."""
-    cluster, staging = load_control_plane(data_dir), Staging(data_dir.pki)
+    cluster = load_control_plane(data_dir)
+    staging = Staging(data_dir.pki)
     if not staging.exists:
         raise RotationError(NOT_STARTED)
     machines = with_admin_client(data_dir, partial(find_machines, cluster=cluster, skip=skip))
@@ -151,7 +155,8 @@ def sign(request: Path, days: int, data_dir: DataDir) -> None:
     The API signs no request between `start` and `finish`, because the old keys could approve it.
     """
     load_control_plane(data_dir)
-    if (staging := Staging(data_dir.pki)).step < Step.REISSUE:
+    staging = Staging(data_dir.pki)
+    if staging.step < Step.REISSUE:
         raise RotationError("this signs requests only between `windlass rotate-ca start` and `finish`")
     try:
         user, groups = subject_of(pem := request.read_bytes())
@@ -184,7 +189,8 @@ def _confirm(question: str, details: str, *, yes: bool) -> None:
 
 
 def _require_started(problem: str, machines: Iterable[Machine]) -> None:
-    if lines := [f"node {machine.name} at {machine.endpoint} {problem}" for machine in sorted(machines)]:
+    lines = [f"node {machine.name} at {machine.endpoint} {problem}" for machine in sorted(machines)]
+    if lines:
         raise RotationError("\n".join([*lines, "Run `windlass rotate-ca start` to include it, or pass --skip NODE."]))
 
 

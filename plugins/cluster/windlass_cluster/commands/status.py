@@ -45,7 +45,8 @@ def status(data_dir: DataDir, output: str) -> None:
     applications do not change the exit status; use `windlass why` for those.
     """
     report = StatusReport(prints=output == "text")
-    if cluster := Cluster.load(data_dir):
+    cluster = Cluster.load(data_dir)
+    if cluster:
         _add_cluster(report, cluster, data_dir)
     else:
         add_advice(report, f"no cluster in {data_dir.root}; start one with `windlass up`")
@@ -102,7 +103,8 @@ def _add_from_api(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> 
     if nodes and not cluster.nodes:
         report.warn(*members_without_node(report, {node["metadata"]["name"] for node in nodes}))
     running_plugins.add_to_status(report, mark_stale(api.visible(REPORTS, cluster), nodes))
-    if overview := read_overview(api, cluster, nodes):
+    overview = read_overview(api, cluster, nodes)
+    if overview:
         report.add("clusterPlugins", overview.as_json(), overview.lines())
         report.warn(*overview.warnings())
     if is_serving and not cluster.joined:  # a joined machine has only its node's permissions
@@ -120,7 +122,8 @@ def _add_tunnels(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> N
 
 
 def _add_api_address(report: StatusReport, service: Obj) -> None:
-    address, node = assigned_address(service), balancer_records(service).get(ANNOUNCED_BY)
+    address = assigned_address(service)
+    node = balancer_records(service).get(ANNOUNCED_BY)
     if address and node:
         report.add("apiAddress", {"address": address, "node": node}, [f"API address {address}: announced by {node}"])
     else:

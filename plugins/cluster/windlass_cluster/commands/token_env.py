@@ -22,7 +22,8 @@ if TYPE_CHECKING:
 
 MIN_SECONDS = 600
 """The shortest lifetime that a TokenRequest accepts."""
-ADMIN_NAMESPACE, ADMIN_NAME = "kube-system", "windlass-admin"
+ADMIN_NAMESPACE = "kube-system"
+ADMIN_NAME = "windlass-admin"
 ADMIN_ACCOUNT = f"""\
 apiVersion: v1
 kind: ServiceAccount
@@ -61,13 +62,16 @@ def env(*, ttl: float, service_account: str | None, connection: Connection) -> N
     token = connection.run(lambda client: _issue(client, namespace, name, int(ttl), create=not service_account))
     for variable, value in (("URL", kubeconfig.server), ("CA", authority), ("TOKEN", token)):
         click.echo(f"export WINDLASS_{variable}={shlex.quote(value)}")
-    if options := _curl_options(kubeconfig):
+    options = _curl_options(kubeconfig)
+    if options:
         click.echo(f"note: to reach this cluster, curl also needs {options}", err=True)
 
 
 def _curl_options(kubeconfig: "Kubeconfig") -> str:
     """Translate the kubeconfig's `proxy-url` and `tls-server-name`, which no variable can pass to curl alone."""
-    needs, url, options = [], urlsplit(kubeconfig.server), kubeconfig.options
+    needs = []
+    url = urlsplit(kubeconfig.server)
+    options = kubeconfig.options
     if options.proxy_url:
         needs.append("--proxy with the kubeconfig's proxy-url")
     if options.server_name:

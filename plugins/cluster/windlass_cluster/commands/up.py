@@ -180,7 +180,8 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
     report_outdated_units(data_dir)
     recover_records(data_dir, ProcessTable(data_dir.run, data_dir.logs))
     with supervised(data_dir, foreground=foreground, no_restart=no_restart) as processes:
-        began, known = time.monotonic(), Cluster.load(data_dir)
+        began = time.monotonic()
+        known = Cluster.load(data_dir)
         drivers = Drivers(load_checked_plugins(context.params["config_path"]), data_dir)
         try:
             cluster = plan_cluster(context, known, processes, drivers)
@@ -253,7 +254,8 @@ def _apply_encryption(options: dict[str, Any], cluster: Cluster, data_dir: DataD
 
 def plan_cluster(context: click.Context, known: Cluster | None, processes: ProcessTable, drivers: Drivers) -> Cluster:
     """Return the cluster that a context of `up` describes, after checking it. Changes nothing. Raises WindlassError."""
-    config_path, data_dir = context.params["config_path"], context.params["data_dir"]
+    config_path = context.params["config_path"]
+    data_dir = context.params["data_dir"]
     config = str(config_path.resolve()) if config_path else ""
     options = with_file_choices(context)
     if options["no_ingress"]:
@@ -261,7 +263,8 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
             raise click.UsageError("--ingress cannot be combined with --no-ingress")
         options["ingress"] = ""
     if known is not None and known.joined:
-        if problem := lost_address(known):
+        problem = lost_address(known)
+        if problem:
             raise ConfigError(problem)
         chosen = {name: options[name] for name in ("max_pods", "ingress")}
         return replace(known, config=config, plugins_dirs=plugins_dirs_now(), **chosen)
@@ -378,7 +381,8 @@ def _reject_other_options(known: Cluster | None, cluster: Cluster, data_dir: Dat
     if changed == {"node_ip"} and is_opened_to_lan(known, cluster):
         check_api_port(cluster)
         return
-    pods_can_stay, running = changed <= CHANGEABLE_WITH_PODS, processes.running()
+    pods_can_stay = changed <= CHANGEABLE_WITH_PODS
+    running = processes.running()
     check_objects_follow(known, cluster, data_dir, is_running="apiserver" in running)
     if data_dir.pods_kept.exists():
         if not pods_can_stay:

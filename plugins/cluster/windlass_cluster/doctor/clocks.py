@@ -16,7 +16,8 @@ def check_clocks(leases: Iterable[Obj], ready: Collection[str], now: datetime) -
     """Compare the Leases of the Ready nodes with `now`. A node dates its Lease with its own clock."""
     found = []
     for lease in leases:
-        name, spec = lease["metadata"]["name"], lease["spec"]
+        name = lease["metadata"]["name"]
+        spec = lease["spec"]
         if name in ready and spec.get("renewTime"):
             ahead = (parse_rfc3339(spec["renewTime"]) - now).total_seconds()
             if not -TOLERANCE_SECONDS - spec.get("leaseDurationSeconds", 0) < ahead < TOLERANCE_SECONDS:

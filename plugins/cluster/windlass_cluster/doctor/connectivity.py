@@ -76,7 +76,8 @@ def plan_probes(servers: Sequence[Obj], service: Obj) -> list[Probe]:
         )
         for number, server in enumerate(servers)
     ]
-    address, name = service["spec"]["clusterIP"], "kubernetes.default.svc.cluster.local"
+    address = service["spec"]["clusterIP"]
+    name = "kubernetes.default.svc.cluster.local"
     return [
         *to_pods,
         Probe(

@@ -42,7 +42,8 @@ def lost_address(cluster: Cluster) -> str:
 
 def note_auto_warning(cluster: Cluster, data_dir: DataDir, drivers: "Drivers") -> None:
     """Record what `of_options` is to report about a runtime that `auto` chose."""
-    if warning := drivers.auto_warning(cluster):
+    warning = drivers.auto_warning(cluster)
+    if warning:
         write_atomically(data_dir.run / AUTO_WARNING, warning)
     else:
         (data_dir.run / AUTO_WARNING).unlink(missing_ok=True)
@@ -50,7 +51,8 @@ def note_auto_warning(cluster: Cluster, data_dir: DataDir, drivers: "Drivers") -
 
 def of_options(cluster: Cluster, data_dir: DataDir) -> Iterator[str]:
     """Describe what the cluster lacks because of its runtime and its Node address."""
-    if problem := lost_address(cluster):
+    problem = lost_address(cluster)
+    if problem:
         yield problem
     if (note := data_dir.run / AUTO_WARNING).exists():
         yield note.read_text()

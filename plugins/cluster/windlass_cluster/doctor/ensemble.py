@@ -49,7 +49,8 @@ def check_ensemble(data_dir: DataDir, *, is_running: bool) -> Iterator[Finding]:
         detail, _, fix = str(error).partition("; ")
         yield Finding(Level.FAILED, CHECK, detail, fix)
         return
-    if defect := jvm.describe_defects(jvm.installed_version()):
+    defect = jvm.describe_defects(jvm.installed_version())
+    if defect:
         yield Finding(Level.NOTE, CHECK, defect, jvm.UPGRADE)
     if view is None:
         yield Finding(Level.OK, CHECK, "installed")

@@ -23,7 +23,8 @@ MODULE_PACKAGES = {
 """Other distributions have all modules in the kernel's own package."""
 CONTROLLERS = ("cpu", "memory", "pids")
 CGROUP_ROOT = Path("/sys/fs/cgroup")
-EVICTION_FREE_PERCENT, IMAGE_GC_FREE_PERCENT = 10, 15
+EVICTION_FREE_PERCENT = 10
+IMAGE_GC_FREE_PERCENT = 15
 COMMAND_SECONDS = 30
 
 
@@ -34,9 +35,13 @@ def run_program(name: str, *arguments: str) -> str | None:
         return None
     try:
         return subprocess.check_output(  # noqa: S603 - no shell, and the arguments are ours
-            [path, *arguments], stderr=subprocess.DEVNULL, text=True, errors="replace", timeout=COMMAND_SECONDS,
+            [path, *arguments],
+            stderr=subprocess.DEVNULL,
+            text=True,
+            errors="replace",
+            timeout=COMMAND_SECONDS,
             env={**os.environ, "LC_ALL": "C"},
-        )  # fmt: skip
+        )
     except (OSError, subprocess.SubprocessError):
         return None
 
@@ -53,7 +58,8 @@ def check_kernel() -> Finding:
             return Finding(Level.WARNING, "kernel", detail, "reboot into the installed kernel")
         return Finding(Level.OK, "kernel", f"Linux {release} (no module index to check)")
     known = "".join(path.read_text() for path in (index / "modules.dep", index / "modules.builtin") if path.exists())
-    if missing := [name for name in MODULES if f"/{name}.ko" not in known]:
+    missing = [name for name in MODULES if f"/{name}.ko" not in known]
+    if missing:
         example = MODULE_PACKAGES.get(package_manager(), "").format(release=release)
         fix = f"install the kernel's full set of modules{example}"
         return Finding(Level.WARNING, "kernel", f"Linux {release} lacks the modules {', '.join(missing)}", fix)
@@ -73,7 +79,8 @@ def check_cgroups(root: Path = CGROUP_ROOT) -> Finding:
     unified = root / "cgroup.controllers"
     version = 2 if unified.exists() else 1
     present = unified.read_text().split() if version == 2 else [name for name in CONTROLLERS if (root / name).is_dir()]
-    if missing := [name for name in CONTROLLERS if name not in present]:
+    missing = [name for name in CONTROLLERS if name not in present]
+    if missing:
         detail = f"cgroup v{version} lacks the controllers {', '.join(missing)}: pods cannot set such limits"
         options = " ".join(f"cgroup_enable={name}" for name in missing)
         return Finding(Level.WARNING, "cgroups", detail, f"add `{options}` to the kernel command line and reboot")
@@ -85,7 +92,8 @@ def check_disk(data_dir: Path) -> Finding:
     path = next(ancestor for ancestor in (data_dir, *data_dir.parents) if os.access(ancestor, os.F_OK))
     usage = shutil.disk_usage(path)
     percent = 100 * usage.free / usage.total
-    detail, fix = f"{usage.free / 1e9:.1f} GB ({percent:.0f}%) free at {path}", "free some space, or use --data-dir"
+    detail = f"{usage.free / 1e9:.1f} GB ({percent:.0f}%) free at {path}"
+    fix = "free some space, or use --data-dir"
     if percent < EVICTION_FREE_PERCENT:
         return Finding(Level.FAILED, "disk", f"{detail}: pods are evicted below {EVICTION_FREE_PERCENT}%", fix)
     if percent < IMAGE_GC_FREE_PERCENT:

@@ -58,7 +58,8 @@ def check_ranges(cluster: Cluster | None, own_addresses: Collection[str] = ()) -
     own_links = {one.link for one in used if one.network.num_addresses == 1 and str(one.network[0]) in own_addresses}
     others = [entry for entry in used if entry.link not in own_links]
     for cidr in (*cluster.pod_ranges, *cluster.service_cidrs):
-        if (overlap := addresses.find_overlap(cidr, others)) is not None:
+        overlap = addresses.find_overlap(cidr, others)
+        if overlap is not None:
             detail = f"the cluster's range {cidr} overlaps this machine's {overlap.source}"
             fix = "leave that network, or move the workloads to a new cluster, which chooses free ranges"
             return Finding(Level.WARNING, "ranges", detail, fix)

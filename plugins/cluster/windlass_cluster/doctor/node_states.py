@@ -17,7 +17,8 @@ def node_states(api: Api, local: Sequence[str]) -> list[Obj]:
     states = []
     for name in dict.fromkeys((*local, *nodes)):
         node = nodes.get(name, {})
-        problem, is_cordoned = _problem(node) if node else absent, bool(node.get("spec", {}).get("unschedulable"))
+        problem = _problem(node) if node else absent
+        is_cordoned = bool(node.get("spec", {}).get("unschedulable"))
         state = {"name": name, "ready": not problem, "reason": problem, "cordoned": is_cordoned}
         states.append(state | {"local": name in local, "address": _address(node)})
     return states

@@ -17,12 +17,14 @@ def check_peers(data_dir: DataDir, node: str) -> Iterator[Finding]:
     yield from (describe(node, tunnel) for tunnel in tunnels)
     verdicts = read_verdicts(data_dir.agent(node))
     names = {state: sorted(name for name, (found, _) in verdicts.items() if found is state) for state in State}
-    if unreachable := names[State.UNREACHABLE]:
+    unreachable = names[State.UNREACHABLE]
+    if unreachable:
         detail = f"{node} cannot reach {_listed(unreachable)}, and sends Service traffic to the pods of other nodes"
         ports = "see its tunnel above" if tunnels else "open UDP port 8472 (VXLAN) between the nodes"
         fix = f"start or reconnect the machine. If it is running, {ports}"
         yield Finding(Level.WARNING, "peers", detail, fix)
-    if unknown := names[State.UNKNOWN]:
+    unknown = names[State.UNKNOWN]
+    if unknown:
         detail = f"{node} gets no response to its probes from {_listed(unknown)}, and would notice a failure late"
         fix = f"if the machine is running, let its firewall accept TCP port {DISCARD_PORT} from the other nodes"
         yield Finding(Level.WARNING, "peers", detail, fix)

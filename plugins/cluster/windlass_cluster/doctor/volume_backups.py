@@ -12,7 +12,9 @@ from windlass_cluster.doctor.problems import MAX_LINES, WHOLE_CLUSTER, describe_
 BACKUPS_API = "/apis/backup.windlass.dev/v1"
 """Not served without that plugin."""
 CLAIMS = "/api/v1/persistentvolumeclaims"
-AGE, MISSING, UNCOVERED = "BackupAge", "BackupMissing", "NotBackedUp"
+AGE = "BackupAge"
+MISSING = "BackupMissing"
+UNCOVERED = "NotBackedUp"
 MAX_CLAIMS = 10
 
 
@@ -29,14 +31,16 @@ def describe_backups(diagnosis: Obj) -> Iterator[str]:
         yield from map(describe_problem, entries[:MAX_CLAIMS])
     if len(entries) > MAX_CLAIMS:
         yield "  and more; see `windlass volumes list -A`"
-    if uncovered := _notes(diagnosis, [UNCOVERED]):
+    uncovered = _notes(diagnosis, [UNCOVERED])
+    if uncovered:
         yield "data outside claims:"
         yield from map(describe_problem, uncovered)
 
 
 def check_backups(diagnosis: Obj, claims: Sequence[Obj]) -> Iterator[Finding]:
     """Mention the claims that have no backup, which may be intended, and warn of failures."""
-    if unknown := [one["message"] for one in diagnosis.get("skipped", ()) if one["resource"] == WHOLE_CLUSTER]:
+    unknown = [one["message"] for one in diagnosis.get("skipped", ()) if one["resource"] == WHOLE_CLUSTER]
+    if unknown:
         yield Finding(Level.SKIPPED, "backups", unknown[0])
         return
     for problem in diagnosis["problems"]:

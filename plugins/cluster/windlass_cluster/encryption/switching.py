@@ -1,7 +1,8 @@
 """Takes a running cluster through the stages between the plain and the encrypted network.
 
-Each stage begins when every Ready node has reported the previous one, so no two are more than a stage apart. A node that is
-not Ready takes the final stage when it returns. The stage is stored, so the command can be repeated after an interruption.
+Each stage begins when every Ready node has reported the previous one, so no two are more than a stage apart. A node
+that is not Ready takes the final stage when it returns. The stage is stored, so the command can be repeated after an
+interruption.
 """
 
 import json
@@ -23,7 +24,8 @@ from windlass_hostlib.encryption import REPORT, SETTING, Setting, Stage, report_
 STAGES = list(Stage)
 CONFIG_MAPS = f"/api/v1/namespaces/{encryption.NAMESPACE}/configmaps"
 SSH_PORT = 22
-STAGE_SECONDS, POLL_SECONDS = 45.0, 0.2
+STAGE_SECONDS = 45.0
+POLL_SECONDS = 0.2
 SILENT = "its agent does not respond; it needs Windlass 0.4.0 or later, as root and with the network driver bridge"
 
 
@@ -64,7 +66,8 @@ class Switch:
 
     def turn_off(self) -> None:
         """Return to the plain network."""
-        if hidden := self._private_nodes():
+        hidden = self._private_nodes()
+        if hidden:
             raise WindlassError(f"only the encrypted network reaches {', '.join(hidden)}; remove such nodes first")
         for stage in reversed(STAGES[: STAGES.index(self._setting.stage)]):
             problems = self._enter(replace(self._setting, stage=stage), needs_tunnels=False)
@@ -85,12 +88,14 @@ class Switch:
 
     def _finish(self, message: str) -> None:
         report(message)
-        if late := [node["metadata"]["name"] for node in self._nodes() if not is_ready(node)]:
+        late = [node["metadata"]["name"] for node in self._nodes() if not is_ready(node)]
+        if late:
             warn(f"nodes that are not Ready follow when they return: {', '.join(late)}")
 
     def _enter(self, setting: Setting, *, needs_tunnels: bool = True) -> str:
         """Store a setting, and wait for the nodes. Return the lines about those that have not applied it."""
-        self._setting, text = setting, "" if setting.stage is Stage.OFF else str(setting)
+        self._setting = setting
+        text = "" if setting.stage is Stage.OFF else str(setting)
         stored = {"metadata": {"name": encryption.CONFIG_MAP}, "data": {encryption.KEY: str(setting)}}
         if not self._call("PUT", f"{CONFIG_MAPS}/{encryption.CONFIG_MAP}", stored, missing_ok=True):
             self._call("POST", CONFIG_MAPS, stored)

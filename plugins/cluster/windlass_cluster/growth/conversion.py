@@ -123,7 +123,8 @@ def check_retired_database(data_dir: DataDir) -> Finding | None:
 
 def _save_credentials(data_dir: DataDir) -> None:
     """Write credentials from the environment to their file, because a systemd unit does not have this shell's."""
-    path, credentials = data_dir.zookeeper_credentials, os.environ.get(ENVIRONMENT)
+    path = data_dir.zookeeper_credentials
+    credentials = os.environ.get(ENVIRONMENT)
     if credentials and not path.exists():
         write_private(path, credentials.encode())
     elif credentials and path.read_text().strip() != credentials:
@@ -149,11 +150,14 @@ async def _value_limit(store: Store) -> int:
 
 async def _check_sizes(store: Store, limit: int) -> None:
     """Name the objects that are too large. The restore would find them too, but one at a time and during the pause."""
-    found, after, more = list[str](), "", True
+    found = list[str]()
+    after = ""
+    more = True
     while more:
         page = await store.list("", limit=transfer.PAGE, after=after)
         found += [f"{item.key} ({len(item.value)} bytes)" for item in page.items if len(item.value) > limit]
-        more, after = page.more, page.items[-1].key if page.items else after
+        more = page.more
+        after = page.items[-1].key if page.items else after
     if found:
         listed = ", ".join(found[:MAX_LISTED_OBJECTS])
         if len(found) > MAX_LISTED_OBJECTS:

@@ -10,7 +10,8 @@ from windlass.errors import ConfigError
 from windlass.store.marker import StoreMarker
 from windlass_cluster.cluster import Cluster
 
-SQLITE, ZOOKEEPER = "sqlite", "zookeeper"
+SQLITE = "sqlite"
+ZOOKEEPER = "zookeeper"
 
 
 def scheme_of(store: str) -> str:
@@ -35,7 +36,8 @@ def check_not_configured(cluster: Cluster, keys: set[str]) -> None:
     """Raise ConfigError if the configuration file sets one of these options, because the next `up` would apply it again."""
     sections = load_config(Path(cluster.config) if cluster.config else None).processes
     for name, section in sections.items():
-        if found := sorted(keys & section.keys()):
+        found = sorted(keys & section.keys())
+        if found:
             raise ConfigError(f"{cluster.config}: remove `{found[0]}` from [{name}]; the data directory remembers it")
 
 

@@ -1,7 +1,7 @@
 """Let a machine whose Node was deleted join again with its volumes.
 
-A control plane that was removed, or dropped by a recovery, first becomes a worker. It then joins or is promoted like any
-other worker. Nothing is deleted until the cluster has accepted the token and given the machine its name back.
+A control plane that was removed, or dropped by a recovery, first becomes a worker. It then joins or is promoted like
+any other worker. Nothing is deleted until the cluster has accepted the token and given the machine its name back.
 """
 
 import time
@@ -27,7 +27,8 @@ from windlass_cluster.zookeeper.observation import observe, why_removed
 
 ADDRESS_IN_USE = "it is in use by the cluster"
 """Part of the API server's response while the address is still that of an API server."""
-ADDRESS_SECONDS, RETRY_SECONDS = 60.0, 2.0
+ADDRESS_SECONDS = 60.0
+RETRY_SECONDS = 2.0
 """A server that has died stays listed until its Lease expires, after 25 seconds."""
 
 

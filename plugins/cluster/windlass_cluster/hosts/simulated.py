@@ -208,8 +208,11 @@ def _remove_link(name: str) -> None:
 def _ip(*arguments: str) -> str:
     done = subprocess.run(  # noqa: S603 - our own command
         ["ip", *arguments],  # noqa: S607 - its location differs between systems
-        capture_output=True, text=True, check=False, timeout=COMMAND_SECONDS,
-    )  # fmt: skip
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=COMMAND_SECONDS,
+    )
     if done.returncode != 0:
         raise HostError(f"ip {' '.join(arguments)}: {done.stderr.strip()}")
     return done.stdout

@@ -93,14 +93,17 @@ def _tar(files: Mapping[str, bytes], directories: Mapping[str, int] | None = Non
     with tarfile.open(fileobj=out, mode="w") as tar:
         for name, mode in (directories or {}).items():
             entry = tarfile.TarInfo(name)
-            entry.type, entry.mode = tarfile.DIRTYPE, mode
+            entry.type = tarfile.DIRTYPE
+            entry.mode = mode
             tar.addfile(entry)
         for name, content in files.items():
             entry = tarfile.TarInfo(name)
-            entry.size, entry.mode = len(content), 0o755 if name.startswith("bin/") else 0o644
+            entry.size = len(content)
+            entry.mode = 0o755 if name.startswith("bin/") else 0o644
             tar.addfile(entry, io.BytesIO(content))
         for name in links:
             entry = tarfile.TarInfo(name)
-            entry.type, entry.linkname = tarfile.SYMTYPE, "busybox"
+            entry.type = tarfile.SYMTYPE
+            entry.linkname = "busybox"
             tar.addfile(entry)
     return out.getvalue()

@@ -1,6 +1,7 @@
 """The requests of a machine that joins, and the ConfigMap by which it verifies the cluster.
 
-The machine first reads the CA from a server that it cannot trust yet, and compares it with the hash in the join command.
+The machine first reads the CA from a server that it cannot trust yet, and compares it with the hash in the join
+command.
 Only then does it send the token.
 """
 
@@ -39,7 +40,8 @@ from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
 
 TIMEOUT_SECONDS = 15.0
-INFO_NAMESPACE, INFO_NAME = "kube-public", "cluster-info"
+INFO_NAMESPACE = "kube-public"
+INFO_NAME = "cluster-info"
 INFO_PATH = f"/api/v1/namespaces/{INFO_NAMESPACE}/configmaps/{INFO_NAME}"
 REPLACED_CAS = "replaced-ca-hashes"
 """The key in cluster-info for the CAs that `windlass rotate-ca` has dropped."""

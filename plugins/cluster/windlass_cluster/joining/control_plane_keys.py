@@ -58,7 +58,8 @@ def seal(cluster: Cluster, data_dir: DataDir, token_secret: Obj) -> tuple[Obj, s
     files = {path.relative_to(data_dir.root).as_posix(): path.read_bytes() for path in paths}
     if cluster.has_member:
         files[ROSTER_FILE] = MemberDir(data_dir).roster.encode()
-    if credentials := os.environ.get(ENVIRONMENT):
+    credentials = os.environ.get(ENVIRONMENT)
+    if credentials:
         files[CREDENTIALS_FILE] = credentials.encode()
     shared = {
         "store": cluster.store,

@@ -28,10 +28,13 @@ from windlass_auth.authenticators.bootstrap_tokens import NETWORK_PREFIX, compan
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.planning.drivers import Drivers
 
-DRIVER, SOURCE, SECTION = "network-driver", "network-driver-source", "network-driver-section"
+DRIVER = "network-driver"
+SOURCE = "network-driver-source"
+SECTION = "network-driver-section"
 HAS_PLUGINS = "cluster-plugins"
 """Not empty if the cluster has plugins, to which a joining machine's configuration may refer."""
-DEFAULT, NONE = "bridge", "none"
+DEFAULT = "bridge"
+NONE = "none"
 Sections = dict[str, dict[str, Any]]
 
 
@@ -45,13 +48,15 @@ class ClusterNetwork:
 
 def describe_network(cluster: Cluster, data_dir: DataDir) -> ClusterNetwork:
     """Return the cluster's driver, what to install to get it, and its settings."""
-    source, sections = "", {}
+    source = ""
+    sections = {}
     if cluster.network != NONE:
         plugins = load_checked_plugins(recall_plugins(data_dir))
         with silenced():
             owned = plugins.drivers(hookspecs.register_network_drivers).get(cluster.network)
         if owned is not None:
-            source, sections = plugins.records[owned.owner].title, _shared_sections(plugins, owned.owner)
+            source = plugins.records[owned.owner].title
+            sections = _shared_sections(plugins, owned.owner)
     info = {DRIVER: cluster.network, SOURCE: source, SECTION: next(iter(sections), "")}
     if read_entries(data_dir.cluster_plugins):
         info[HAS_PLUGINS] = "true"
@@ -60,11 +65,13 @@ def describe_network(cluster: Cluster, data_dir: DataDir) -> ClusterNetwork:
 
 def _shared_sections(plugins: PluginManager, plugin: str) -> Sections:
     """Return a plugin's section as it was written, after the `on_join` functions in its fields' metadata."""
-    name, declared = plugins.section_name(plugin), plugins.section_fields(plugin)
+    name = plugins.section_name(plugin)
+    declared = plugins.section_fields(plugin)
     shared = {}
     for key, value in plugins.config.config.get(name, {}).items():
         convert = declared[key].metadata.get("on_join") if key in declared else None
-        if (sent := convert(value) if convert else value) is not None:
+        sent = convert(value) if convert else value
+        if sent is not None:
             shared[key] = sent
     return {name: shared} if shared else {}
 

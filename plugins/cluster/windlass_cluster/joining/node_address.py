@@ -1,7 +1,7 @@
 """Chooses a joining machine's Node address.
 
-Behind a NAT, the machine's own address means nothing to the others, may change, and may be that of a node in another LAN. In
-an encrypted cluster such a machine gets a private address instead, to which only the tunnels lead.
+Behind a NAT, the machine's own address means nothing to the others, may change, and may be that of a node in another
+LAN. In an encrypted cluster such a machine gets a private address instead, to which only the tunnels lead.
 """
 
 from contextlib import suppress

@@ -28,7 +28,8 @@ def start_daemon(
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     for path, content in daemon.files.items():
         write_atomically(path, content, mode=0o700 if content.startswith("#!") else 0o600)
-    name, command = f"{daemon.name}-{node}", [str(word) for word in daemon.command]
+    name = f"{daemon.name}-{node}"
+    command = [str(word) for word in daemon.command]
     processes.start(name, host.enter(command) if host else command, daemon.environment)
     wait_until(lambda: _listens(daemon.endpoint), processes, name, goal=lambda: f"listen at {daemon.endpoint}")
 

@@ -89,7 +89,8 @@ def wait_for_ingress(cluster: Cluster, data_dir: DataDir, member: Member, proces
     wait_until(
         has_reported, processes, name, lambda: _why_forbidden(cluster, data_dir), goal=lambda: "configure the proxy"
     )
-    if problem := _state(data_dir, member).get("problem"):
+    problem = _state(data_dir, member).get("problem")
+    if problem:
         raise NotReadyError(f"{name}: {problem}; {log_tail(processes, name)}")
 
 

@@ -77,7 +77,8 @@ def runtime_endpoint(cluster: Cluster, member: Member, drivers: "Drivers") -> st
 def _start_daemon(
     cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, drivers: "Drivers"
 ) -> None:
-    if daemon := drivers.of_runtime(cluster, member.name).daemon:
+    daemon = drivers.of_runtime(cluster, member.name).daemon
+    if daemon:
         start_daemon(daemon, cluster, data_dir, member.name, member.host, processes)
 
 
@@ -125,7 +126,8 @@ def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, dri
     check_node_certificate(cluster, data_dir)
     _check_same_authority(cluster, data_dir)
     (member,) = members(cluster, data_dir)
-    since, was_running = datetime.now(UTC), member.process in processes.running()
+    since = datetime.now(UTC)
+    was_running = member.process in processes.running()
     start_agent(cluster, data_dir, member, processes, drivers)
     try:
         wait_alive(cluster, data_dir, member, processes, since)

@@ -1,7 +1,7 @@
 """Keep a Node Ready, and its load balancer addresses announced, while its agent is restarted on purpose.
 
-The command that restarts the agent renews both in its place. No timeout becomes longer: if the machine fails or is cut off,
-or the command ends, the Node is lost after the usual grace period.
+The command that restarts the agent renews both in its place. No timeout becomes longer: if the machine fails or is cut
+off, or the command ends, the Node is lost after the usual grace period.
 """
 
 import threading
@@ -33,7 +33,9 @@ class LeaseKeeper:
 
     def __init__(self, api: Api, member: Member, extend_addresses: ExtendAddresses | None) -> None:
         self._extend_addresses = extend_addresses
-        self._api, self._member, self._path = api, member, node_lease_path(member.name)
+        self._api = api
+        self._member = member
+        self._path = node_lease_path(member.name)
         spec = api.get(self._path).get("spec", {})
         self._seen = spec.get("renewTime")
         self.duration_seconds: int = spec.get("leaseDurationSeconds", 0)
@@ -62,7 +64,8 @@ class LeaseKeeper:
 @contextmanager
 def kept_ready(api: Api, member: Member, extend_addresses: ExtendAddresses | None) -> Iterator[None]:
     """Renew in the agent's place until the block ends, and then close `api`."""
-    has_ended, deadline = threading.Event(), time.monotonic() + MAX_SECONDS
+    has_ended = threading.Event()
+    deadline = time.monotonic() + MAX_SECONDS
 
     def keep(keeper: LeaseKeeper) -> None:
         while not has_ended.wait(keeper.duration_seconds / RENEWALS_PER_DURATION) and time.monotonic() < deadline:

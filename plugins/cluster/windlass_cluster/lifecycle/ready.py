@@ -35,7 +35,8 @@ def node_lease_path(node: str) -> str:
 def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable, name: str) -> bool:
     """Wait until a Node is Ready and its agent has renewed its Lease after `since`. Raises NotReadyError.
 
-    Warn and return False if the Node lacks only its network plugin, which the user can install once this command returns.
+    Warn and return False if the Node lacks only its network plugin, which the user can install once this command
+    returns.
     """
     began = time.monotonic()
     lease = LeaseRenewal(api, node_lease_path(node), since)
@@ -66,7 +67,8 @@ def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable,
 
 def wait_untainted(api: Api, node: str) -> None:
     """Wait until the manager has removed the readiness taints of a Ready Node. Only warns if it does not."""
-    began, announced = time.monotonic(), False
+    began = time.monotonic()
+    announced = False
     while key := _readiness_taint(api, node):
         waited = time.monotonic() - began
         if waited > TAINT_SECONDS or (waited > OTHER_CONTROLLER_SECONDS and _is_disabled(api, TAINT_CONTROLLER)):

@@ -65,7 +65,8 @@ def restart_processes(
 
 def restart_member(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, *, is_named: bool) -> None:
     """Restart the ZooKeeper member unless the quorum needs it. That is an error only if the user has named it."""
-    if reason := end_member_if_spared(data_dir, processes, may_pause=is_named):
+    reason = end_member_if_spared(data_dir, processes, may_pause=is_named)
+    if reason:
         if is_named:
             raise WindlassError(f"{ZOOKEEPER} was not restarted: {reason}")
         report(f"skipped {ZOOKEEPER}: {reason}")

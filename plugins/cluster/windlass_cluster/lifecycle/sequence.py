@@ -113,7 +113,8 @@ def start_node_alone(
 
 def _is_registered(node: str, servers: Collection[str], data_dir: DataDir) -> bool:
     """Return whether one of the servers has the Node, and accepts its certificate."""
-    path, user = f"/api/v1/nodes/{node}", f"node-{node}"
+    path = f"/api/v1/nodes/{node}"
+    user = f"node-{node}"
     return any(fetch(server, path, admin_context(data_dir, user))[0] == 200 for server in servers)
 
 
@@ -256,7 +257,8 @@ def label_control_plane(cluster: Cluster, api: Api) -> None:
 def stop_apiserver(data_dir: DataDir, processes: ProcessTable, grace_seconds: float = GRACE_SECONDS) -> None:
     """Stop the API server, and let another take the shared address."""
     close_apiserver(data_dir, processes, grace_seconds)
-    if address := ApiAccess.load(data_dir).address:
+    address = ApiAccess.load(data_dir).address
+    if address:
         with suppress(ConfigError):  # it expires in any case
             host_network.release_announced(address)
 

@@ -24,7 +24,8 @@ from windlass_cluster.zookeeper.plan import SERVING, Mode
 from windlass_cluster.zookeeper.roster import Member, State
 
 GRACE_SECONDS = 20
-QUORUM_SECONDS, POLL_SECONDS = 20.0, 0.25
+QUORUM_SECONDS = 20.0
+POLL_SECONDS = 0.25
 """An election takes at most 15 seconds."""
 
 
@@ -61,10 +62,12 @@ def _has_moved(cluster: Cluster, own: Member) -> bool:
 def start_member(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
     """Start the member unless it runs, and wait until it serves. Raises WindlassError.
 
-    A machine without a member gets a new ensemble. The only member of an ensemble follows its machine's name and address.
+    A machine without a member gets a new ensemble. The only member of an ensemble follows its machine's name and
+    address.
     """
     check_member(cluster, data_dir)
-    member_dir, address = MemberDir(data_dir), member_address(cluster)
+    member_dir = MemberDir(data_dir)
+    address = member_address(cluster)
     if not member_dir.exists:
         _found(member_dir, cluster.node_name, address)
     elif _has_moved(cluster, member_dir.member):
@@ -83,7 +86,8 @@ def _confirm_membership(member_dir: MemberDir, cluster: Cluster) -> bool:
     if not member_dir.peers:
         return True
     view = observe(member_dir)
-    if reason := why_removed(member_dir, view, cluster.port):
+    reason = why_removed(member_dir, view, cluster.port)
+    if reason:
         write_private(member_dir.removed, reason.encode())
     check_not_removed(member_dir)
     return bool(view.serving)
@@ -172,7 +176,8 @@ def running_member(data_dir: DataDir) -> Iterator[None]:
 
     A data directory without a member gets a new ensemble on loopback, which `windlass up` moves to the Node's address.
     """
-    member_dir, processes = MemberDir(data_dir), ProcessTable(data_dir.run, data_dir.logs)
+    member_dir = MemberDir(data_dir)
+    processes = ProcessTable(data_dir.run, data_dir.logs)
     if ZOOKEEPER in processes.running():
         _require_quorum(member_dir, processes)
         yield

@@ -21,18 +21,21 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts.simulated import runtime_dir
 
 T = TypeVar("T")
-AGENT, CDI = "windlass-hostagent", "windlass-devices-cdi"
+AGENT = "windlass-hostagent"
+CDI = "windlass-devices-cdi"
 
 
 class Drivers:
     """The prerequisites that the plugins have registered, by names such as `runtimes/process`.
 
-    A plugin that raises or hangs gets a FAILED finding. That stops an `up` that needs it, but neither `down` nor `doctor`.
+    A plugin that raises or hangs gets a FAILED finding. That stops an `up` that needs it, but neither `down` nor
+    `doctor`.
     """
 
     def __init__(self, plugins: PluginManager, data_dir: DataDir, *, thorough: bool = False) -> None:
         self.plugins = plugins
-        self._data_dir, self._thorough = data_dir, thorough
+        self._data_dir = data_dir
+        self._thorough = thorough
         with silenced():
             registered = plugins.drivers(hookspecs.register_prerequisites)
             runtimes = plugins.drivers(hookspecs.register_runtimes)
@@ -101,14 +104,16 @@ class Drivers:
 
     def require(self, name: str, cluster: Cluster) -> None:
         """Run a driver's checks and print their warnings. Raises ConfigError if one fails."""
-        if problem := report_findings(self.check(name, cluster)):
+        problem = report_findings(self.check(name, cluster))
+        if problem:
             raise ConfigError(problem)
 
     def choose_runtime(self, requested: str, *, has_pod_network: bool = True) -> str:
         """Resolve `auto` to the runtime with the highest priority on this machine. Raises ConfigError."""
         if requested != AUTO:
             return requested
-        best, highest = "", 0
+        best = ""
+        highest = 0
         for name in self.runtimes:
             prerequisites = self.of(name, None, has_pod_network=has_pod_network)
             try:
@@ -117,7 +122,8 @@ class Drivers:
                 warn(str(error))
                 continue
             if priority > highest:
-                best, highest = name.removeprefix("runtimes/"), priority
+                best = name.removeprefix("runtimes/")
+                highest = priority
         if not best:
             raise ConfigError("no installed runtime can be chosen automatically on this machine; pass --runtime")
         return best
@@ -159,7 +165,8 @@ class Drivers:
 
     def _setting(self, service: str, plugin: str, key: str) -> dict[str, Any]:
         with suppress(ConfigError):  # `up` has rejected an invalid section, and `down` must work despite it
-            if value := self.plugins.section(plugin).get(key):
+            value = self.plugins.section(plugin).get(key)
+            if value:
                 return {service: value}
         return {}
 

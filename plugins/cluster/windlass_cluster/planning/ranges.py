@@ -42,9 +42,11 @@ def plan_addresses(wanted: Cluster, known: Cluster | None, data_dir: DataDir, *,
 
 
 def _with_ranges(wanted: Cluster, known: Cluster | None, used: Sequence[UsedNetwork]) -> Cluster:
-    services, pods = wanted.service_cidrs, wanted.cluster_cidrs
+    services = wanted.service_cidrs
+    pods = wanted.cluster_cidrs
     if known is not None:
-        services, pods = services or known.service_cidrs, pods or known.cluster_cidrs
+        services = services or known.service_cidrs
+        pods = pods or known.cluster_cidrs
     else:
         services = services or (_free_range("Service", SERVICE_CIDR, used, (*pods, CLUSTER_CIDR, wanted.pod_cidr)),)
         if not pods and (free := _free_range("pod", CLUSTER_CIDR, used, services)) != CLUSTER_CIDR:

@@ -47,7 +47,8 @@ def _wait(processes: ProcessTable) -> None:
     seconds = min(CHECK_SECONDS, int(os.environ.get("WATCHDOG_USEC") or 0) / 3e6 or CHECK_SECONDS)
     while True:
         processes.disconnect()
-        if control := Control.connect(processes.run_dir):
+        control = Control.connect(processes.run_dir)
+        if control:
             control.close()
             if "WATCHDOG_USEC" in os.environ:
                 notify("WATCHDOG=1")
@@ -70,6 +71,7 @@ def _wait_for_exit(pid: int, seconds: float) -> None:
 
 def notify(state: str) -> None:
     """Send a state to systemd, if it has started this process with Type=notify."""
-    if address := os.environ.get("NOTIFY_SOCKET"):
+    address = os.environ.get("NOTIFY_SOCKET")
+    if address:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection, suppress(OSError):
             connection.sendto(state.encode(), "\0" + address[1:] if address.startswith("@") else address)

@@ -1,7 +1,7 @@
 """A supervisor that forks the servers from a template, so that they share memory (decision 0025).
 
-A template serves one command, and exits when that disconnects. So a command always starts the code that is installed, and
-a process that has crashed gets a new interpreter. So does any server for which forking fails.
+A template serves one command, and exits when that disconnects. So a command always starts the code that is installed,
+and a process that has crashed gets a new interpreter. So does any server for which forking fails.
 """
 
 import json
@@ -34,7 +34,8 @@ class Template:
             TEMPLATE, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, umask=0o022
         )
         assert self._process.stdin and self._process.stdout  # noqa: PT018 - for the type checker
-        self._requests, self._responses = self._process.stdin, self._process.stdout
+        self._requests = self._process.stdin
+        self._responses = self._process.stdout
         if not select.select([self._responses], [], [], IMPORT_SECONDS)[0] or self._responses.readline() != b"\n":
             self.close()
 
@@ -90,5 +91,6 @@ class ForkingSupervisor(Supervisor):
 
     def _disconnected(self, client: socket.socket) -> None:
         super()._disconnected(client)
-        if template := self._templates.pop(client, None):
+        template = self._templates.pop(client, None)
+        if template:
             template.close()

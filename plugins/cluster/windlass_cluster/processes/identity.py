@@ -9,7 +9,8 @@ from pathlib import Path
 
 from windlass.libc import checked, libc
 
-PR_SET_MM, PR_SET_MM_MAP = 35, 14
+PR_SET_MM = 35
+PR_SET_MM_MAP = 14
 """Unlike the other forms of PR_SET_MM, this one needs no capability."""
 MEMORY_MAP = struct.Struct("11QPIi")
 """The kernel's `struct prctl_mm_map`: eleven addresses, the auxiliary vector and its size, and the executable."""
@@ -28,7 +29,8 @@ def show_as(command: Sequence[str], environment: Mapping[str, str]) -> None:
     )
     heap_end = ctypes.CFUNCTYPE(ctypes.c_size_t, ctypes.c_ssize_t)(("sbrk", libc))(0)
     packed = MEMORY_MAP.pack(*code, *data, *heap_start, heap_end, *stack, *arguments, *variables, 0, 0, -1)
-    size, unused = ctypes.c_ulong(len(packed)), ctypes.c_ulong(0)
+    size = ctypes.c_ulong(len(packed))
+    unused = ctypes.c_ulong(0)
     checked(libc.prctl(PR_SET_MM, ctypes.c_ulong(PR_SET_MM_MAP), packed, size, unused), "set the command line")
 
 

@@ -20,7 +20,8 @@ def hold_sockets(record: ProcessRecord | None, port: int, keeper: Path) -> None:
         return
     with suppress(OSError), ExitStack() as copies:
         sockets = [copies.enter_context(sock) for sock in _copy_sockets(record.pid)]
-        if listeners := [sock for sock in sockets if _serves(sock, port)]:
+        listeners = [sock for sock in sockets if _serves(sock, port)]
+        if listeners:
             leave_keeper(keeper, listeners).close()
 
 
@@ -28,7 +29,8 @@ def _copy_sockets(pid: int) -> Iterator[socket.socket]:
     handle = os.pidfd_open(pid)
     try:
         for path in Path(f"/proc/{pid}/fd").iterdir():
-            if (descriptor := libc.syscall(PIDFD_GETFD, handle, int(path.name), 0)) < 0:
+            descriptor = libc.syscall(PIDFD_GETFD, handle, int(path.name), 0)
+            if descriptor < 0:
                 continue
             try:
                 yield socket.socket(fileno=descriptor)

@@ -1,11 +1,13 @@
 """The template: imports what the servers have in common, and forks them, so that they share those pages of memory.
 
 Its input has one JSON request per line, and it exits at the end of it. It prints an empty line once it is ready, and
-then one line for each request: the pid of the server, or nothing if that could not be started. A server is forked twice,
-so that the supervisor becomes its parent. That supervisor may be from an earlier release, so requests only gain optional keys.
+then one line for each request: the pid of the server, or nothing if that could not be started. A server is forked
+twice, so that the supervisor becomes its parent. That supervisor may be from an earlier release, so requests only gain
+optional keys.
 
 A child copies each page that it writes to, and Python writes to an object whenever it counts a reference to it. So
-`MODULES` has only what at least two servers import, and none of them may start a thread or read a server's own variables.
+`MODULES` has only what at least two servers import, and none of them may start a thread or read a server's own
+variables.
 """
 
 import gc
@@ -70,7 +72,8 @@ def serve() -> Request | None:
     os.write(1, b"\n")
     for line in sys.stdin:
         request: Request = json.loads(line)
-        if (child := os.fork()) == 0:
+        child = os.fork()
+        if child == 0:
             _fork_server(request)
             return request
         os.waitpid(child, 0)
@@ -87,7 +90,8 @@ def _fork_server(request: Request) -> None:
         log = os.open(request["log"], os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         for descriptor, number in ((nothing, 0), (log, 1), (log, 2)):
             os.dup2(descriptor, number)
-        if (pid := os.fork()) == 0:
+        pid = os.fork()
+        if pid == 0:
             os.setsid()
             for descriptor in (responses, nothing, log):
                 os.close(descriptor)
@@ -109,5 +113,6 @@ def run(request: Request) -> None:
 
 if __name__ == "__main__":
     preload()
-    if forked := serve():
+    forked = serve()
+    if forked:
         run(forked)

@@ -47,7 +47,8 @@ def describe_platform(environment: Environment) -> str:
     markers = environment["markers"]
     summary = f"Python {markers['python_version']} on {markers['platform_machine']}"
     for platform in environment["platforms"]:
-        if found := re.match(r"(many|musl)linux_(\d+)_(\d+)_", platform):
+        found = re.match(r"(many|musl)linux_(\d+)_(\d+)_", platform)
+        if found:
             library = "glibc" if found[1] == "many" else "musl"
             return f"{summary} with {library} {found[2]}.{found[3]}"
     return summary

@@ -120,7 +120,8 @@ def without_credentials(text: str) -> str:
 
 def _reject_shallow_clone(source: str) -> None:
     """Raise PluginError for a local shallow repository: pip's partial clone of one can make git fetch without end."""
-    if found := re.search(r"git\+file://[^/]*(/[^@#\s]*)", source):
+    found = re.search(r"git\+file://[^/]*(/[^@#\s]*)", source)
+    if found:
         folder = Path(unquote(found[1]))
         if (folder / ".git/shallow").exists() or (folder / "shallow").is_file():
             raise PluginError(

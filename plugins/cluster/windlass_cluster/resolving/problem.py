@@ -103,10 +103,12 @@ class Problem:
 
     def explain(self, error: PipError) -> str:
         """Return pip's error in terms of the environment and the installed plugins."""
-        if conflict := error.conflict():
+        conflict = error.conflict()
+        if conflict:
             causes = dict.fromkeys(_REQUESTED_FILE.sub(self._describe_fixed, line) for line in conflict)
             return "the dependencies conflict: " + "; ".join(causes)
-        if missing := error.missing_requirement():
+        missing = error.missing_requirement()
+        if missing:
             return f"no wheel of {missing} was found for {describe_platform(self.environment)}:\n{error.last_lines()}"
         return f"pip failed:\n{error.last_lines()}"
 

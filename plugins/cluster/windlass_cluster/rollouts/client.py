@@ -67,7 +67,8 @@ class Rollouts:
         await self._update(lambda rollout: replace(rollout, survey=uuid4().hex))
         deadline = time.monotonic() + timeout_seconds
         while True:
-            reports, nodes = await self.reports(), await self._nodes()
+            reports = await self.reports()
+            nodes = await self._nodes()
             live = [report for report in reports if report.beat != earlier.get(report.name)]
             awaited = {name for name, node in nodes.items() if is_ready(node)}
             awaited -= {node for report in live for node in report.nodes}
@@ -129,7 +130,8 @@ class Rollouts:
 
         Raises RolloutError if that takes too long, or if another rollout has replaced this one.
         """
-        last, deadline = None, time.monotonic() + OUTAGE_SECONDS
+        last = None
+        deadline = time.monotonic() + OUTAGE_SECONDS
         while last is None or last.is_active:
             try:
                 rollout = await self.read()

@@ -9,7 +9,9 @@ from typing import Any
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.rollout_default import Default
 
-PLUGIN, SECTION, KEY = "windlass-rollouts", "windlass-cluster", "accept_rollouts"
+PLUGIN = "windlass-rollouts"
+SECTION = "windlass-cluster"
+KEY = "accept_rollouts"
 OPTED_OUT = f"it does not accept rollouts; set {KEY} = true under [plugins.config.{SECTION}] in its configuration"
 
 

@@ -173,7 +173,8 @@ class RolloutLog:
 
     def wrap(self, write: Write) -> None:
         """Log a write that changes what the machines are to run."""
-        old, new = wire.rollout_of(dict(write.old or {})), wire.rollout_of(write.new or {})
+        old = wire.rollout_of(dict(write.old or {}))
+        new = wire.rollout_of(write.new or {})
         if not write.dry_run and (old.id, old.change, old.plugins) != (new.id, new.change, new.plugins):
             files = {file.name: file.sha256 for file in new.files}
             log.info("rollout_requested", user=write.user.name, id=new.id, change=new.change.description, files=files)

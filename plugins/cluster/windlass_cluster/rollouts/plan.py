@@ -65,7 +65,8 @@ def _next_turn(rollout: Rollout) -> tuple[Phase, str]:
     is_checking = bool(_in_state(rollout, [State.WAITING]))
     if is_checking and rollout.phase is Phase.CHECKING:
         return Phase.CHECKING, ""
-    if turn := _choose(rollout, _in_state(rollout, [State.CHECKED])):
+    turn = _choose(rollout, _in_state(rollout, [State.CHECKED]))
+    if turn:
         return Phase.ROLLING, turn
     if is_checking:
         return Phase.ROLLING, ""
@@ -106,7 +107,8 @@ class Action(Enum):
 
 def next_action(rollout: Rollout, name: str, own_rollout: str, state: State) -> Action:
     """Return the next action of the machine `name`, whose journal has `state` for the rollout `own_rollout`."""
-    is_current, has_turn = own_rollout == rollout.id, rollout.turn == name
+    is_current = own_rollout == rollout.id
+    has_turn = rollout.turn == name
     if state in CHANGED:
         if not is_current or rollout.phase is Phase.SUCCEEDED:
             return Action.FINISH

@@ -30,7 +30,8 @@ def caught_up(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, join
     after, so it starts with the plugins that it has, and its helper reports the problem.
     """
     first = "hostagent" if cluster.joined else "apiserver"
-    directory, switched = RolloutDir(data_dir), None
+    directory = RolloutDir(data_dir)
+    switched = None
     servers = [joins] if joins else known_servers(cluster, data_dir)[0 if cluster.joined else 1 :]
     must_catch_up = bool(joins) or directory.default is Default.NEW
     with closing(Connection(cluster, data_dir, servers)) as connection:
@@ -93,7 +94,8 @@ def _read(connection: Connection, *, must_catch_up: bool) -> Rollout | None:
 
 def install_plugins(host: Host, rollout: Rollout, earlier: Journal) -> Journal | None:
     """Switch a stopped machine to the cluster's plugins if it accepts them. Return the journal, or None for no change."""
-    directory, step = RolloutDir(host.data_dir), PluginSets()
+    directory = RolloutDir(host.data_dir)
+    step = PluginSets()
     if not hosts.accepts_rollouts(host.cluster, directory, rollout):
         if rollout.installed:
             warn(f"this machine does not get the cluster's plugins: {OPTED_OUT}")

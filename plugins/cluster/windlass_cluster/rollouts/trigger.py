@@ -33,7 +33,8 @@ async def run(client: Client, section: Mapping[str, Any], *, is_manager: bool) -
     """Watch the rollout until cancelled."""
     directory = RolloutDir(DataDir(Path(os.environ[FILE_VARIABLE]).parents[1]))
     trigger = Trigger(client, directory, os.environ.get(NODE_VARIABLE, ""))
-    must_announce, retry_seconds = is_manager, 0.25
+    must_announce = is_manager
+    retry_seconds = 0.25
     while True:
         try:
             if must_announce:
@@ -63,7 +64,9 @@ class Trigger:
     """Wakes the helper. `node` is empty in the manager."""
 
     def __init__(self, client: Client, directory: RolloutDir, node: str) -> None:
-        self._client, self._directory, self._node = client, directory, node
+        self._client = client
+        self._directory = directory
+        self._node = node
         self._seen: object = None
 
     async def watch(self) -> None:
@@ -72,7 +75,8 @@ class Trigger:
         rollout = wire.rollout_of(next(iter(listed["items"]), {}))
         await self._notice(rollout)
         reads_labels = self._reads_labels(rollout)
-        version, seconds = listed["metadata"]["resourceVersion"], LABEL_SECONDS if reads_labels else 0
+        version = listed["metadata"]["resourceVersion"]
+        seconds = LABEL_SECONDS if reads_labels else 0
         events = self._client.watch(wire.ROLLOUTS, resource_version=version, timeout_seconds=seconds)
         async with aclosing(events):
             async for event in events:

@@ -15,7 +15,8 @@ def main(data_dir: DataDir) -> None:
     """Carry out the order on standard input, or exit with an error message."""
     try:
         fcntl.flock(os.open(data_dir.pki, os.O_RDONLY), fcntl.LOCK_EX)  # held until the process exits
-        if (cluster := Cluster.load(data_dir)) is None:
+        cluster = Cluster.load(data_dir)
+        if cluster is None:
             sys.exit(f"{data_dir.cluster_file} is missing; run `windlass up` there")
         sys.stdout.buffer.write(LocalMachine(cluster, data_dir).execute_order(sys.stdin.buffer.read()).encode())
     except (WindlassError, OSError) as error:

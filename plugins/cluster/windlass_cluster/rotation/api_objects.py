@@ -32,7 +32,8 @@ async def list_all(client: Client, resource: Resource, namespace: str = "", sele
 async def update_join_keys(client: Client, node_keys: Mapping[str, str]) -> None:
     """Let each node's new key join again, instead of its old one."""
     for node in await list_all(client, NODES):
-        name, known = node["metadata"]["name"], annotations_of(node).get(JOIN_KEY)
+        name = node["metadata"]["name"]
+        known = annotations_of(node).get(JOIN_KEY)
         if known and known != node_keys.get(name, known):
             await client.patch(NODES, name, {"metadata": {"annotations": {JOIN_KEY: node_keys[name]}}})
 

@@ -109,7 +109,8 @@ def _api_clients(inventory: Inventory, since: datetime) -> list[str]:
 
 def _start_times(pod: Obj) -> Iterator[datetime]:
     for status in (*pod["status"].get("initContainerStatuses", ()), *pod["status"].get("containerStatuses", ())):
-        if started := ((status.get("state") or {}).get("running") or {}).get("startedAt"):
+        started = ((status.get("state") or {}).get("running") or {}).get("startedAt")
+        if started:
             yield parse_rfc3339(started)
 
 

@@ -48,7 +48,8 @@ class Driver:
 
     def advance(self, step: Step) -> States:
         """Bring every machine to a step, and wait until its processes use the result."""
-        states, agents = self.states(), Agents(self._staging)
+        states = self.states()
+        agents = Agents(self._staging)
         behind = [machine for machine, state in states.items() if state.step < step]
         # Control planes come first, so that the new key survives the loss of this one before a worker depends on it.
         for is_control_plane in (True, False):
@@ -75,14 +76,16 @@ class Driver:
 
     def complete(self) -> None:
         """End the rotation everywhere. This machine is last, because its keys are needed to continue."""
-        agents, local = Agents(self._staging), dict(self._cluster.identities())
+        agents = Agents(self._staging)
+        local = dict(self._cluster.identities())
         orders = {machine: self._order(machine, Step.COMPLETE) for machine in self._machines}
         for is_local in (False, True):
             require_all(agents.send([one for one in orders if (one.name in local) == is_local], orders.__getitem__))
 
     def _wait_for_zookeeper(self) -> States:
         states = self._wait(lambda state: state.is_loading, ZOOKEEPER_SECONDS, "ZooKeeper to restart")
-        if waiting := [machine.name for machine, state in states.items() if state.is_loading]:
+        waiting = [machine.name for machine, state in states.items() if state.is_loading]
+        if waiting:
             raise RotationError(
                 f"ZooKeeper has not restarted with the new certificates on {', '.join(waiting)}. It does so only while "
                 "the ensemble can spare a member: `windlass remove` a dead one, and run this command again"
@@ -134,7 +137,8 @@ class Driver:
 
 def require_all(outcomes: Outcomes) -> States:
     """Return the progress of all machines, or raise RotationError with the reason for each that has failed."""
-    if failed := [f"node {one.name}: {error}" for one, error in outcomes.items() if isinstance(error, RotationError)]:
+    failed = [f"node {one.name}: {error}" for one, error in outcomes.items() if isinstance(error, RotationError)]
+    if failed:
         raise RotationError(
             "\n  ".join(["the rotation cannot continue:", *failed])
             + "\nThe cluster keeps working. Fix this and run the command again, or pass --skip NODE for a dead machine."

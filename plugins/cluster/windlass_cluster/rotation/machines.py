@@ -65,9 +65,11 @@ async def find_machines(client: Client, cluster: Cluster, skip: Collection[str])
         one for obj in await list_all(client, ENDPOINTS, "default", API_SERVERS) for one in obj.get("subsets") or ()
     )
     servers = {address["ip"] for subset in subsets for address in subset.get("addresses") or ()}
-    if unknown := set(skip) - {machine.name for machine in found} - servers:
+    unknown = set(skip) - {machine.name for machine in found} - servers
+    if unknown:
         raise RotationError(f"--skip {min(unknown)}: there is no such Node")
-    if strays := servers - {cluster.own_address, *(machine.address for machine in found), *skip}:
+    strays = servers - {cluster.own_address, *(machine.address for machine in found), *skip}
+    if strays:
         raise RotationError(
             f"the API server at {min(strays)} has no Node, so the rotation cannot reach it. Run `windlass restart` "
             f"there, or stop it and pass --skip {min(strays)}"
@@ -118,7 +120,8 @@ class Agents:
     def _post(self, machine: Machine, path: str, order: Order) -> Progress:
         if not machine.address or not machine.port:
             raise RotationError("its Node reports no address of a host agent")
-        server, message = f"https://{machine.endpoint}", sign(order, self._keys)
+        server = f"https://{machine.endpoint}"
+        message = sign(order, self._keys)
         code, body = fetch(server, path, self._context, body=message, timeout=TIMEOUT_SECONDS)
         if code == 0:
             raise RotationError(f"its host agent at {machine.endpoint} cannot be reached: {body.decode()}")

@@ -51,7 +51,8 @@ class Progress:
     """A machine's state after an order.
 
     `request`: a worker's signing request for its next key. `node_key`: the hash of the node's current key.
-    `stale_pods`: the UIDs of the pods with a file that needs the old keys. `is_loading`: ZooKeeper has not restarted yet.
+    `stale_pods`: the UIDs of the pods with a file that needs the old keys. `is_loading`: ZooKeeper has not restarted
+    yet.
     """
 
     step: Step
@@ -96,7 +97,8 @@ def verify(message: bytes, authorities: bytes) -> Order | None:
     keys = [certificate.public_key() for certificate in x509.load_pem_x509_certificates(authorities)]
     try:
         envelope = json.loads(message)
-        signed, signatures = CONTEXT + envelope["order"].encode(), list(map(bytes.fromhex, envelope["signatures"]))
+        signed = CONTEXT + envelope["order"].encode()
+        signatures = list(map(bytes.fromhex, envelope["signatures"]))
         if not any(_has_signed(key, signed, signature) for key in keys for signature in signatures):
             return None
         fields = json.loads(envelope["order"])

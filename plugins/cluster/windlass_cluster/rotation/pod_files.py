@@ -15,7 +15,8 @@ DRIVERS = ("projected", "configmap", "secret")
 
 def stale_pods(agent_directory: Path, staging: Staging, token_key: str) -> list[str]:
     """Return the UIDs of the pods that have the old CA without the new one, or a token of another key than `token_key`."""
-    old, new = _compact((staging.previous / "ca.crt").read_bytes()), _compact(staging.authority)
+    old = _compact((staging.previous / "ca.crt").read_bytes())
+    new = _compact(staging.authority)
 
     def is_stale(content: bytes) -> bool:
         compact = _compact(content)

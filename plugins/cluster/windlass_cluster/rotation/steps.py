@@ -85,7 +85,8 @@ class LocalMachine:
                 {"ca.crt": order.authority.encode()} if is_worker else unseal(order.payload, self._pki)
             )
         for current, staged in self._authorities():
-            bundle, new = (current / "ca.crt").read_bytes(), (staged / "ca.crt").read_bytes()
+            bundle = (current / "ca.crt").read_bytes()
+            new = (staged / "ca.crt").read_bytes()
             if new not in bundle:
                 write_private(current / "ca.crt", bundle.rstrip() + b"\n" + new)
         if (token_key := self._staging.directory / KEY_FILE).exists():
@@ -129,7 +130,8 @@ class LocalMachine:
     def _authorities(self) -> Iterator[tuple[Path, Path]]:
         """Yield the folder of each CA that is replaced on this machine, and the folder of its successor."""
         for folder in AUTHORITIES:
-            current, staged = self._pki / folder, self._staging.directory / folder
+            current = self._pki / folder
+            staged = self._staging.directory / folder
             if (current / "ca.crt").exists() and (staged / "ca.crt").exists():
                 yield current, staged
 
@@ -148,7 +150,9 @@ class LocalMachine:
                 write_user_kubeconfig(self._data_dir, self._cluster, certificate.stem, access)
 
     def _progress(self, order: Order) -> Progress:
-        step, staging, user = self._last_step(order), self._staging, f"node-{order.node}"
+        step = self._last_step(order)
+        staging = self._staging
+        user = f"node-{order.node}"
         needs_certificate = self._cluster.joined and step is Step.TRUST
         return Progress(
             step,

@@ -80,11 +80,13 @@ def encrypt_upgrade_backups(data_dir: DataDir) -> None:
 def check_encryption(data_dir: DataDir) -> Finding:
     """Report whether the Secrets of an existing SQLite store are encrypted, and name the copies in which they are not."""
     try:
-        if not (key_file := key_in_use(data_dir)):
+        key_file = key_in_use(data_dir)
+        if not key_file:
             return Finding(Level.WARNING, "Secrets", "not encrypted in SQLite", "run `windlass encrypt-secrets`")
     except (StoreUnavailableError, sqlite3.Error) as error:
         return Finding(Level.FAILED, "Secrets", str(error))
-    if copies := shlex.join(_plain_copies(data_dir.database.resolve())):  # it may be a link to another disk
+    copies = shlex.join(_plain_copies(data_dir.database.resolve()))
+    if copies:  # it may be a link to another disk
         detail = "encrypted in the store, but not in its earlier copies"
         return Finding(Level.WARNING, "Secrets", detail, f"if you no longer need them, run `rm {copies}`")
     return Finding(Level.OK, "Secrets", f"encrypted with {key_file}")

@@ -55,9 +55,11 @@ def check_store(data_dir: DataDir, cluster: Cluster, drivers: Drivers) -> None:
     if cluster.has_member:
         _check_member_not_lost(data_dir, marker)
         check_member(cluster, data_dir)
-    deadline, name = time.monotonic() + NEW_STORE_SECONDS, store_driver(cluster)
+    deadline = time.monotonic() + NEW_STORE_SECONDS
+    name = store_driver(cluster)
     findings = drivers.check(name, cluster)
-    if not (problem := report_findings(findings)):
+    problem = report_findings(findings)
+    if not problem:
         return
     first = next(finding for finding in findings if finding.level is Level.FAILED)
     progress(f"Waiting for {first.check}: {first.detail}")

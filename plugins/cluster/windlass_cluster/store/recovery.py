@@ -27,7 +27,8 @@ def machines_to_drop(data_dir: DataDir) -> list[str]:
     check_not_removed(member_dir)
     if member_dir.recovering.exists():
         return member_dir.recovering.read_text().split()
-    if reason := why_not_recoverable(observe(member_dir), member_dir.member):
+    reason = why_not_recoverable(observe(member_dir), member_dir.member)
+    if reason:
         raise ConfigError(reason)
     return [peer.name for peer in member_dir.roster.members if peer.id != member_dir.member.id]
 

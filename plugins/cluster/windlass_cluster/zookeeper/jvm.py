@@ -126,7 +126,8 @@ def _diff_sync_defect(version: tuple[int, ...]) -> str:
 
 def describe_defects(version: tuple[int, ...]) -> str:
     """Return what the known defects of a version mean for the built-in ensemble, or '' if it has none. Pure."""
-    if defect := _diff_sync_defect(version):
+    defect = _diff_sync_defect(version)
+    if defect:
         return (
             f"version {_dotted(version)} can lose writes when a member catches up ({defect}). Windlass avoids that by "
             "copying all data instead, which makes elections slower"

@@ -81,13 +81,16 @@ class Keeper:
             self._jvm = None
 
     def _check(self) -> None:
-        member_dir, cluster = self._member_dir, Cluster.load(self._member_dir.data_dir)
-        own, view = member_dir.member, observe(member_dir)
+        member_dir = self._member_dir
+        cluster = Cluster.load(self._member_dir.data_dir)
+        own = member_dir.member
+        view = observe(member_dir)
         beat()  # each step of a check can wait for a slow member
         self._responses += view.modes.get(own.id) is not Mode.UNREACHABLE
         if cluster is None or member_dir.founding.exists():
             return
-        if reason := why_removed(member_dir, view, cluster.port):
+        reason = why_removed(member_dir, view, cluster.port)
+        if reason:
             write_private(member_dir.removed, reason.encode())
             return
         if self._copy_limit.raise_if_missed(view, time.monotonic()):

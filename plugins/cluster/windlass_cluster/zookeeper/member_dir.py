@@ -16,15 +16,17 @@ from windlass_cluster.zookeeper.roster import Member, Role, Roster, State, parse
 
 COMMON_NAME = "windlass-zookeeper"
 """The name in every certificate of the ensemble's CA. It is ZooKeeper's superuser."""
-STATIC_CONFIG, DYNAMIC_CONFIG = "zoo.cfg", "zoo.cfg.dynamic"
-KEY_STORE, TRUST_STORE = "keystore.pem", "truststore.pem"
+STATIC_CONFIG = "zoo.cfg"
+DYNAMIC_CONFIG = "zoo.cfg.dynamic"
+KEY_STORE = "keystore.pem"
+TRUST_STORE = "truststore.pem"
 
 
 class MemberDir:
     """The files of a member, three of which are markers.
 
-    `founding`: the local roster is yet to replace the one in ZooKeeper. `recovering`: `windlass recover` has not finished;
-    it lists the lost machines. `removed`: why this machine no longer belongs to the ensemble.
+    `founding`: the local roster is yet to replace the one in ZooKeeper. `recovering`: `windlass recover` has not
+    finished; it lists the lost machines. `removed`: why this machine no longer belongs to the ensemble.
     """
 
     def __init__(self, data_dir: DataDir) -> None:
@@ -89,7 +91,8 @@ class MemberDir:
         """The dynamic configuration in use. ZooKeeper writes a new file for each version, and names it in the static one."""
         with suppress(FileNotFoundError):
             static = (self.directory / STATIC_CONFIG).read_text(errors="replace")
-            if found := re.search(r"^dynamicConfigFile=.*/(.+)$", static, re.MULTILINE):
+            found = re.search(r"^dynamicConfigFile=.*/(.+)$", static, re.MULTILINE)
+            if found:
                 return self.directory / found[1]
         return self.directory / DYNAMIC_CONFIG
 

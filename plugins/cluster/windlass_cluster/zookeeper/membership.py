@@ -23,9 +23,12 @@ if TYPE_CHECKING:
     from windlass.store.zookeeper.reconfiguration import Administrator
 
 T = TypeVar("T")
-FIRST_PORT, PORTS_PER_MEMBER = 6481, 3
+FIRST_PORT = 6481
+PORTS_PER_MEMBER = 3
 """Not ZooKeeper's usual ports, which a server of the user's own may need."""
-ELECTION_SECONDS, SETTLE_SECONDS, POLL_SECONDS = 15.0, 90.0, 0.25
+ELECTION_SECONDS = 15.0
+SETTLE_SECONDS = 90.0
+POLL_SECONDS = 0.25
 
 
 class RejoiningError(ConfigError):
@@ -49,7 +52,8 @@ def free_port(address: str) -> int:
 
 def enroll(cluster: Cluster, data_dir: DataDir) -> None:
     """Configure a member on a machine that has the ensemble's CA and roster. It has no effect on the quorum yet."""
-    member_dir, address = MemberDir(data_dir), member_address(cluster)
+    member_dir = MemberDir(data_dir)
+    address = member_address(cluster)
     if member_dir.exists:
         return
     if address == LOOPBACK:
@@ -58,7 +62,8 @@ def enroll(cluster: Cluster, data_dir: DataDir) -> None:
     port = free_port(address)
 
     def add(administrator: "Administrator", view: View) -> None:
-        own, roster = Member(view.roster.next_id, cluster.node_name, address, port, State.JOINING), view.roster
+        own = Member(view.roster.next_id, cluster.node_name, address, port, State.JOINING)
+        roster = view.roster
         for other in (one for one in view.roster.members if one.name == own.name or one.server == own.server):
             if other.state is not State.JOINING:
                 raise ConfigError(
@@ -92,7 +97,8 @@ def admit(data_dir: DataDir) -> None:
         return
 
     def mark(administrator: "Administrator", view: View) -> set[int]:
-        if (own := view.roster.get(member_dir.member.id)) is None:
+        own = view.roster.get(member_dir.member.id)
+        if own is None:
             raise ConfigError("this machine was removed from the cluster while it joined")
         roster = view.roster.with_member(replace(own, state=State.ADMITTED))
         administrator.write_roster(roster.encode(), view.roster_version)
@@ -110,9 +116,11 @@ def remove_member(data_dir: DataDir, name: str, before: Callable[[], object] = l
     member_dir = MemberDir(data_dir)
 
     def mark(administrator: "Administrator", view: View) -> set[int] | None:
-        if (member := view.roster.named(name)) is None:
+        member = view.roster.named(name)
+        if member is None:
             return None
-        if reason := why_not_removable(view, member):
+        reason = why_not_removable(view, member)
+        if reason:
             if view.rejoining - {member.id}:
                 raise RejoiningError(f"cannot remove {name}: {reason}")
             raise ConfigError(f"cannot remove {name}: {reason}")
@@ -132,7 +140,8 @@ def remove_member(data_dir: DataDir, name: str, before: Callable[[], object] = l
 
 def reconcile(administrator: "Administrator", view: View) -> bool:
     """Take one step towards the roster, with the lock held. Return whether there was one to take."""
-    if roles := next_roles(view):
+    roles = next_roles(view)
+    if roles:
         administrator.reconfigure(view.roster.config_lines(roles), view.config_version)
     elif roster := next_roster(view):
         administrator.write_roster(roster.encode(), view.roster_version)

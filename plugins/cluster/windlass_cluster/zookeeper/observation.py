@@ -16,7 +16,8 @@ from windlass_cluster.zookeeper.roster import Member, Roster, parse_roles, parse
 if TYPE_CHECKING:
     from windlass.store.zookeeper.reconfiguration import Administrator
 
-PROBE_SECONDS, SESSION_SECONDS = 10.0, 15.0
+PROBE_SECONDS = 10.0
+SESSION_SECONDS = 15.0
 """A JVM that has just started on a busy machine needs several seconds for a TLS handshake."""
 
 
@@ -55,7 +56,8 @@ def connected(member_dir: MemberDir, members: Sequence[Member]) -> Iterator[tupl
     from windlass.store.zookeeper.reconfiguration import administer  # noqa: PLC0415
     from windlass.store.zookeeper.settings import ZooKeeperSettings  # noqa: PLC0415
 
-    modes, tls = probe(member_dir, members), member_dir.files.tls
+    modes = probe(member_dir, members)
+    tls = member_dir.files.tls
     servers = [member.server for member in members if modes[member.id] in SERVING]
     if not servers:
         raise NoQuorumError(members, modes)

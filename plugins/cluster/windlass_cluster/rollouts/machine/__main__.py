@@ -18,7 +18,8 @@ def main(data_dir: DataDir) -> None:
     """Run the helper of a data directory."""
     configure_logging(os.environ.get("WINDLASS_LOG_LEVEL", "info"))
     processes = ProcessTable(data_dir.run, data_dir.logs)
-    if cluster := Cluster.load(data_dir):
+    cluster = Cluster.load(data_dir)
+    if cluster:
         processes.keep_running(HELPER)
         with locked(RolloutDir(data_dir), waits=True):
             Helper(cluster, data_dir, processes).run()

@@ -58,7 +58,8 @@ class Connection:
         retry_seconds: float = 0.0,
     ) -> Obj:
         """Return the response of the first server that carries out a request. That server is tried first next time."""
-        deadline, body = time.monotonic() + retry_seconds, None if obj is None else orjson.dumps(obj)
+        deadline = time.monotonic() + retry_seconds
+        body = None if obj is None else orjson.dumps(obj)
         while True:
             failures = []
             for api in self._apis:

@@ -1,7 +1,7 @@
 """The probes of a control plane. They use ordinary objects, so they work with managers of any release.
 
-The objects have a label, by which any control plane deletes those that a crash has left. The pod is a holder, which has no
-image or process, whatever an admission plugin adds to it. It has the lowest priority, and never preempts.
+The objects have a label, by which any control plane deletes those that a crash has left. The pod is a holder, which has
+no image or process, whatever an admission plugin adds to it. It has the lowest priority, and never preempts.
 """
 
 import re
@@ -29,10 +29,13 @@ from windlass_cluster.rollouts.model import RolloutError
 
 T = TypeVar("T")
 
-PROBE_SECONDS, POLL_SECONDS = 45.0, 0.1
+PROBE_SECONDS = 45.0
+POLL_SECONDS = 0.1
 RETRY_SECONDS = 10.0
 """An API server that has just started may reject requests until its caches are synced."""
-NAMESPACE, LABEL, PREFIX = "kube-system", "windlass.dev/rollout-probe", "windlass-probe-"
+NAMESPACE = "kube-system"
+LABEL = "windlass.dev/rollout-probe"
+PREFIX = "windlass-probe-"
 LOWEST_PRIORITY = -(2**31)
 MAX_TERMS = 3
 """How often a probe runs if the manager keeps losing the Lease."""
@@ -51,7 +54,8 @@ def poll(result: Callable[[], T | None], failure: str) -> T:
     deadline = time.monotonic() + PROBE_SECONDS
     while True:
         try:
-            if found := result():
+            found = result()
+            if found:
                 return found
             reason = failure
         except RequestError as error:
@@ -158,7 +162,8 @@ class ControlPlane:
 
     def _identity(self) -> str:
         """Return the identity of the manager that runs, or '' until it has written it."""
-        record, identity = self._host.processes.get("manager"), ""
+        record = self._host.processes.get("manager")
+        identity = ""
         with suppress(FileNotFoundError):
             identity = (self._host.data_dir.run / "manager.identity").read_text()
         return identity if record and f"_{record.pid}_" in identity else ""
@@ -193,7 +198,8 @@ class ControlPlane:
 
     def _create(self, resource: Resource, kind: str, content: Obj, query: str = "") -> str:
         """Create an object and return its path. A denial skips the probe, whereas an error of the server fails it."""
-        path, deadline = path_of(resource, NAMESPACE), time.monotonic() + RETRY_SECONDS
+        path = path_of(resource, NAMESPACE)
+        deadline = time.monotonic() + RETRY_SECONDS
         while True:
             metadata = {"name": f"{PREFIX}{uuid4().hex}", "labels": {LABEL: ""}}
             obj = {"apiVersion": resource.api_version, "kind": kind, "metadata": metadata, **content}

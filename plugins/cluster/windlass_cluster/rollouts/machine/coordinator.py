@@ -33,7 +33,8 @@ class Silences:
     def observe(self, rollout: Rollout, reports: Mapping[str, Report]) -> set[str]:
         """Return the awaited machines that have timed out."""
         now = self._monotonic()
-        elapsed, self._observed = min(now - self._observed, MAX_GAP_SECONDS), now
+        elapsed = min(now - self._observed, MAX_GAP_SECONDS)
+        self._observed = now
         keys = [(name, rollout.id, reports[name].beat if name in reports else "") for name in awaited(rollout)]
         self._seconds = {key: self._seconds.get(key, -elapsed) + elapsed for key in keys}
         return {name for (name, *_), seconds in self._seconds.items() if seconds >= SILENT_SECONDS}
@@ -57,7 +58,8 @@ def collect(connection: Connection, rollout: Rollout, reports: Mapping[str, Repo
     """Delete the files that a finished rollout does not need, and the reports of machines without their Nodes."""
     needed = {name for file in rollout.files for name in wire.chunk_names(file)}
     for chunk in connection.items(wire.CHUNKS, METADATA):
-        name, created = chunk["metadata"]["name"], parse_rfc3339(chunk["metadata"]["creationTimestamp"])
+        name = chunk["metadata"]["name"]
+        created = parse_rfc3339(chunk["metadata"]["creationTimestamp"])
         # The age of a chunk from the future is unknown. It is kept, since it may be part of an upload.
         if name not in needed and datetime.now(UTC) - created > UPLOAD_AGE:
             connection.delete(wire.CHUNKS, name)

@@ -37,7 +37,8 @@ def restart(host: Host, names: Sequence[str]) -> None:
         try:
             run_child(host, title, command, RESTART_SECONDS * len(names))
         except RolloutError as error:
-            if reason := reason_file.read():  # the output also has progress, and advice that does not suit a rollout
+            reason = reason_file.read()
+            if reason:  # the output also has progress, and advice that does not suit a rollout
                 raise RolloutError(f"{title} failed: {reason[-MAX_OUTPUT_CHARACTERS:]}") from error
             raise
         finally:
@@ -68,7 +69,8 @@ def read_exits(processes: ProcessTable, names: Collection[str], *, only_stable: 
 
     `only_stable` leaves out those that have exited recently, and may do so again before they are restarted.
     """
-    exits, now = {}, datetime.now(UTC)
+    exits = {}
+    now = datetime.now(UTC)
     for record in processes.all():
         # An exit that is far in the future was recorded by a wrong clock, and is not recent.
         is_stable = not record.last_exit_time or abs(now - parse_rfc3339(record.last_exit_time)) > RECENTLY

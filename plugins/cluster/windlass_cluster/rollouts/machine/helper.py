@@ -30,7 +30,8 @@ from windlass_cluster.rollouts.model import Rollout, RolloutError, State
 from windlass_cluster.rollouts.plan import BUSY, CHANGED, UNWATCHED, Action, next_action
 from windlass_cluster.rollouts.upgrade.checks import UPGRADE
 
-POLL_SECONDS, POLL_SECONDS_PER_MACHINE = 0.25, 0.02
+POLL_SECONDS = 0.25
+POLL_SECONDS_PER_MACHINE = 0.02
 """Every machine polls during a rollout, so those of a large cluster do it less often."""
 BUSY_POLL_SECONDS = 1.0
 """Replaces `POLL_SECONDS` while another machine restarts its processes, which takes far longer and needs the CPU."""
@@ -132,7 +133,8 @@ class Helper:
             self._record(journal)
 
     def _apply(self, rollout: Rollout) -> None:
-        plan, processes = self._journal.plan, self._host.processes
+        plan = self._journal.plan
+        processes = self._host.processes
         self._record(replace(self._journal, state=State.APPLYING, pids=health.running_pids(processes, plan.processes)))
         try:
             probes = Probes(self._host, plan.processes, has_turn=not self._journal.is_catch_up)
@@ -167,7 +169,8 @@ class Helper:
 
     def _undo(self, failure: str) -> None:
         """Switch back. `failure` is empty if another machine is the reason."""
-        journal, processes = self._journal, self._host.processes
+        journal = self._journal
+        processes = self._host.processes
         with suppress(OSError):  # a full disk may be what has failed
             self._record(replace(journal, state=State.RETURNING, message=failure))
         try:
@@ -221,7 +224,8 @@ class Helper:
         self._reporter.flush()
 
     def _progress(self) -> dict[str, Any]:
-        journal, entries = self._journal, read_entries(self._host.data_dir.cluster_plugins)
+        journal = self._journal
+        entries = read_entries(self._host.data_dir.cluster_plugins)
         return {
             "rollout": journal.rollout,
             "state": journal.state,

@@ -31,7 +31,8 @@ def main(result: str, config: str = "") -> None:
         sys.exit(str(error))
     # `allowed` and `blocked` may name plugins that the cluster does not have yet, or any longer.
     harmless = name_mistakes(manager.config, manager.records)
-    if problems := [problem for problem in problems if problem not in harmless]:
+    problems = [problem for problem in problems if problem not in harmless]
+    if problems:
         sys.exit("\n".join(problems))
     hooks: dict[str, list[str]] = {}
     for record in manager.records.values():

@@ -24,10 +24,20 @@ from windlass_cluster.rollouts.machine.wheels import install_wheel, unpack_wheel
 from windlass_cluster.rollouts.model import File, Plugin, Rollout, RolloutError, files_of
 
 AGENT = "hostagent"
-AGENT_HOOKS = frozenset({
-    "runtimes", "network_drivers", "service_proxies", "policy_drivers", "volume_drivers", "dns_drivers",
-    "device_drivers", "container_listeners", "image_providers", "node_workers",
-})  # fmt: skip
+AGENT_HOOKS = frozenset(
+    {
+        "runtimes",
+        "network_drivers",
+        "service_proxies",
+        "policy_drivers",
+        "volume_drivers",
+        "dns_drivers",
+        "device_drivers",
+        "container_listeners",
+        "image_providers",
+        "node_workers",
+    }
+)
 HOOKS = {**CONTROL_PLANE, AGENT: AGENT_HOOKS, "": {"commands", "config_schema", "prerequisites"}}
 """The process that calls each hook `register_*`. Any other hook, such as `on_startup`, concerns every process."""
 CHECK_SECONDS = 180.0
@@ -42,7 +52,8 @@ class PluginSets:
 
     def prepare(self, host: Host, rollout: Rollout) -> Plan:
         """Unpack and check the machine's plugins, unless it has them. The plan is empty then."""
-        directory, current = RolloutDir(host.data_dir), read_entries(host.data_dir.cluster_plugins)
+        directory = RolloutDir(host.data_dir)
+        current = read_entries(host.data_dir.cluster_plugins)
         wanted, wheels = _wanted(host, rollout.plugins)
         missing = [wheel for wheel in wheels if not (directory.wheels / wheel.sha256).is_dir()]
         if not missing and wanted == [{**entry, "hooks": []} for entry in current]:
@@ -146,7 +157,8 @@ def _choose_wheels(plugin: Plugin, environment: Environment) -> list[File]:
         )
     reasons = []
     for build in plugin.builds:
-        if mismatch := find_mismatch(build, environment):
+        mismatch = find_mismatch(build, environment)
+        if mismatch:
             reasons.append(mismatch)
             continue
         wheels = {parse_wheel_filename(wheel.name)[0]: wheel for wheel in files_of(build)}
@@ -157,7 +169,8 @@ def _choose_wheels(plugin: Plugin, environment: Environment) -> list[File]:
 
 def _checked(host: Host, entries: Sequence[Entry]) -> list[Entry]:
     """Run `plugins check` on entries, and return them with their hooks."""
-    candidate, result = _file(host, "next"), _file(host, "hooks")
+    candidate = _file(host, "next")
+    result = _file(host, "hooks")
     write_atomically(candidate, json.dumps(entries))
     command = [sys.executable, "-P", "-m", f"{__package__}.inspection", str(result), host.cluster.config]
     result.unlink(missing_ok=True)

@@ -52,7 +52,9 @@ class Probes:
     """
 
     def __init__(self, host: Host, processes: Collection[str], *, has_turn: bool) -> None:
-        self._host, self._processes, self._has_turn = host, processes, has_turn
+        self._host = host
+        self._processes = processes
+        self._has_turn = has_turn
         self._control_plane = ControlPlane(host) if {"apiserver", "manager"} & set(processes) else None
 
     def baseline(self) -> Baseline:
@@ -60,7 +62,8 @@ class Probes:
         failures: dict[str, str] = {}
         for probe in self._probes():
             # Each of its other probes would wait for its timeout.
-            if silence := failures.get(str(self._responds(probe.process))):
+            silence = failures.get(str(self._responds(probe.process)))
+            if silence:
                 failures[str(probe)] = silence
                 continue
             try:
@@ -98,7 +101,8 @@ class Probes:
 
     def _probes(self) -> list[Probe]:
         probes = []
-        if control_plane := self._control_plane:
+        control_plane = self._control_plane
+        if control_plane:
             write = Probe("apiserver", "accept writes", control_plane.write)
             probes += [write, self._responds("manager"), *self._leading()]
         for member in members(self._host.cluster, self._host.data_dir):

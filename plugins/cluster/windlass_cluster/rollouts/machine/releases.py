@@ -74,7 +74,8 @@ class UpgradeStep:
         target = Release(parameters["version"], parameters["commit"])
         if target == Release(__version__, commit()):
             return Plan()
-        if problem := find_problem(self._installation, host.data_dir.run):
+        problem = find_problem(self._installation, host.data_dir.run)
+        if problem:
             raise RolloutError(problem)
         hashes = {file["sha256"] for file in choose_build(parameters["builds"], describe_environment())["files"]}
         with self._installation.staging(rollout.id) as directory:

@@ -21,7 +21,8 @@ class Reporter:
     def __init__(self, cluster: Cluster, data_dir: DataDir) -> None:
         nodes = tuple(node for node, _ in cluster.identities())
         self.report = Report(cluster.node_name, nodes, is_control_plane=not cluster.joined)
-        self._cluster, self._data_dir = cluster, data_dir
+        self._cluster = cluster
+        self._data_dir = data_dir
         self._connection = Connection(cluster, data_dir)
         self._written: Report | None = None
         self._lock = threading.Lock()

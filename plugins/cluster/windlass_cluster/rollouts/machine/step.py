@@ -19,8 +19,8 @@ from windlass_cluster.rollouts.model import File, Rollout
 class Host:
     """The machine that a step changes.
 
-    `fetch` downloads a file, verifies it and returns its path, which has the file's name. `labels` returns those of each
-    of the machine's nodes. Both need the API, so `undo` must not call them.
+    `fetch` downloads a file, verifies it and returns its path, which has the file's name. `labels` returns those of
+    each of the machine's nodes. Both need the API, so `undo` must not call them.
     """
 
     cluster: Cluster

@@ -24,7 +24,8 @@ def download(directory: Path, from_store: Callable[[File], Iterable[bytes]], fil
     if path.exists():
         return path
     make_directories(path.parent)
-    digest, size = hashlib.sha256(), 0
+    digest = hashlib.sha256()
+    size = 0
     with atomic_file(path, sync=True) as target:
         for part in _from_url(file) if file.url else from_store(file):
             digest.update(part)
@@ -57,7 +58,8 @@ def unpack_wheel(wheel: Path, directory: Path) -> None:
             if sum(member.file_size for member in archive.infolist()) > MAX_UNPACKED_BYTES:
                 raise RolloutError(f"{wheel.name} unpacks to more than {MAX_UNPACKED_BYTES >> 30} GiB")
             for member in archive.infolist():
-                if parts := _destination(wheel, member):
+                parts = _destination(wheel, member)
+                if parts:
                     path = directory.joinpath(*parts)
                     path.parent.mkdir(parents=True, exist_ok=True)
                     with archive.open(member) as source, path.open("wb") as target:

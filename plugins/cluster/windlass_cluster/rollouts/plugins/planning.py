@@ -88,7 +88,8 @@ class Planner:
         if failures:
             reasons = [f"{', '.join(where)}: {reason}" for reason, where in failures.items()]
             raise PluginError("\n".join(["nothing was changed", *reasons]))
-        if unused := [name for name in names if not self._plan.plugins[name].builds]:
+        unused = [name for name in names if not self._plan.plugins[name].builds]
+        if unused:
             raise PluginError(f"nothing was changed: no machine that accepts rollouts would install {unused[0]}")
         if choices.config is not None:
             self._configure(names, choices.config)
@@ -167,7 +168,8 @@ class Planner:
     def _check_minimum_version(self, plugin: Plugin, machine: Machine) -> None:
         for wheel in self._wheels_on(plugin, machine) if is_for(plugin, machine) else ():
             for name, minimum in wheel.minimum_versions().items():
-                if error := version_error(minimum, machine.report.version):
+                error = version_error(minimum, machine.report.version)
+                if error:
                     raise PluginError(f"{name} {error}")
 
     def _configure(self, names: Sequence[str], sections: Mapping[str, Any]) -> None:
@@ -176,7 +178,8 @@ class Planner:
             expected = " or ".join(f"[plugins.config.{name}]" for name in known)
             raise PluginError(f"nothing was changed: the file of --config has no section {expected}")
         for plugin in (self._plan.plugins[name] for name in names):
-            if own := {name: sections[name] for name in plugin.entry_points if name in sections}:
+            own = {name: sections[name] for name in plugin.entry_points if name in sections}
+            if own:
                 self._plan.plugins[plugin.name] = replace(plugin, config=own)
 
     def _wheels_on(self, plugin: Plugin, machine: Machine) -> list[Wheel]:

@@ -46,7 +46,8 @@ async def find_obstacles(client: Client, plugin: Plugin) -> list[str]:
 
 def _read_reports(reports: Sequence[Obj], plugin: Plugin) -> tuple[list[str], set[str]]:
     """Return the obstacles that the processes report, and the plugin's kinds."""
-    obstacles, kinds = [], set()
+    obstacles = []
+    kinds = set()
     for spec in (report["spec"] for report in reports):
         for entry in spec.get("plugins") or ():
             if entry["name"] not in plugin.entry_points:

@@ -14,7 +14,8 @@ from windlass_cluster.rollouts.client import Machine
 from windlass_cluster.rollouts.model import Report, RolloutError
 from windlass_cluster.rollouts.plugins.overview import OPT_IN
 
-UPGRADE, RESTART = "upgrade", "restart"
+UPGRADE = "upgrade"
+RESTART = "restart"
 """The kinds of step."""
 
 
@@ -77,7 +78,8 @@ def _restart_problems(machine: Machine) -> Iterator[str]:
         return
     if not machine.report.accepts:
         yield f"it has opted out of rollouts; {OPT_IN}"
-    if stopped := machine.report.facts.get(RESTART, {}).get("stopped"):
+    stopped = machine.report.facts.get(RESTART, {}).get("stopped")
+    if stopped:
         yield f"{', '.join(stopped)} is not running; see `windlass status` there"
 
 
@@ -87,7 +89,8 @@ def _upgrade_problems(machine: Machine, target: Release) -> Iterator[str]:
         yield f"the node is not Ready; see `windlass why node/{node}`"
     if Version(target.version) < Version(report.version):
         yield f'it has Windlass {report.version}, which is newer; for {target.version}, follow "Go back" in the manual'
-    if problem := report.facts.get(UPGRADE, {}).get("problem"):
+    problem = report.facts.get(UPGRADE, {}).get("problem")
+    if problem:
         yield problem
 
 

@@ -1,8 +1,8 @@
 """Replace Windlass and some of its dependencies in a virtual environment, so that one version is whole at every moment.
 
 An installer deletes files and then writes others, which a crash leaves half done and running processes import. So a new
-release is unpacked into a directory of its own, and one `.pth` file puts that directory before `site-packages`. Python reads
-the file at its start, so a process keeps the version with which it started. The file has three states:
+release is unpacked into a directory of its own, and one `.pth` file puts that directory before `site-packages`. Python
+reads the file at its start, so a process keeps the version with which it started. The file has three states:
 
 - On trial, it takes effect only while the process that wrote it holds a lock. After a crash or a power failure, the old
   version starts, even if the new one cannot be imported.
@@ -197,7 +197,8 @@ def find_problem(installation: Installation, run_dir: Path) -> str:
     for directory in (installation.prefix, installation.site):
         if not os.access(directory, os.W_OK):
             return f"{directory} is read-only; make it writable for the cluster's user, or upgrade by hand"
-    if other := next((found for found in _supervised(installation) if found != run_dir.resolve()), None):
+    other = next((found for found in _supervised(installation) if found != run_dir.resolve()), None)
+    if other:
         return (
             f"the cluster in {other.parent} also runs from {installation.prefix}; stop it, give each cluster its own "
             "virtual environment, or upgrade by hand"

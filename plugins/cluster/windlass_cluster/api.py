@@ -30,7 +30,7 @@ def read_nodes(cluster: Cluster, data_dir: DataDir) -> list[Obj]:
 
 
 def other_servers(cluster: Cluster, data_dir: DataDir) -> list[str]:
-    """Return the URLs of the other control planes that this control plane's agent has seen. They may be down or gone."""
+    """Return the URLs of the other control planes that this one's agent has seen. They may be down or removed."""
     if cluster.joined or cluster.store.partition("://")[0] in UNSHARED_STORES:
         return []
     remembered = remembered_servers(data_dir.agent(cluster.node_name) / MEMORY)
@@ -48,12 +48,13 @@ class Api(ApiConnection):
 
     @classmethod
     def of_agent(cls, cluster: Cluster, data_dir: DataDir) -> "Api":
-        """Connect as `of` does, or to another control plane if only that one is ready, as this machine's agent would."""
+        """Connect as `of` does, or to another control plane if only that one is ready, as the host agent would."""
         others = other_servers(cluster, data_dir)
         if others:
             context = admin_context(data_dir)
             for server in (cluster.server, *others):
-                if fetch(server, "/readyz", context)[0] == 200:
+                code, _ = fetch(server, "/readyz", context)
+                if code == 200:
                     return cls(server, context)
         return cls.of(cluster, data_dir)
 

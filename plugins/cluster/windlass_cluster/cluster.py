@@ -35,7 +35,9 @@ class Cluster(LocalCluster):
     @property
     def pod_ranges(self) -> tuple[str, ...]:
         """The ranges of all pods, and this Node's own if it is fixed."""
-        return (*(self.cluster_cidrs or (CLUSTER_CIDR,)), *filter(None, (self.pod_cidr,)))
+        ranges = self.cluster_cidrs or (CLUSTER_CIDR,)
+        own_range = [self.pod_cidr] if self.pod_cidr else []
+        return (*ranges, *own_range)
 
     def underlay_of(self, tag: str) -> Underlay | None:
         """Return the hosts' common link; None when there are no hosts."""
@@ -87,7 +89,10 @@ def issue_identities(data_dir: DataDir, cluster: Cluster) -> None:
 
 
 def publish_access(data_dir: DataDir, cluster: Cluster, previous: ApiAccess, access: ApiAccess) -> None:
-    """Update the API server's certificate and the administrator's kubeconfig. The record is last, so a failure is retried."""
+    """Update the API server's certificate and the administrator's kubeconfig.
+
+    `access` is recorded last, so that the controller retries after a failure.
+    """
     if access.address != previous.address:
         authority = CertificateAuthority(data_dir.pki, lifetime_seconds=certificate_seconds(cluster))
         hosts = api_hosts(cluster, access)

@@ -47,16 +47,19 @@ def describe_expiry(cluster: Cluster, data_dir: DataDir, now: datetime | None = 
     name, first = min(leaves.items(), key=lambda pair: pair[1].expires)
     expired = first.expires < now
     authority = found["ca.crt"].expires
-    detail = f"{name} {'expired' if expired else 'expires first, at'} {rfc3339(first.expires)}; the CA at {rfc3339(authority)}"
+    verb = "expired" if expired else "expires first, at"
+    detail = f"{name} {verb} {rfc3339(first.expires)}; the CA at {rfc3339(authority)}"
     if expired or authority < now:
         return Expiry(detail, fix, expired=True)
     if is_rotating(data_dir.pki):
         return Expiry(detail, UNFINISHED)
-    if now > first.renewal + (first.expires - first.renewal) / 2:
+    overdue_at = first.renewal + (first.expires - first.renewal) / 2
+    if now > overdue_at:
         return Expiry(detail, f"its renewal is overdue: search {data_dir.logs} for certificate_not_renewed")
     if now > authority - CA_WARNING:
         return Expiry(detail, "replace the CA before it expires, with `windlass rotate-ca start`")
-    if now < (issued := max(validity.issued for validity in leaves.values())) - BACKDATE:
+    issued = max(validity.issued for validity in leaves.values())
+    if now < issued - BACKDATE:
         return Expiry(detail, f"one is dated {rfc3339(issued)}: check this machine's clock, which shows {rfc3339(now)}")
     return Expiry(detail)
 

@@ -1,4 +1,4 @@
-"""Name the data that `windlass down --purge` would delete or leave. It reads only the disk, because the API may be down."""
+"""Name the data that `windlass down --purge` would delete or leave. It reads only the disk: the API may be down."""
 
 import os
 from pathlib import Path

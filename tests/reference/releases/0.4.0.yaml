@@ -36,6 +36,7 @@ suites:
     - integration/plugins/network/test_acme.py
 variables: {SSL_CERT_FILE: /dev/null}
 moved:
+  Rollouts(client).survey(): Rollouts(client).query_machines()
   windlass_cluster.zookeeper.reconfiguration: windlass.store.zookeeper.reconfiguration
   # A withdrawn limit on the lines of source code, which would end the test before it follows the guide.
   " <= MAX_LINES": ""

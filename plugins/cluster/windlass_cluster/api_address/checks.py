@@ -69,7 +69,6 @@ def _users(cluster: Cluster, address: str, api: Api) -> Iterator[str]:
     link, _ = host_network.link_with(cluster.node_ip)
     if link.get("link_type") != "ether":
         raise ConfigError(f"--api-address cannot be announced on {link['ifname']}, which is not an Ethernet link")
-    if query_neighbours(
-        Link(link["ifindex"], link["ifname"], bytes.fromhex(link["address"].replace(":", ""))), [address]
-    ):
+    mac_address = bytes.fromhex(link["address"].replace(":", ""))
+    if query_neighbours(Link(link["ifindex"], link["ifname"], mac_address), [address]):
         yield f"a machine that responds to ARP on {link['ifname']}"

@@ -26,7 +26,10 @@ log = get_logger(__name__)
 
 
 class ApiAddressController:
-    """Without the Service it has no timer, and with a single API server it also writes nothing."""
+    """Keeps the Service's endpoints, and this machine's certificate and kubeconfig, up to date.
+
+    Without the Service it has no timer, and with a single API server it also writes nothing.
+    """
 
     def __init__(self, server: Server, data_dir: DataDir) -> None:
         self._server = server
@@ -50,7 +53,10 @@ class ApiAddressController:
         return backend.cache.kind_cache(definition).watch(backend.cache.revision, namespace, fields=fields)
 
     async def _try_once(self) -> float | None:
-        """Return when to reconcile again without a change: a Node registers later than its API server."""
+        """Reconcile, and return the seconds until the next attempt, or None to wait for a change.
+
+        The timer is needed because Nodes are not watched, and a Node registers later than its API server.
+        """
         service = self._server.reader.get("services", NAMESPACE, NAME)
         try:
             await self._once(service)

@@ -51,7 +51,8 @@ def _write_service(api: Api, address: str, port: int) -> None:
         code, body = api.fetch(path, headers, json.dumps(service).encode(), method="PATCH")
     else:
         code, body = api.fetch(PATH, method="DELETE")
-    if code not in (200, 201) and (address or code != 404):
+    was_already_deleted = not address and code == 404
+    if code not in (200, 201) and not was_already_deleted:
         raise WindlassError(f"cannot change the Service {NAMESPACE}/{NAME}: {error_message(code, body)}")
 
 
@@ -61,16 +62,21 @@ def wait_for_address(cluster: Cluster, data_dir: DataDir) -> None:
         return
     with closing(Api.of(cluster, data_dir)) as api:
         address = assigned_address(api.get(PATH))
-    if address and (problem := _wait(cluster, data_dir, address)):
+    if not address:
+        return
+    problem = _wait(cluster, data_dir, address)
+    if problem:
         warn(f"{problem}; {WHY}")
 
 
 def _wait(cluster: Cluster, data_dir: DataDir, address: str) -> str:
     """Return '' once this machine's files have the address and it responds, or else what is missing."""
     deadline = time.monotonic() + WAIT_SECONDS
-    while (problem := _problem(cluster, data_dir, address)) and time.monotonic() < deadline:
+    while True:
+        problem = _problem(cluster, data_dir, address)
+        if not problem or time.monotonic() >= deadline:
+            return problem
         time.sleep(POLL_SECONDS)
-    return problem
 
 
 def _problem(cluster: Cluster, data_dir: DataDir, address: str) -> str:

@@ -84,12 +84,15 @@ def backup(
     async def save(opened: Store) -> Summary:
         await access.marker.check_contents(opened)
         summary = await save_backup(opened, file, SystemClock(), passphrase=passphrase, keys=keys, saved=saved)
-        for key in opened.unreadable_keys if isinstance(opened, SkipsUnreadable) else ():
-            click.echo(f"warning: {key!r} is unreadable and is not in the backup", err=True)
+        if isinstance(opened, SkipsUnreadable):
+            for key in opened.unreadable_keys:
+                click.echo(f"warning: {key!r} is unreadable and is not in the backup", err=True)
         return summary
 
     summary = access.run(save, verify=False)  # the objects of a damaged file are often still readable
-    extras = ", encrypted" * bool(passphrase) + ", with keys" * include_keys
+    extras = ", encrypted" if passphrase else ""
+    if include_keys:
+        extras += ", with keys"
     click.echo(f"{file}: {_describe(summary)}, {file.stat().st_size} bytes{extras}")
 
 

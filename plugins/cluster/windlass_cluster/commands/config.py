@@ -64,9 +64,11 @@ def _planned_options(cluster: Cluster, data_dir: DataDir, plugins: PluginManager
         agent["hostagent"] = member.options(cluster, data_dir) | running
     if cluster.joined:
         return agent
-    addresses = dict.fromkeys((cluster.address, cluster.own_address, *(() if cluster.nodes else (LOOPBACK,))))
+    addresses = [cluster.address, cluster.own_address]
+    if not cluster.nodes:
+        addresses.append(LOOPBACK)
     return {
-        "apiserver": apiserver_options(cluster, data_dir, [*addresses]),
+        "apiserver": apiserver_options(cluster, data_dir, list(dict.fromkeys(addresses))),
         "manager": manager_options(cluster, data_dir),
         **agent,
     }
@@ -83,7 +85,11 @@ def _effective(command: click.Command, options: Options, path: Path | None) -> d
 
 def _plugin_settings(plugins: PluginManager) -> dict[str, Any]:
     loaded = (name for name, record in plugins.records.items() if record.state is PluginState.LOADED)
-    sections = {name: section for name in loaded if (section := plugins.section(name))}
+    sections = {}
+    for name in loaded:
+        section = plugins.section(name)
+        if section:
+            sections[name] = section
     return {**asdict(plugins.config), "config": sections}
 
 

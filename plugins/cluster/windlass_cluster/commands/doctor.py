@@ -83,21 +83,33 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
     if cluster is not None and cluster.has_member:
         yield from check_ensemble(data_dir, is_running=bool(running))
     has_sqlite = cluster is not None and cluster.store.startswith("sqlite") and data_dir.database.exists()
-    yield from [check_encryption(data_dir)] if has_sqlite else ()
+    if has_sqlite:
+        yield check_encryption(data_dir)
     retired = check_retired_database(data_dir)
     if retired:
         yield retired
     if cluster is not None:
-        expiry = describe_expiry(cluster, data_dir)
-        level = Level.WARNING if expiry.advice else Level.OK
-        if expiry.expired:
-            level = Level.FAILED
-        yield Finding(level, "certificates", expiry.detail, expiry.advice)
+        yield _certificates(cluster, data_dir)
     if cluster is None or not running:
         yield Finding(Level.SKIPPED, "cluster", f"no cluster is running in {data_dir.root}")
         return
+    yield from _running_cluster(cluster, data_dir, running, nodes)
+
+
+def _certificates(cluster: Cluster, data_dir: DataDir) -> Finding:
+    expiry = describe_expiry(cluster, data_dir)
+    level = Level.WARNING if expiry.advice else Level.OK
+    if expiry.expired:
+        level = Level.FAILED
+    return Finding(level, "certificates", expiry.detail, expiry.advice)
+
+
+def _running_cluster(
+    cluster: Cluster, data_dir: DataDir, running: Collection[str], nodes: Sequence[Obj]
+) -> Iterator[Finding]:
     for member in members(cluster, data_dir):
-        yield from check_peers(data_dir, member.name) if member.process in running else ()
+        if member.process in running:
+            yield from check_peers(data_dir, member.name)
     yield from _rollouts(cluster, data_dir, nodes)
     yield from _backups(cluster, data_dir)
     if cluster.has_agents:
@@ -143,8 +155,13 @@ def _own_addresses(cluster: Cluster | None, nodes: Sequence[Obj]) -> set[str]:
     if cluster is None:
         return set()
     ranges = [cluster.pod_cidr, *(cidr for node in nodes for cidr in node["spec"].get("podCIDRs", ()))]
-    own = {str(ipaddress.ip_network(cidr)[index]) for cidr in ranges if cidr for index in (0, 1)}
-    return own | ({cluster.address} if cluster.nodes else set())
+    own: set[str] = set()
+    for cidr in filter(None, ranges):
+        pod_range = ipaddress.ip_network(cidr)
+        own.update((str(pod_range[0]), str(pod_range[1])))
+    if cluster.nodes:
+        own.add(cluster.address)
+    return own
 
 
 def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Iterator[Finding]:
@@ -165,16 +182,23 @@ def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Itera
         yield Finding(Level.SKIPPED, "pods", "run `windlass doctor` on the control plane's machine to test pods")
     elif not cluster.has_pod_network or not can(Ability.POD_NETWORK) or degradations.is_unisolated(cluster, nodes):
         yield Finding(Level.SKIPPED, "pods", "pods have no network in this cluster")
-    elif names := usable_nodes(nodes):
-        yield from _pods(cluster, data_dir, names[:MAX_PROBED_NODES])
+    else:
+        names = usable_nodes(nodes)
+        if names:
+            yield from _pods(cluster, data_dir, names[:MAX_PROBED_NODES])
 
 
 def _pods(cluster: Cluster, data_dir: DataDir, nodes: Sequence[str]) -> list[Finding]:
     async def probe() -> list[Finding]:
         client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
         checking = asyncio.ensure_future(check_connectivity(client, nodes))
+
+        def cancel_once() -> None:
+            if not checking.cancelling():  # a second cancellation would interrupt the cleanup
+                checking.cancel()
+
         for number in (signal.SIGTERM, signal.SIGHUP):  # like Ctrl-C, so that the Namespace is deleted
-            asyncio.get_running_loop().add_signal_handler(number, lambda: checking.cancelling() or checking.cancel())
+            asyncio.get_running_loop().add_signal_handler(number, cancel_once)
         try:
             return await checking
         finally:

@@ -88,12 +88,8 @@ def down(  # noqa: PLR0913 - one per option
     cluster = Cluster.load(data_dir)
     if purge and cluster is not None:
         _announce_loss(data_dir, yes=yes)
-    elif cluster is not None and not (keep_pods or yes) and (advice := directory_hint("down")):
-        warn(f"this stops every project on the machine; {advice}")
-        # No data is lost, so a script that captures the output is not held up.
-        if is_interactive() and is_terminal(sys.stderr):
-            click.echo("--yes skips this question.", err=True)
-            confirm("Stop the cluster?")
+    elif cluster is not None and not (keep_pods or yes):
+        _confirm_in_project_directory()
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)
     if keep_pods:
@@ -108,6 +104,18 @@ def down(  # noqa: PLR0913 - one per option
         _purge(cluster, data_dir)
     else:
         click.echo("Windlass is down")
+
+
+def _confirm_in_project_directory() -> None:
+    """Warn a user who may mean to stop only the project in the working directory. Raises Abort if they decline."""
+    advice = directory_hint("down")
+    if not advice:
+        return
+    warn(f"this stops every project on the machine; {advice}")
+    # No data is lost, so a script that captures the output is not held up.
+    if is_interactive() and is_terminal(sys.stderr):
+        click.echo("--yes skips this question.", err=True)
+        confirm("Stop the cluster?")
 
 
 def _announce_loss(data_dir: DataDir, *, yes: bool) -> None:
@@ -139,8 +147,8 @@ def _warn_if_still_member(cluster: Cluster, member_dir: MemberDir) -> None:
     with suppress(ConfigError):  # a damaged member is purged too
         if member_dir.peers and not member_dir.removed.exists() and member_dir.roster.named(cluster.node_name):
             click.echo(
-                f"warning: the other control planes still count on this machine; run `windlass remove {cluster.node_name}` "
-                "on one of them",
+                "warning: the other control planes still count on this machine; "
+                f"run `windlass remove {cluster.node_name}` on one of them",
                 err=True,
             )
 
@@ -159,7 +167,7 @@ def _stop_all_but_pods(
 def _stop_all(
     cluster: Cluster | None, data_dir: DataDir, processes: ProcessTable, grace: float, *, force: bool
 ) -> None:
-    """Stop the cluster's processes, and remove pods, networks and hosts. Raises WindlassError after trying every step."""
+    """Stop the processes, and remove pods, networks and hosts. Raises WindlassError after trying every step."""
     started = was_started(data_dir, processes)
     stop_helper(processes)
     problems = _remove_ingresses(cluster, data_dir, processes)

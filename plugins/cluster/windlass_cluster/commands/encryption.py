@@ -34,7 +34,7 @@ def encrypt_secrets(data_dir: DataDir, *, undo: bool) -> None:
     cluster = Cluster.load(data_dir)
     if cluster is not None and (cluster.joined or cluster.store.partition("://")[0] != "sqlite"):
         raise ConfigError(f"the cluster in {data_dir.root} has no SQLite store here; ZooKeeper always encrypts Secrets")
-    if not undo and Installation.current().read_switch()[0] in ("trial", "confirmed"):
+    if not undo and Installation.current().can_revert():
         raise ConfigError("an upgrade may still return to the previous release; let `windlass upgrade` finish first")
     StoreAccess(data_dir, "sqlite", None).check_exists()
     encryption.key_in_use(data_dir)  # rejects a bad key while the API server, which has the right one, runs

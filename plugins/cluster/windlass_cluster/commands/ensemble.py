@@ -27,8 +27,8 @@ from windlass_cluster.zookeeper.report import summary
 
 REQUEST_SECONDS = 30.0
 ELECTION_SECONDS = 60.0
-RETRY_SECONDS = 0.5
 """The loss of a machine can interrupt the API servers until ZooKeeper has a new leader and they have reconnected."""
+RETRY_SECONDS = 0.5
 
 
 @click.command()
@@ -98,12 +98,11 @@ def load_control_plane(data_dir: DataDir) -> Cluster:
 
 def _node_names(members: list[str], nodes: list[Obj]) -> list[str]:
     """Return the members' Nodes. A member that joined seconds before the loss is known only by its address. Pure."""
-    by_address = {
-        entry["address"]: node["metadata"]["name"]
-        for node in nodes
-        for entry in node.get("status", {}).get("addresses") or ()
-        if entry.get("type") == "InternalIP"
-    }
+    by_address: dict[str, str] = {}
+    for node in nodes:
+        for entry in node.get("status", {}).get("addresses") or ():
+            if entry.get("type") == "InternalIP":
+                by_address[entry["address"]] = node["metadata"]["name"]
     return list(dict.fromkeys(by_address.get(member, member) for member in members))
 
 
@@ -154,8 +153,11 @@ def _fetch_after_election(api: Api, path: str) -> tuple[int, bytes]:
 
 def _is_pinned_to(volume_spec: Obj, node: str) -> bool:
     terms = volume_spec.get("nodeAffinity", {}).get("required", {}).get("nodeSelectorTerms") or ()
-    rules = (rule for term in terms for kind in ("matchExpressions", "matchFields") for rule in term.get(kind) or ())
-    return len(terms) == 1 and any(rule["operator"] == "In" and rule.get("values") == [node] for rule in rules)
+    if len(terms) != 1:  # terms are alternatives, so a second one could match another node
+        return False
+    expressions = terms[0].get("matchExpressions") or ()
+    fields = terms[0].get("matchFields") or ()
+    return any(rule["operator"] == "In" and rule.get("values") == [node] for rule in (*expressions, *fields))
 
 
 def _delete_node(cluster: Cluster, data_dir: DataDir, node: str) -> bool:

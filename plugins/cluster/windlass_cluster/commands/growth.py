@@ -60,7 +60,7 @@ def convert(store: str, node_ip: str, data_dir: DataDir, *, force: bool) -> None
         cluster = replace(converted, store=known.store)
         start(known, cluster, data_dir, processes, drivers)  # applies --node-ip, and starts a stopped cluster
         processes.keep_running()
-        if cluster != converted:
+        if cluster != converted:  # otherwise an earlier run has already switched the store
             Conversion(cluster, store, data_dir, processes, force).run()
         retire_database(data_dir)
         start(converted, converted, data_dir, processes, drivers)

@@ -65,7 +65,8 @@ def hello(data_dir: DataDir) -> None:
     isolate containers, the servers are Python processes that listen on 127.0.0.1.
     """
     cluster = Cluster.load(data_dir)
-    if cluster is None or cluster.joined or not (nodes := read_nodes(cluster, data_dir)):
+    nodes = [] if cluster is None or cluster.joined else read_nodes(cluster, data_dir)
+    if cluster is None or not nodes:
         raise ConfigError(f"no cluster is running in {data_dir.root}; start one with `windlass up`")
     as_processes = is_unisolated(cluster, nodes)
     if cluster.runtime != "hollow" and not as_processes:

@@ -129,8 +129,8 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
         known = Cluster.load(data_dir)
         if known is not None and not joining.is_trusted_by(data_dir):
             raise ConfigError(
-                f"{data_dir.root} belongs to another cluster, or {joining.server} cannot be verified; check the command, "
-                f"choose another --data-dir, or remove it with {purge_command(data_dir)}"
+                f"{data_dir.root} belongs to another cluster, or {joining.server} cannot be verified; "
+                f"check the command, choose another --data-dir, or remove it with {purge_command(data_dir)}"
             )
         if known is not None:
             _recall_node(context, known, data_dir)
@@ -159,7 +159,7 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
             wait_for_address(cluster, data_dir)
         else:
             _join_as_node(joining, cluster, data_dir, processes, drivers, sections)
-        role = " as a control plane" * given["control_plane"]
+        role = " as a control plane" if given["control_plane"] else ""
         state = describe_readiness(cluster, data_dir)
         click.echo(f"{cluster.node_name} has joined {joining.server}{role} and is {state}, runtime {cluster.runtime}")
         report_degradations(cluster, data_dir)
@@ -172,8 +172,12 @@ def _choose_server(server: str, data_dir: DataDir) -> str:
     if known is None or known.joined or not access.address or server != known.server_at(access.address):
         return server
     context = client_context(ca_file=data_dir.pki / "ca.crt")
-    others = (other for other in access.servers if other != known.server)
-    return next((other for other in others if fetch(other, "/readyz", context)[0] == 200), server)
+    for other in access.servers:
+        if other != known.server:
+            code, _ = fetch(other, "/readyz", context)
+            if code == 200:
+                return other
+    return server
 
 
 def _load_plugins(joining: Joining, config_path: Path | None, sections: Sections) -> PluginManager:
@@ -196,7 +200,7 @@ def _has_cluster_plugins(joining: Joining) -> bool:
 
 
 def _recall_node(context: click.Context, known: Cluster, data_dir: DataDir) -> None:
-    """Default the options to the node's own, so that the printed command takes the machine as it is."""
+    """Default the options to the node's recorded ones, so that the command from `token create` works unchanged."""
     worker = known if known.joined else as_worker(known, known.server)
     recorded: dict[str, Any] = {
         "node_name": worker.node_name,
@@ -234,11 +238,11 @@ def _inherit_network(
     try:
         return network, _fetch_sections(joining, info, network, own)
     except JoinError as error:
-        if info[SECTION] in own.config:
+        if info[SECTION] in own.config:  # this machine has its own settings
             return network, {}
         raise JoinError(
-            f"cannot get the cluster's network settings: {error}; use a new token from `windlass token create`, or pass "
-            f"a --config file with [plugins.config.{info[SECTION]}]"
+            f"cannot get the cluster's network settings: {error}; use a new token from `windlass token create`, or "
+            f"pass a --config file with [plugins.config.{info[SECTION]}]"
         ) from error
 
 
@@ -289,10 +293,13 @@ def _check_same_node(
     known: Cluster | None, cluster: Cluster, data_dir: DataDir, changeable: frozenset[str] = CHANGEABLE
 ) -> None:
     """Raise ConfigError if the node or the options differ from those that the data directory has."""
-    if known is not None and (changed := changed_options(known, cluster) - changeable):
+    if known is None:
+        return
+    changed = changed_options(known, cluster) - changeable
+    if changed:
         raise ConfigError(
-            f"{data_dir.root} belongs to another cluster or node: it has another {', '.join(sorted(changed))}; pass the "
-            f"options of its first join, or remove it with {purge_command(data_dir)}"
+            f"{data_dir.root} belongs to another cluster or node: it has another {', '.join(sorted(changed))}; "
+            f"pass the options of its first join, or remove it with {purge_command(data_dir)}"
         )
 
 
@@ -305,6 +312,7 @@ def _join_as_node(
     try:
         joining.become_node(cluster, data_dir)
     except JoinError as error:
+        # The token may have expired. An unchanged node can continue while its certificate is valid.
         if known != cluster or describe_expiry(cluster, data_dir).expired:
             raise
         click.echo(f"warning: keeping the current certificate: {error}", err=True)
@@ -322,7 +330,10 @@ def _join_as_node(
 def _prepare_control_plane(
     joining: Joining, key: str, node: Cluster, data_dir: DataDir, drivers: Drivers
 ) -> tuple[Cluster | None, Cluster]:
-    """Fetch the keys, after which the machine is like the one that ran `windlass up`. Return its old and new options."""
+    """Fetch the cluster's keys, and return this machine's old and new options.
+
+    Afterwards the machine is like the one that ran `windlass up`.
+    """
     known = Cluster.load(data_dir)
     secret = joining.read_secret(KEYS_PREFIX, FIXES)
     shared, files = control_plane_keys.unseal(secret, key)
@@ -344,7 +355,10 @@ def _prepare_control_plane(
 
 
 def _choose_runtime(requested: str, drivers: Drivers) -> str:
-    """Resolve `auto`. A simulated node would take real pods from the cluster, which root does not expect. Raises ConfigError."""
+    """Resolve `auto`.
+
+    Raises ConfigError if root would get a simulated node, which would unexpectedly take real pods from the cluster.
+    """
     # The cluster's network is not known yet. The runtime's check rejects one that it cannot serve.
     runtime = drivers.choose_runtime(requested, has_pod_network=False)
     missing = lacking(Ability.CONTAINERS)
@@ -355,6 +369,7 @@ def _choose_runtime(requested: str, drivers: Drivers) -> str:
 
 def _plan(options: dict[str, Any], joining: Joining, drivers: Drivers) -> Cluster:
     config_path = options["config_path"]
+    optional = {"max_pods": options["max_pods"]} if "max_pods" in options else {}
     return Cluster(
         store="",
         port=0,
@@ -362,7 +377,7 @@ def _plan(options: dict[str, Any], joining: Joining, drivers: Drivers) -> Cluste
         node_name=options["node_name"],
         node_ip=joining.own_address() if options["node_ip"] in ("", AUTO) else options["node_ip"],
         pod_cidr=options.get("pod_cidr", ""),
-        **{name: options[name] for name in ("max_pods",) if name in options},
+        **optional,
         config=str(config_path.resolve()) if config_path else "",
         cluster_cidrs=options["cluster_cidr"],
         service_cidrs=options["service_cidr"],

@@ -29,6 +29,7 @@ from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.model import SETTLE_SECONDS
 
 CHANGEABLE = frozenset({"config", "plugins_dirs", "max_pods"})
+"""The options whose change a restart can apply."""
 
 
 @click.command()
@@ -39,7 +40,8 @@ CHANGEABLE = frozenset({"config", "plugins_dirs", "max_pods"})
 @click.option(
     "--settle-seconds",
     type=click.IntRange(0),
-    help=f"With --cluster: how long a machine must stay healthy before the next one has its turn.  [default: {SETTLE_SECONDS}]",
+    help="With --cluster: how long a machine must stay healthy before the next one has its turn. "
+    f" [default: {SETTLE_SECONDS}]",
 )
 # A rollout passes this to the next release too, so it must stay.
 @click.option("--reason-file", type=FILE, hidden=True, help="Write to this file why a process did not come back.")
@@ -87,9 +89,9 @@ def restart(  # noqa: PLR0913 - one per option
 
 def _application_advice(name: str) -> str:
     target = shlex.quote(name if "/" in name else f"deployment/{name}")
-    return "; ".join(
-        filter(None, [f"to restart an application, run `windlass rollout restart {target}`", directory_hint("restart")])
-    )
+    advice = f"to restart an application, run `windlass rollout restart {target}`"
+    hint = directory_hint("restart")
+    return f"{advice}; {hint}" if hint else advice
 
 
 def _restart_machine(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None) -> None:
@@ -99,7 +101,9 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, config_path: Pat
     known = Cluster.load(data_dir)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     if known is None or not (processes.running() or processes.supervisor_pid()) or data_dir.pods_kept.exists():
-        advice = "; ".join(["start it with `windlass up`", *map(_application_advice, names[:1])])
+        advice = "start it with `windlass up`"
+        if names:
+            advice += f"; {_application_advice(names[0])}"
         raise ConfigError(f"no cluster is running in {data_dir.root}; {advice}")
     own = process_names(known, data_dir)
     unknown = sorted(set(names) - set(own))
@@ -113,7 +117,8 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, config_path: Pat
         if fixed == ["runtime"] and not known.has_agents:
             raise ConfigError("the plugins now include the host agent, which a restart cannot add; run `windlass up`")
         raise ConfigError(
-            f"the configuration changes {', '.join(fixed)}, which a restart cannot do; run `windlass down` and `windlass up`"
+            f"the configuration changes {', '.join(fixed)}, which a restart cannot do; "
+            "run `windlass down` and `windlass up`"
         )
     if cluster.node_ip != known.node_ip:
         # A cluster of release 0.1.0 gets its private address, in all processes at once.

@@ -82,7 +82,9 @@ def start(
     save_confirmed(staging, machines)
     click.echo(f"The new CA has the hash {certificate_key_hash(staging.authority)}")
     driver.advance(Step.TRUST)
-    _report_dependents(data_dir, *_refresh_pods(data_dir, driver, driver.advance(Step.REISSUE)), skip)
+    states = driver.advance(Step.REISSUE)
+    inventory, states = _refresh_pods(data_dir, driver, states)
+    _report_dependents(data_dir, inventory, states, skip)
     click.echo("\nThe old keys still work. To drop them, run `windlass rotate-ca finish`.")
 
 
@@ -97,7 +99,7 @@ def status(data_dir: DataDir) -> None:
         return
     confirmed = read_confirmed(staging)
     machines = with_admin_client(data_dir, list_machines)
-    outcomes = Driver(cluster, data_dir, [machine for machine in machines if machine in confirmed]).survey()
+    outcomes = Driver(cluster, data_dir, [machine for machine in machines if machine in confirmed]).query_machines()
     click.echo(f"The new CA has the hash {certificate_key_hash(staging.authority)}")
     for machine in machines:
         match outcomes.get(machine, "not confirmed; run `windlass rotate-ca start` to include it"):
@@ -129,9 +131,12 @@ def finish(data_dir: DataDir, skip: Sequence[str], *, ignore_pods: bool, yes: bo
     _require_started("is new, or has a new address", set(machines) - read_confirmed(staging))
     driver = Driver(cluster, data_dir, machines)
     states = driver.states()
-    _require_started("has no new certificate yet", [one for one, state in states.items() if state.step < Step.REISSUE])
+    behind = [machine for machine, state in states.items() if state.step < Step.REISSUE]
+    _require_started("has no new certificate yet", behind)
+    # A machine at a later step shows that the user has already confirmed this in an interrupted run.
     if all(state.step is Step.REISSUE for state in states.values()):
-        has_stale_pods = _report_dependents(data_dir, *_refresh_pods(data_dir, driver, states), skip)
+        inventory, states = _refresh_pods(data_dir, driver, states)
+        has_stale_pods = _report_dependents(data_dir, inventory, states, skip)
         if has_stale_pods and not ignore_pods:
             raise RotationError("pods have files that need the old keys; fix them as above, or pass --ignore-pods")
         _confirm("\nDrop the old keys?", "The redirected output lists what still depends on the old keys.", yes=yes)
@@ -159,7 +164,8 @@ def sign(request: Path, days: int, data_dir: DataDir) -> None:
     if staging.step < Step.REISSUE:
         raise RotationError("this signs requests only between `windlass rotate-ca start` and `finish`")
     try:
-        user, groups = subject_of(pem := request.read_bytes())
+        pem = request.read_bytes()
+        user, groups = subject_of(pem)
         if "system:masters" in groups:
             raise RotationError(f"{request} requests the group system:masters; bind the user to cluster-admin instead")
         certificate = CertificateAuthority(staging.directory).certify_request(pem, ["client auth"], timedelta(days))

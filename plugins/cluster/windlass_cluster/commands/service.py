@@ -89,8 +89,9 @@ def install(name: str, data_dir: DataDir, *, print_only: bool) -> None:
         raise ConfigError(f"no cluster in {data_dir.root}; run `windlass up` or `windlass join` first")
     processes = ProcessTable(data_dir.run, data_dir.logs)
     before = running_environment(processes)
-    # A PATH from sudo may lack the programs that the cluster has found.
-    environment = {**before, **os.environ, **{key: before[key] for key in before.keys() & {"PATH"}}}
+    environment = {**before, **os.environ}
+    if "PATH" in before:  # a PATH from sudo may lack the programs that the cluster has found
+        environment["PATH"] = before["PATH"]
     settings = settings_in(environment)
     text = unit_text(name, cluster, data_dir, environment)
     lines = _environment_lines(settings)
@@ -101,9 +102,11 @@ def install(name: str, data_dir: DataDir, *, print_only: bool) -> None:
     path = _own_unit(name, data_dir)
     if not path.exists() and _systemctl("show", "--property=FragmentPath", "--value", name).strip():
         raise ConfigError(f"systemd already has a unit named {name}; choose another with --name")
-    if not before and (file := _environment_file(name)).exists():  # only the file still has the cluster's settings
-        lines = {line.partition("=")[0]: line for line in file.read_text().splitlines(keepends=True)} | lines
-    write_private(_environment_file(name), "".join(lines.values()).encode())
+    file = _environment_file(name)
+    if not before and file.exists():  # only the file still has the cluster's settings
+        saved_lines = {line.partition("=")[0]: line for line in file.read_text().splitlines(keepends=True)}
+        lines = saved_lines | lines
+    write_private(file, "".join(lines.values()).encode())
     write_atomically(path, text, mode=0o644, sync=True)
     _systemctl("daemon-reload")
     _systemctl("enable", name)
@@ -233,7 +236,9 @@ def _own_unit(name: str, data_dir: DataDir) -> Path:
 def _systemctl(*words: str) -> str:
     command = ["systemctl", *words]
     try:
-        done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=SYSTEMCTL_SECONDS)  # noqa: S603
+        done = subprocess.run(  # noqa: S603
+            command, capture_output=True, text=True, check=False, timeout=SYSTEMCTL_SECONDS
+        )
     except subprocess.TimeoutExpired:
         message = f"{' '.join(command)} did not finish within {SYSTEMCTL_SECONDS} s; see `systemctl list-jobs`"
         raise WindlassError(message) from None

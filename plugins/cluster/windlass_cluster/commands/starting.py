@@ -25,7 +25,8 @@ def supervision_options(function: F) -> F:
     foreground = click.option(
         "--foreground",
         is_flag=True,
-        help="Keep running, for an init system. SIGTERM or Ctrl-C stops Windlass's processes and leaves the pods running.",
+        help="Keep running, for an init system. SIGTERM or Ctrl-C stops Windlass's processes and leaves the pods "
+        "running.",
     )
     no_restart = click.option("--no-restart", is_flag=True, help="Do not restart processes that exit. For debugging.")
     return foreground(no_restart(function))

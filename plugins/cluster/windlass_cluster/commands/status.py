@@ -64,9 +64,8 @@ def _add_cluster(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> N
         add_ensemble(report, data_dir)
     _add_unfinished(report, cluster, data_dir)
     expiry = describe_expiry(cluster, data_dir)
-    report.add(
-        "certificates", expiry._asdict(), ["; ".join(filter(None, (f"certificates: {expiry.detail}", expiry.advice)))]
-    )
+    advice = f"; {expiry.advice}" if expiry.advice else ""
+    report.add("certificates", expiry._asdict(), [f"certificates: {expiry.detail}{advice}"])
     if all_run:
         _add_from_api(report, cluster, data_dir)
         _add_tunnels(report, cluster, data_dir)
@@ -94,7 +93,8 @@ def _add_unfinished(report: StatusReport, cluster: Cluster, data_dir: DataDir) -
 def _add_from_api(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> None:
     api = Api.of(cluster, data_dir)
     is_serving = add_api(report, api)
-    if is_serving and (service := api.get(PATH)):
+    service = api.get(PATH) if is_serving else None
+    if service:
         _add_api_address(report, service)
     states = node_states(api, [member.name for member in members(cluster, data_dir)])
     lines = [describe_node(state, cluster) for state in states]
@@ -114,11 +114,16 @@ def _add_from_api(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> 
 
 
 def _add_tunnels(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> None:
-    tunnels = [(one.name, tunnel) for one in members(cluster, data_dir) for tunnel in tunnels_of(data_dir, one.name)]
+    tunnels = []
+    lines = []
+    for member in members(cluster, data_dir):
+        for tunnel in tunnels_of(data_dir, member.name):
+            tunnels.append({"node": member.name, **tunnel._asdict()})
+            finding = describe(member.name, tunnel)
+            fix = f"; {finding.fix}" if finding.fix else ""
+            lines.append(f"tunnel {finding.detail}{fix}")
     if tunnels:
-        findings = [describe(*one) for one in tunnels]
-        lines = [f"tunnel {one.detail}" + f"; {one.fix}" * bool(one.fix) for one in findings]
-        report.add("tunnels", [{"node": node, **tunnel._asdict()} for node, tunnel in tunnels], lines)
+        report.add("tunnels", tunnels, lines)
 
 
 def _add_api_address(report: StatusReport, service: Obj) -> None:

@@ -100,6 +100,7 @@ def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, contro
     network = network_choice.describe_network(cluster, data_dir)
 
     async def work(client: Client) -> str:
+        """Store the token and what a joining machine reads. Return further options for `windlass join`."""
         await _check_joins_are_served(client)
         info = cluster_info(cluster.server, (data_dir.pki / "ca.crt").read_bytes())
         info["data"] |= network.info

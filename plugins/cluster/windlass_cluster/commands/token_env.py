@@ -95,7 +95,8 @@ async def _issue(client: "Client", namespace: str, name: str, seconds: int, *, c
 
 def _save_authority(pem: str) -> str:
     """Write the CA to the user's cache and return the path. After sudo, the user cannot read the data directory."""
-    cache = (None if sudo_user() else os.environ.get("XDG_CACHE_HOME")) or home_directory() / ".cache"
+    configured = None if sudo_user() else os.environ.get("XDG_CACHE_HOME")
+    cache = configured or home_directory() / ".cache"
     path = Path(cache, "windlass", f"ca-{hashlib.sha256(pem.encode()).hexdigest()[:16]}.crt").absolute()
     try:
         with as_owner_of(path):

@@ -63,6 +63,7 @@ from windlass_cluster.rollouts.starting import caught_up
 from windlass_cluster.store.preflight import check_store, is_member_unusable
 
 CHANGEABLE_WITH_PODS = frozenset({"config", "plugins_dirs", "store", "max_pods"})
+"""The options that may change after `down --keep-pods`."""
 
 
 def _recall_options(context: click.Context, data_dir: DataDir) -> None:
@@ -95,14 +96,15 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
     "--store",
     default="sqlite",
     show_default=True,
-    help="Storage backend: sqlite, memory, zookeeper (Windlass runs it), zookeeper://host:port,.../chroot (you run it), "
-    "or a plugin's SCHEME://...",
+    help="Storage backend: sqlite, memory, zookeeper (Windlass runs it), zookeeper://host:port,.../chroot (you run "
+    "it), or a plugin's SCHEME://...",
 )
 @runtime_option
 @click.option(
     "--allow-unisolated",
     is_flag=True,
-    help="If --runtime auto lacks the privileges for containers, run pods as plain processes instead of simulating them.",
+    help="If --runtime auto lacks the privileges for containers, run pods as plain processes instead of simulating "
+    "them.",
 )
 @click.option("--network", default="bridge", show_default=True, help="Name of an installed network driver, or none.")
 @click.option("--port", default=6443, show_default=True, type=click.IntRange(1, 65535), help="Port of the API server.")
@@ -208,7 +210,8 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
         _apply_encryption(context.params, cluster, data_dir, processes)
         server = cluster.server_at(ApiAccess.load(data_dir).address)
         names = ", ".join(member.name for member in members(cluster, data_dir))
-        nodes = f"node{'s' * (cluster.nodes > 1)} {names}, runtime {cluster.runtime}" if names else ""
+        noun = "nodes" if cluster.nodes > 1 else "node"
+        nodes = f"{noun} {names}, runtime {cluster.runtime}" if names else ""
         click.echo(ready_line(began, server, cluster.store, nodes))
         report_ingress(cluster, data_dir)
         _report_orphaned_nodes(known, cluster, data_dir)
@@ -243,8 +246,10 @@ def _apply_encryption(options: dict[str, Any], cluster: Cluster, data_dir: DataD
     try:
         with closing(Api.of(cluster, data_dir)) as api:
             switch = switching.Switch(api, cluster)
-            if options["encrypt"] is not None:
-                (switch.turn_on if options["encrypt"] else switch.turn_off)()
+            if options["encrypt"]:
+                switch.turn_on()
+            elif options["encrypt"] is not None:
+                switch.turn_off()
             if options["rotate_keys"]:
                 switch.rotate()
     except WindlassError as error:
@@ -350,9 +355,12 @@ def _check_machine(cluster: Cluster, data_dir: DataDir, processes: ProcessTable,
 
 def _report_orphaned_nodes(former: Cluster | None, cluster: Cluster, data_dir: DataDir) -> None:
     """Name the Nodes of the previous start that no longer have a host: their pods would look alive for minutes."""
-    left = dict(former.identities()).keys() - dict(cluster.identities()) if former else ()
-    for name in sorted(left):
-        if fetch(cluster.server, f"/api/v1/nodes/{name}", admin_context(data_dir))[0] == 200:
+    if former is None:
+        return
+    orphaned = dict(former.identities()).keys() - dict(cluster.identities())
+    for name in sorted(orphaned):
+        code, _ = fetch(cluster.server, f"/api/v1/nodes/{name}", admin_context(data_dir))
+        if code == 200:
             click.echo(
                 f"node {name} no longer has a host; run `windlass delete node {name}` so that its pods are rescheduled"
             )
@@ -366,6 +374,7 @@ def _configured_pod_ranges(config_path: Path | None) -> tuple[str, ...]:
 
 def _stop_for_first_agent(known: Cluster | None, cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
     """Stop a control plane that was started before a host agent was installed, if that is all that changes."""
+    # A memory store would lose its objects in the restart.
     if known is None or known.has_agents or known.store == "memory" or not processes.running():
         return
     if changed_options(known, cluster) == {"runtime"}:
@@ -376,7 +385,10 @@ def _stop_for_first_agent(known: Cluster | None, cluster: Cluster, data_dir: Dat
 
 def _reject_other_options(known: Cluster | None, cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
     """Raise ConfigError if the options differ from those of the cluster that runs, or whose pods were kept."""
-    if known is None or not (changed := changed_options(known, cluster) - {"ingress"}):
+    if known is None:
+        return
+    changed = changed_options(known, cluster) - {"ingress"}
+    if not changed:
         return
     if changed == {"node_ip"} and is_opened_to_lan(known, cluster):
         check_api_port(cluster)
@@ -387,8 +399,8 @@ def _reject_other_options(known: Cluster | None, cluster: Cluster, data_dir: Dat
     if data_dir.pods_kept.exists():
         if not pods_can_stay:
             raise ConfigError(
-                f"pods were kept in {data_dir.root}, so only --config, --plugins-dir, --store, --ingress and --max-pods "
-                "may change; stop the pods first with `windlass down`"
+                f"pods were kept in {data_dir.root}, so only --config, --plugins-dir, --store, --ingress and "
+                "--max-pods may change; stop the pods first with `windlass down`"
             )
         running -= {ZOOKEEPER, *daemon_names(processes)}  # what `down --keep-pods --keep-store` leaves
     if running and changed <= {"config", "plugins_dirs"}:

@@ -20,10 +20,11 @@ def check_clocks(leases: Iterable[Obj], ready: Collection[str], now: datetime) -
         spec = lease["spec"]
         if name in ready and spec.get("renewTime"):
             ahead = (parse_rfc3339(spec["renewTime"]) - now).total_seconds()
-            if not -TOLERANCE_SECONDS - spec.get("leaseDurationSeconds", 0) < ahead < TOLERANCE_SECONDS:
-                found.append(
-                    f"{name} is {abs(ahead) / 60:.0f} min {'ahead of' if ahead > 0 else 'behind'} this machine"
-                )
+            # Even with a correct clock, a Ready node's Lease can be as old as its duration.
+            max_behind = TOLERANCE_SECONDS + spec.get("leaseDurationSeconds", 0)
+            if not -max_behind < ahead < TOLERANCE_SECONDS:
+                direction = "ahead of" if ahead > 0 else "behind"
+                found.append(f"{name} is {abs(ahead) / 60:.0f} min {direction} this machine")
     if found:
         return Finding(Level.WARNING, "clocks", "; ".join(found), "run `timedatectl set-ntp true` on every machine")
     return Finding(Level.OK, "clocks", "the Ready nodes agree with this machine")

@@ -54,7 +54,8 @@ def of_options(cluster: Cluster, data_dir: DataDir) -> Iterator[str]:
     problem = lost_address(cluster)
     if problem:
         yield problem
-    if (note := data_dir.run / AUTO_WARNING).exists():
+    note = data_dir.run / AUTO_WARNING
+    if note.exists():
         yield note.read_text()
     if not cluster.has_pod_network or cluster.nodes:
         return
@@ -82,4 +83,5 @@ def of_nodes(nodes: Sequence[Obj]) -> Iterator[str]:
             if condition["type"].endswith("Degraded") and condition["status"] == "True":
                 names.setdefault(condition.get("message") or condition["type"], []).append(node["metadata"]["name"])
     for message, affected in names.items():
-        yield f"node{'s' * (len(affected) > 1)} {', '.join(affected)}: {message}"
+        noun = "nodes" if len(affected) > 1 else "node"
+        yield f"{noun} {', '.join(affected)}: {message}"

@@ -14,7 +14,10 @@ from windlass_cluster.planning.drivers import Drivers, drivers_of
 
 
 def check_drivers(cluster: Cluster | None, drivers: Drivers) -> Iterator[Finding]:
-    """Check the drivers that a cluster uses. Without one, check every runtime, and only warn, because any may be chosen."""
+    """Check the drivers that a cluster uses.
+
+    Without a cluster, check every runtime, and only warn, because any of them may be chosen.
+    """
     if cluster is not None:
         for name in (*drivers_of(cluster), *_node_drivers(drivers, cluster)):
             yield from drivers.check(name, cluster)
@@ -37,7 +40,8 @@ def _node_drivers(drivers: Drivers, cluster: Cluster) -> list[str]:
 def _with_checks(drivers: Drivers, hook: DriverHook) -> list[str]:
     """Return a hook's drivers that have checks of their own, and not those of a driver that they have replaced."""
     with silenced():
-        checks = {name: one.owner for name, one in drivers.plugins.drivers(hookspecs.register_prerequisites).items()}
+        prerequisites = drivers.plugins.drivers(hookspecs.register_prerequisites)
+        checks = {name: check.owner for name, check in prerequisites.items()}
         found = drivers.plugins.drivers(hook)
     owners = {full_name(hook.__name__, name): driver.owner for name, driver in found.items()}
     return [name for name, owner in owners.items() if checks.get(name) == owner]

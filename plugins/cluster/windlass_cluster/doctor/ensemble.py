@@ -37,7 +37,8 @@ def members_without_node(report: StatusReport, nodes: Collection[str]) -> Iterat
     for member in report.document.get("zookeeper", {}).get("members", ()):
         name = member["name"]
         if name not in nodes and member["role"] in ("voter", "observer"):
-            yield f"{name} has a ZooKeeper member but no Node; run `windlass remove {name}`, or `windlass restart` on it"
+            fix = f"run `windlass remove {name}`, or `windlass restart` on it"
+            yield f"{name} has a ZooKeeper member but no Node; {fix}"
 
 
 def check_ensemble(data_dir: DataDir, *, is_running: bool) -> Iterator[Finding]:

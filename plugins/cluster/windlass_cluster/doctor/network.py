@@ -33,10 +33,12 @@ def check_firewall() -> Finding:
     missing = lacking(Ability.NETWORK)
     if missing:
         return Finding(Level.SKIPPED, "firewall", f"reading the rules needs {missing}")
-    rules = f"{run_program('iptables', '-S') or ''}".splitlines()
+    rules = (run_program("iptables", "-S") or "").splitlines()
     found = [f"iptables {chain} policy DROP" for chain in ("INPUT", "FORWARD") if f"-P {chain} DROP" in rules]
-    found += ["ufw"] if any("-j ufw-" in rule for rule in rules) else []
-    found += ["firewalld"] if "firewalld" in (run_program("nft", "list", "tables") or "") else []
+    if any("-j ufw-" in rule for rule in rules):
+        found.append("ufw")
+    if "firewalld" in (run_program("nft", "list", "tables") or ""):
+        found.append("firewalld")
     detail = f"{', '.join(found)}; the host agent adds rules for the cluster's traffic" if found else "no default drop"
     return Finding(Level.OK, "firewall", detail)
 
@@ -55,7 +57,9 @@ def check_ranges(cluster: Cluster | None, own_addresses: Collection[str] = ()) -
             detail, _, fix = str(error).partition("; ")
             return Finding(Level.FAILED, "ranges", detail, fix)
         return Finding(Level.OK, "ranges", f"a new cluster would use the free Service range {services}")
-    own_links = {one.link for one in used if one.network.num_addresses == 1 and str(one.network[0]) in own_addresses}
+    own_links = {
+        entry.link for entry in used if entry.network.num_addresses == 1 and str(entry.network[0]) in own_addresses
+    }
     others = [entry for entry in used if entry.link not in own_links]
     for cidr in (*cluster.pod_ranges, *cluster.service_cidrs):
         overlap = addresses.find_overlap(cidr, others)
@@ -70,7 +74,8 @@ def check_ports(cluster: Cluster | None, running: Collection[str]) -> Finding:
     """Check that the API server has its port, or can get it."""
     if cluster is not None and (cluster.joined or (cluster.nodes and "apiserver" not in running)):
         return Finding(Level.SKIPPED, "ports", "the API server has no address on this machine")
-    address, port = (cluster.address, cluster.port) if cluster else (LOOPBACK, API_PORT)
+    address = cluster.address if cluster else LOOPBACK
+    port = cluster.port if cluster else API_PORT
     if "apiserver" in running:
         return Finding(Level.OK, "ports", f"the API server listens on {address}:{port}")
     if not is_port_free(address, port):

@@ -43,9 +43,13 @@ def _problem(node: Obj) -> str:
 
 def _drivers(cluster: Cluster) -> str:
     network = f", network {cluster.network}" if cluster.network and cluster.runtime != "hollow" else ""
-    return f"runtime {cluster.runtime}{network}" + (f", store {cluster.store.split('://')[0]}" if cluster.store else "")
+    store = f", store {cluster.store.split('://')[0]}" if cluster.store else ""
+    return f"runtime {cluster.runtime}{network}{store}"
 
 
 def _address(node: Obj) -> str:
-    addresses = (one["address"] for one in node.get("status", {}).get("addresses") or () if one["type"] == "InternalIP")
-    return ascii(next(addresses, ""))[1:-1]
+    """Return a Node's first internal address, escaped for a terminal, or ''."""
+    for entry in node.get("status", {}).get("addresses") or ():
+        if entry["type"] == "InternalIP":
+            return ascii(entry["address"])[1:-1]
+    return ""

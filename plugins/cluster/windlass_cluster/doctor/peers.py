@@ -12,7 +12,10 @@ MAX_NAMES = 5
 
 
 def check_peers(data_dir: DataDir, node: str) -> Iterator[Finding]:
-    """Report a running agent's tunnels and verdicts. It has no verdict if it is the only node, or if `probe_nodes` is off."""
+    """Report a running agent's tunnels, and the results of its probes.
+
+    There are no results if it is the only node, or if `probe_nodes` is off.
+    """
     tunnels = tunnels_of(data_dir, node)
     yield from (describe(node, tunnel) for tunnel in tunnels)
     verdicts = read_verdicts(data_dir.agent(node))

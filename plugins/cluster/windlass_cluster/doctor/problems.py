@@ -23,7 +23,7 @@ def read_diagnosis(api: Api) -> Obj:
 
 
 def listed_problems(diagnosis: Obj) -> list[Obj]:
-    """Return the problems, except for degraded Nodes and the scheduled backup, which have warnings of their own. Pure."""
+    """Return the problems, except for degraded Nodes and the scheduled backup, which have their own warnings. Pure."""
     return [problem for problem in diagnosis["problems"] if not _has_own_warning(problem)]
 
 
@@ -35,8 +35,9 @@ def _has_own_warning(problem: Obj) -> bool:
 
 def describe_problem(problem: Obj) -> str:
     """Return a problem's object and cause as an indented line. Pure."""
-    kind, namespace, name = (problem["object"][key] for key in ("kind", "namespace", "name"))
-    return f"  {kind.lower()}/{name}{f' in {namespace}' if namespace else ''}: {problem['cause']}"
+    subject = problem["object"]
+    where = f" in {subject['namespace']}" if subject["namespace"] else ""
+    return f"  {subject['kind'].lower()}/{subject['name']}{where}: {problem['cause']}"
 
 
 def describe_diagnosis(diagnosis: Obj) -> Iterator[str]:

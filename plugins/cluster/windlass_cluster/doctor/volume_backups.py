@@ -39,7 +39,7 @@ def describe_backups(diagnosis: Obj) -> Iterator[str]:
 
 def check_backups(diagnosis: Obj, claims: Sequence[Obj]) -> Iterator[Finding]:
     """Mention the claims that have no backup, which may be intended, and warn of failures."""
-    unknown = [one["message"] for one in diagnosis.get("skipped", ()) if one["resource"] == WHOLE_CLUSTER]
+    unknown = [entry["message"] for entry in diagnosis.get("skipped", ()) if entry["resource"] == WHOLE_CLUSTER]
     if unknown:
         yield Finding(Level.SKIPPED, "backups", unknown[0])
         return

@@ -30,12 +30,16 @@ def advice(cluster: Cluster, nodes: Sequence[Obj]) -> Iterator[str]:
         return
     stages = {setting_of(node).stage for node in nodes}
     if stages - {Stage.OFF, Stage.ON}:
-        yield "the network is not fully encrypted; on a control plane, finish with `windlass up --encrypt` or `--no-encrypt`"
+        yield (
+            "the network is not fully encrypted; on a control plane, finish with `windlass up --encrypt` or "
+            "`--no-encrypt`"
+        )
     public = [address for node in nodes for address in host_addresses(node) if ipaddress.ip_address(address).is_global]
     if public and stages == {Stage.OFF}:
+        where = " on a control plane" if cluster.joined else ""
         yield (
             f"the Node address {public[0]} is public, and traffic between nodes is not encrypted. "
-            f"Run `windlass up --encrypt`{' on a control plane' * bool(cluster.joined)}"
+            f"Run `windlass up --encrypt`{where}"
         )
 
 

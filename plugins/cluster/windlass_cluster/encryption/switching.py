@@ -40,7 +40,7 @@ def check_possible(cluster: Cluster, *, encrypts: bool) -> None:
 
 
 class Switch:
-    """The methods raise WindlassError."""
+    """Turns the encryption on or off, and rotates its keys. The methods raise WindlassError."""
 
     def __init__(self, api: Api, cluster: Cluster) -> None:
         self._api = api
@@ -51,8 +51,9 @@ class Switch:
 
     def turn_on(self) -> None:
         """Encrypt. If a tunnel does not come up, the plain network is restored, and has not been interrupted."""
-        began = self._setting.stage
-        for stage in STAGES[max(STAGES.index(began), 1) :]:
+        # The stored stage is repeated, because an interrupted run may not have reached every node. Index 0 is OFF.
+        first = max(STAGES.index(self._setting.stage), 1)
+        for stage in STAGES[first:]:
             problems = self._enter(replace(self._setting, stage=stage, plain_ports=self._plain_ports))
             if problems and stage is Stage.PREPARED and not self._private_nodes():
                 ports = sorted({report_of(node).port for node in self._nodes() if report_of(node).key})
@@ -83,6 +84,7 @@ class Switch:
         self._finish("The nodes have new keys")
 
     def _private_nodes(self) -> list[str]:
+        """Return the names of the nodes that the others reach only through tunnels."""
         nodes = self._nodes()
         return [node["metadata"]["name"] for node in nodes if report_of(node).is_private and len(nodes) > 1]
 
@@ -109,8 +111,10 @@ class Switch:
                     problems[name] = (
                         "the API server needs Windlass 0.4.0 or later, with the plugin windlass-network-wireguard"
                     )
-                elif is_ready(node) and (problem := _problem_of(node, text, needs_tunnels=needs_tunnels)):
-                    problems[name] = problem
+                elif is_ready(node):
+                    problem = _problem_of(node, text, needs_tunnels=needs_tunnels)
+                    if problem:
+                        problems[name] = problem
             if not problems or time.monotonic() > deadline:
                 return "\n".join(f"  node {name}: {problem}" for name, problem in problems.items())
             time.sleep(POLL_SECONDS)

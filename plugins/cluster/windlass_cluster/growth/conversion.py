@@ -150,7 +150,7 @@ async def _value_limit(store: Store) -> int:
 
 async def _check_sizes(store: Store, limit: int) -> None:
     """Name the objects that are too large. The restore would find them too, but one at a time and during the pause."""
-    found = list[str]()
+    found: list[str] = []
     after = ""
     more = True
     while more:

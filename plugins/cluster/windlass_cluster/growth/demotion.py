@@ -119,7 +119,8 @@ def find_other_server(cluster: Cluster, data_dir: DataDir) -> str:
         listed = servers_of(api.get(API_SLICES).get("items", ()))
     others = [url for url in listed or remembered if urlsplit(url).hostname != cluster.own_address]
     for server in others:
-        if fetch(server, "/readyz", context)[0] == 200:
+        code, _ = fetch(server, "/readyz", context)
+        if code == 200:
             return server
     if others:
         raise ConfigError(
@@ -160,7 +161,10 @@ def restart_as_worker(worker: Cluster, data_dir: DataDir, processes: ProcessTabl
 
 
 def delete_keys(worker: Cluster, data_dir: DataDir) -> None:
-    """Delete the keys, credentials and ZooKeeper data that only a control plane has. The CA's key is the last."""
+    """Delete the keys, credentials and ZooKeeper data that only a control plane has.
+
+    The CA's key is deleted last, because `has_keys` recognizes an unfinished demotion by it.
+    """
     MemberDir(data_dir).delete()
     kept = {"ca.crt", CA_KEY, f"{worker.user}.crt", f"{worker.user}.key"}
     keys = [path for path in data_dir.pki.iterdir() if path.name not in kept]

@@ -36,7 +36,8 @@ def unchanged(data_dir: DataDir) -> Iterator[None]:
     with _opened(data_dir) as directory:
         if not _try_lock(directory, fcntl.LOCK_SH):
             raise ConfigError(
-                f"`windlass convert`, `demote` or `encrypt-secrets` is changing {data_dir.root}; try again when it has finished"
+                f"`windlass convert`, `demote` or `encrypt-secrets` is changing {data_dir.root}; "
+                "try again when it has finished"
             )
         yield
 

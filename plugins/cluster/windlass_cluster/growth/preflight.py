@@ -33,7 +33,7 @@ def check_convertible(known: Cluster, store: str) -> None:
 
 
 def check_not_configured(cluster: Cluster, keys: set[str]) -> None:
-    """Raise ConfigError if the configuration file sets one of these options, because the next `up` would apply it again."""
+    """Raise ConfigError if the configuration file sets one of these options: the next `up` would apply it again."""
     sections = load_config(Path(cluster.config) if cluster.config else None).processes
     for name, section in sections.items():
         found = sorted(keys & section.keys())
@@ -42,7 +42,7 @@ def check_not_configured(cluster: Cluster, keys: set[str]) -> None:
 
 
 def is_opened_to_lan(known: Cluster, cluster: Cluster) -> bool:
-    """Return whether a private Node address is replaced by `--node-ip`. Pods can stay, because no other node knows it."""
+    """Return whether `--node-ip` replaces a private Node address. Pods can stay, because no other node knows it."""
     return known.auto_node_ip and not cluster.auto_node_ip and not cluster.nodes and known.node_ip != cluster.node_ip
 
 
@@ -50,12 +50,13 @@ def check_api_port(cluster: Cluster) -> None:
     """Raise ConfigError if an API server could not listen at an address that this machine does not serve yet."""
     if not is_port_free(cluster.node_ip, cluster.port):
         raise ConfigError(
-            f"the API server cannot listen on {cluster.node_ip}:{cluster.port}; stop the program that `ss -ltnp` shows there"
+            f"the API server cannot listen on {cluster.node_ip}:{cluster.port}; "
+            "stop the program that `ss -ltnp` shows there"
         )
 
 
 def check_objects_follow(known: Cluster, cluster: Cluster, data_dir: DataDir, *, is_running: bool) -> None:
-    """Name `windlass convert` if `windlass up` is told to leave SQLite for a ZooKeeper store without the cluster's objects."""
+    """Point to `windlass convert` if `windlass up` would leave SQLite for a ZooKeeper store without the objects."""
     if scheme_of(known.store) != SQLITE or scheme_of(cluster.store) != ZOOKEEPER or not data_dir.database.exists():
         return
     if not is_running and StoreMarker(data_dir.root, cluster.store).is_set:  # `windlass restore` has filled it

@@ -28,12 +28,12 @@ from windlass_cluster.zookeeper.observation import observe, why_removed
 ADDRESS_IN_USE = "it is in use by the cluster"
 """Part of the API server's response while the address is still that of an API server."""
 ADDRESS_SECONDS = 60.0
-RETRY_SECONDS = 2.0
 """A server that has died stays listed until its Lease expires, after 25 seconds."""
+RETRY_SECONDS = 2.0
 
 
 def has_lost_its_role(joining: Joining, known: Cluster, data_dir: DataDir) -> bool:
-    """Return whether the machine has the files of a control plane that the cluster no longer counts. Changes nothing."""
+    """Return whether the machine has the files of a control plane that the cluster has removed. Changes nothing."""
     member_dir = MemberDir(data_dir)
     if known.joined:  # an earlier attempt was interrupted, and not a promotion that can continue
         return has_keys(data_dir) and (member_dir.removed.exists() or not member_dir.exists)

@@ -12,7 +12,10 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.output import progress, warn
 
 SCRIPT = 'read -r _ || "$@" || "$@"'
-"""A line on standard input dismisses the shell. The first `up` fails if it adopts an API server that is shutting down."""
+"""A line on standard input makes the shell exit. If the input closes without one, it runs `up`.
+
+It tries twice, because the first `up` fails if it adopts an API server that is shutting down.
+"""
 LOG = "watchdog.log"
 
 

@@ -4,14 +4,17 @@ import ipaddress
 import secrets
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import chain, repeat
+from itertools import chain
 
 from windlass.errors import ConfigError
 
 CLUSTER_CIDR = "10.244.0.0/16"
 NODE_CIDR = "10.243.0.0/16"
 FALLBACK_POOLS = ("10.128.0.0/9", "10.0.0.0/9", "172.16.0.0/12", "198.18.0.0/15", "100.64.0.0/10")
-"""Private and reserved ranges. Each is searched from its end, because networks and container engines allocate from the start."""
+"""Private and reserved ranges.
+
+Each is searched from its end, because networks and container engines allocate from the start.
+"""
 MIN_PREFIX = 8
 """A shorter route is a default route in disguise, such as the 0.0.0.0/1 and 128.0.0.0/1 of a VPN."""
 
@@ -38,7 +41,10 @@ def reserved(ranges: Iterable[str]) -> list[UsedNetwork]:
 def find_overlap(cidr: str, used: Iterable[UsedNetwork]) -> UsedNetwork | None:
     """Return the first used network that shares an address with the range."""
     network = ipaddress.ip_network(cidr, strict=False)
-    return next((one for one in used if one.network.prefixlen >= MIN_PREFIX and one.network.overlaps(network)), None)
+    for entry in used:
+        if entry.network.prefixlen >= MIN_PREFIX and entry.network.overlaps(network):
+            return entry
+    return None
 
 
 def choose_range(preferred: str, used: Sequence[UsedNetwork], option: str) -> str:
@@ -53,10 +59,16 @@ def choose_node_address(used: Sequence[UsedNetwork]) -> str:
 
 
 def draw_node_address(used: Sequence[UsedNetwork]) -> str:
-    """Return a random private address that nothing here uses, apart from those of `choose_node_address`. Raises ConfigError."""
+    """Return a random private address that nothing here uses. Raises ConfigError."""
     ranges = map(ipaddress.IPv4Network, chain((NODE_CIDR,), _fallback_ranges()))
-    hosts = (256 * (1 + secrets.randbelow(255)) + 1 + secrets.randbelow(254) for _ in repeat(None))
-    return _first_free((str(network[host]) for network, host in zip(ranges, hosts, strict=False)), used, "--node-ip")
+    return _first_free(map(_random_address, ranges), used, "--node-ip")
+
+
+def _random_address(network: ipaddress.IPv4Network) -> str:
+    """Return a host address in a /16, outside the first /24, from which `choose_node_address` takes its own."""
+    third_octet = 1 + secrets.randbelow(255)
+    fourth_octet = 1 + secrets.randbelow(254)
+    return str(network[256 * third_octet + fourth_octet])
 
 
 def _first_free(candidates: Iterable[str], used: Sequence[UsedNetwork], option: str) -> str:

@@ -82,7 +82,7 @@ def link_with(address: str) -> tuple[dict[str, Any], ipaddress.IPv4Network]:
 
 
 def has_lasting_address(address: str) -> bool:
-    """Return whether this machine has an address, unless it only announces it for a load balancer. Raises ConfigError."""
+    """Return whether this machine has an address, and not only as a load balancer's. Raises ConfigError."""
     return any(not _is_announced(entry) for _, entry in _entries(address))
 
 
@@ -94,6 +94,7 @@ def release_announced(address: str) -> None:
 
 
 def _is_announced(entry: dict[str, Any]) -> bool:
+    """Return whether an address has the form in which the host agent announces it: a deprecated /32 that expires."""
     return bool(entry.get("deprecated") and entry.get("dynamic") and entry["prefixlen"] == 32)
 
 

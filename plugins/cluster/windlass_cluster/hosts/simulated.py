@@ -91,7 +91,7 @@ def cluster_tag(data_dir: DataDir) -> str:
 
 
 def runtime_dir(data_dir: DataDir) -> Path:
-    """Return the directory of the daemons' sockets. Root's is short, because a socket's path is limited to 107 bytes."""
+    """Return the directory of the daemons' sockets. Root's is short, because a socket path has at most 107 bytes."""
     if os.geteuid() == 0 and os.access("/run", os.W_OK):
         return Path("/run") / f"windlass-{cluster_tag(data_dir)}"
     return data_dir.run / "daemons"

@@ -81,7 +81,8 @@ def _layer() -> bytes:
     program = Path(path).read_bytes() if path else b""
     if path is None or b"/ld-" in program[:ELF_HEADERS_BYTES]:  # a dynamic executable names its loader there
         raise ConfigError(f"the image {IMAGE} is built from a static busybox; {install_hint('busybox-static')}")
-    applets = subprocess.check_output([path, "--list"], text=True, timeout=LIST_SECONDS).split()  # noqa: S603 - the system's own program
+    listing = subprocess.check_output([path, "--list"], text=True, timeout=LIST_SECONDS)  # noqa: S603 - system program
+    applets = listing.split()
     directories = dict.fromkeys(("bin", "dev", "etc", "proc", "root", "sys"), 0o755) | {"tmp": 0o1777}
     links = [f"bin/{applet}" for applet in applets if applet != "busybox"]
     return _tar({"bin/busybox": program, **ACCOUNTS}, directories, links)

@@ -1,8 +1,7 @@
 """The requests of a machine that joins, and the ConfigMap by which it verifies the cluster.
 
 The machine first reads the CA from a server that it cannot trust yet, and compares it with the hash in the join
-command.
-Only then does it send the token.
+command. Only then does it send the token.
 """
 
 import base64
@@ -73,7 +72,7 @@ def server_url(server: str) -> str:
     with suppress(ValueError):  # raised for an invalid port
         parts = urlsplit(server if "://" in server else f"https://{server}")
         if parts.scheme == "https" and parts.hostname and not parts.path.strip("/"):
-            return f"https://{parts.netloc if parts.port else f'{parts.netloc}:6443'}"
+            return f"https://{parts.netloc}" if parts.port else f"https://{parts.netloc}:6443"
     raise ConfigError(f"{server}: expected the API server's address, such as https://192.0.2.1:6443")
 
 
@@ -91,7 +90,7 @@ class Joining:
     ca_hash: str
 
     def is_trusted_by(self, data_dir: DataDir) -> bool:
-        """Return whether the data directory has the CA of the cluster to join, or one that this cluster has replaced."""
+        """Return whether the data directory has the CA of the cluster to join, or one of its earlier CAs."""
         with suppress(OSError, ValueError, JoinError):
             known = authority_hashes((data_dir.pki / "ca.crt").read_bytes())
             return self.ca_hash in known or not known.isdisjoint(self.read_info().get(REPLACED_CAS, "").split())
@@ -141,7 +140,11 @@ class Joining:
         )
 
     def _send_join(self, body: dict[str, Any], authority: bytes, data_dir: DataDir) -> dict[str, Any]:
-        """Send a NodeJoin. A `--tls-san` may list the addresses of all control planes, which a token alone does not get."""
+        """Send a NodeJoin.
+
+        A `--tls-san` may list the addresses of all control planes, and a token alone gets no certificate for those. So
+        a machine that has the CA's key retries as the API server's user.
+        """
         try:
             return self._request(JOIN_PATH, client_context(authority), body, with_token=True, fixes=JOIN_FIXES)
         except JoinError as error:

@@ -43,8 +43,9 @@ def check_shareable(cluster: Cluster) -> None:
         )
     if scheme == "memory":
         raise ConfigError("several control planes need a shared store; start the cluster with `--store zookeeper`")
-    for server in rest.partition("/")[0].rpartition("@")[2].split(","):
-        with suppress(ValueError):
+    servers = rest.partition("/")[0].rpartition("@")[2]  # of [CREDENTIALS@]SERVERS[/CHROOT]
+    for server in servers.split(","):
+        with suppress(ValueError):  # a host name instead of an address
             host = urlsplit(f"//{server}").hostname or ""
             if host == "localhost" or ipaddress.ip_address(host).is_loopback:
                 raise ConfigError(
@@ -82,9 +83,8 @@ def unseal(secret: Obj, key: str) -> tuple[dict[str, Any], dict[str, bytes]]:
         raise ConfigError(
             "--certificate-key does not open the keys of this token; copy the whole join command"
         ) from error
-    return {
-        name: tuple(value) if isinstance(value, list) else value for name, value in json.loads(shared).items()
-    }, files
+    fields = {name: tuple(value) if isinstance(value, list) else value for name, value in json.loads(shared).items()}
+    return fields, files
 
 
 def install(data_dir: DataDir, files: Mapping[str, bytes]) -> None:
@@ -98,5 +98,6 @@ def install(data_dir: DataDir, files: Mapping[str, bytes]) -> None:
             raise ConfigError(
                 f"{path} belongs to another cluster; choose another --data-dir, or run {purge_command(data_dir)}"
             )
-    for name, content in (keys if MemberDir(data_dir).exists else files).items():
+    to_write = keys if MemberDir(data_dir).exists else files
+    for name, content in to_write.items():
         write_private(data_dir.root / name, content)

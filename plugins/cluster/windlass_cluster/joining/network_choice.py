@@ -1,4 +1,4 @@
-"""How a joining machine learns the cluster's network driver and its settings, without which its pods could not reach other nodes.
+"""How a joining machine learns the cluster's network driver and its settings, so that its pods reach other nodes.
 
 `windlass token create` writes the driver's name into the ConfigMap `cluster-info`, which anyone can read. The driver's
 section of the configuration may have credentials, so it is stored in a Secret that only the token can read.

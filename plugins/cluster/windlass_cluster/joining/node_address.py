@@ -27,7 +27,8 @@ def with_node_address(cluster: Cluster, known: Cluster | None, joining: Joining,
     used = [*host_network.used_networks(), *addresses.reserved((*cluster.pod_ranges, *cluster.service_cidrs))]
     for _ in range(ATTEMPTS):
         with suppress(JoinError):  # the join itself reports what is wrong
-            view = joining.preview(address := addresses.draw_node_address(used))
+            address = addresses.draw_node_address(used)
+            view = joining.preview(address)
             break
     else:
         return cluster
@@ -37,7 +38,8 @@ def with_node_address(cluster: Cluster, known: Cluster | None, joining: Joining,
         check_wireguard()
     elif is_behind_nat:
         warn(
-            f"the cluster sees this machine as {view['source']}, not as {cluster.node_ip}. If it is behind a NAT, its pods and "
-            "logs cannot be reached: run `windlass up --encrypt` on the control plane, remove this node, and join again"
+            f"the cluster sees this machine as {view['source']}, not as {cluster.node_ip}. "
+            "If it is behind a NAT, its pods and logs cannot be reached: run `windlass up --encrypt` on the control "
+            "plane, remove this node, and join again"
         )
     return replace(cluster, node_ip=address, auto_node_ip=True) if is_encrypted and is_behind_nat else cluster

@@ -17,7 +17,7 @@ from windlass_kinds.objects.docker_volumes import CREATED_IN
 
 
 def purge_docker_volumes(cluster: Cluster, data_dir: DataDir) -> None:
-    """Delete those that no container has. A failure is a warning, and `describe_retained` names what is left."""
+    """Delete the volumes that no container uses. A failure is a warning, and `describe_retained` names what is left."""
     links = docker_links(data_dir)
     if not links:
         return

@@ -60,11 +60,14 @@ def check_ingress(cluster: Cluster, known: Cluster | None, data_dir: DataDir, dr
         for port in _ports(cluster):
             if port not in own and not is_port_free(address, port):
                 raise ConfigError(
-                    f"the ingress cannot listen on {address}:{port}: the port is in use or privileged. Stop the program "
-                    "that `ss -ltnp` shows for it, or choose other ports, as in `--ingress 8080:8443`"
+                    f"the ingress cannot listen on {address}:{port}: the port is in use or privileged. "
+                    "Stop the program that `ss -ltnp` shows for it, or choose other ports, as in "
+                    "`--ingress 8080:8443`"
                 )
-    if cluster.joined and (reason := _why_forbidden(cluster, data_dir)):
-        raise ConfigError(reason)
+    if cluster.joined:
+        reason = _why_forbidden(cluster, data_dir)
+        if reason:
+            raise ConfigError(reason)
 
 
 def start_ingress(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
@@ -98,7 +101,8 @@ def end_controller(data_dir: DataDir, member: Member, processes: ProcessTable) -
     """Stop a node's controller and leave its proxy running. The record stays."""
     name = ingress_process(member)
     record = processes.get(name)
-    # The controller of an earlier release stops the proxy on SIGTERM. Its proxy can be adopted if it has this directory.
+    # The controller of an earlier release stops the proxy on SIGTERM, so it is killed instead. Its proxy can be adopted
+    # if it has the directory `passwords`.
     if record and not _keeps_proxy(record) and any((data_dir.root / name).glob("*/passwords")):
         _state_file(data_dir, member).touch(0o600)
         processes.release(name)
@@ -139,7 +143,9 @@ def ingress_urls(cluster: Cluster, data_dir: DataDir) -> list[str]:
     own = () if cluster.nodes else (LOOPBACK, host_network.outgoing_address())
     addresses = dict.fromkeys(filter(None, (*own, *(member.ip for member in members(cluster, data_dir)))))
     hosts = [f"[{address}]" if ":" in address else address for address in addresses if _accepts(address, http)]
-    return [f"http://{host}{f':{http}' * (http != 80)}, https://{host}{f':{https}' * (https != 443)}" for host in hosts]
+    http_suffix = "" if http == 80 else f":{http}"
+    https_suffix = "" if https == 443 else f":{https}"
+    return [f"http://{host}{http_suffix}, https://{host}{https_suffix}" for host in hosts]
 
 
 def ingress_warnings(cluster: Cluster, data_dir: DataDir) -> Iterator[str]:
@@ -195,9 +201,9 @@ def _why_forbidden(cluster: Cluster, data_dir: DataDir) -> str:
         return f"the role {INGRESS_USER} is missing; `windlass restart apiserver` creates it"
     node = cluster.node_name
     return (
-        f"node {node} may not run the ingress controller, which reads the Secrets of all namespaces. To allow that, run "
-        f"as an administrator: kubectl create clusterrolebinding ingress-{node} --clusterrole={INGRESS_NODE_ROLE} "
-        f"--user=system:node:{node}"
+        f"node {node} may not run the ingress controller, which reads the Secrets of all namespaces. "
+        f"To allow that, run as an administrator: kubectl create clusterrolebinding ingress-{node} "
+        f"--clusterrole={INGRESS_NODE_ROLE} --user=system:node:{node}"
     )
 
 

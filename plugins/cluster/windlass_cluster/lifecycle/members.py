@@ -178,6 +178,7 @@ def clean_member(
     finally:
         stop_daemons(cluster, data_dir, member.name, processes)
     if result.returncode != 0:
+        # The agent prints an expected error after `windlass: `. Without that prefix, it has crashed.
         _, is_own_error, text = f"\n{result.stderr.strip()}".rpartition("\nwindlass: ")
         crash = f"the host agent of {member.name} could not clean up:{text[-2000:]}"
         raise WindlassError(text if is_own_error else crash)
@@ -215,7 +216,7 @@ def remove_members(
 
     found = members(cluster, data_dir)
     with ThreadPoolExecutor(len(found)) as pool:
-        problems = [problem for member in pool.map(clean, found) for problem in member]
+        problems = [problem for errors in pool.map(clean, found) for problem in errors]
     underlay = cluster.underlay_of(simulated.cluster_tag(data_dir))
     may_remove = not problems or (force and not containers_left(cluster, data_dir))
     if underlay is not None and may_remove:

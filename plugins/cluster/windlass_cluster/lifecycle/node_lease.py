@@ -52,7 +52,8 @@ class LeaseKeeper:
         if lease["spec"].get("renewTime") == self._seen:
             lease["spec"] |= {"holderIdentity": RESTART_HOLDER, "renewTime": rfc3339_micro(datetime.now(UTC))}
             headers = {"Content-Type": "application/json"}
-            if self._api.fetch(self._path, headers, orjson.dumps(lease), method="PUT")[0] != 200:
+            code, _ = self._api.fetch(self._path, headers, orjson.dumps(lease), method="PUT")
+            if code != 200:
                 return  # the control plane may be about to move the addresses
         self._seen = lease["spec"].get("renewTime")
         if self._extend_addresses:
@@ -73,7 +74,10 @@ def kept_ready(api: Api, member: Member, extend_addresses: ExtendAddresses | Non
 
     with closing(api):
         keeper = LeaseKeeper(api, member, extend_addresses)
-        thread = threading.Thread(target=keep if keeper.is_needed() else None, args=(keeper,))
+        if not keeper.is_needed():
+            yield
+            return
+        thread = threading.Thread(target=keep, args=(keeper,))
         thread.start()
         try:
             yield

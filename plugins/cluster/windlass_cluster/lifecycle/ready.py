@@ -59,7 +59,8 @@ def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable,
         return f"report that node {node} is Ready"
 
     wait_until(is_alive, processes, name, problem, goal=goal)
-    if (reason := problem()).startswith(NO_NETWORK_PLUGIN):
+    reason = problem()
+    if reason.startswith(NO_NETWORK_PLUGIN):
         warn(f"node {node} is not Ready, and starts only host-network pods: {reason.removeprefix(NO_NETWORK_PLUGIN)}")
         return False
     return True
@@ -96,7 +97,7 @@ def _is_disabled(api: Api, controller: str) -> bool:
 
 
 def wait_for_api(api: Api, processes: ProcessTable, *, for_pods: bool = True) -> None:
-    """Wait until this machine's API server is ready. With `for_pods`, check that it serves them. Raises NotReadyError."""
+    """Wait until this machine's API server is ready and, with `for_pods`, serves pods. Raises NotReadyError."""
     wait_for_apiserver(api, processes)
     if not for_pods:
         return
@@ -106,7 +107,8 @@ def wait_for_api(api: Api, processes: ProcessTable, *, for_pods: bool = True) ->
 
 def require_served(api: Api, path: str, consequence: str, plugin: str) -> None:
     """Raise NotReadyError if the API server does not serve the collection at a path."""
-    if api.fetch(f"{path}?limit=1")[0] == 404:
+    code, _ = api.fetch(f"{path}?limit=1")
+    if code == 404:
         raise NotReadyError(
             f"the API server does not serve {path.rpartition('/')[2]}, so {consequence}; in the configuration's "
             f"[plugins], allow {plugin} and its kinds"

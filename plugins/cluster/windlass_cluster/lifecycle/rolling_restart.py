@@ -79,6 +79,7 @@ def restart_member(cluster: Cluster, data_dir: DataDir, processes: ProcessTable,
 
 
 def _hold_sockets(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, name: str) -> None:
+    """Keep a process's listening sockets open during its restart, so that clients wait instead of failing."""
     if name == "apiserver":
         hold_sockets(processes.get(name), cluster.port, data_dir.api_keeper)
     for member in members(cluster, data_dir):

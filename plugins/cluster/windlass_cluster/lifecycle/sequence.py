@@ -65,7 +65,9 @@ def process_names(cluster: Cluster, data_dir: DataDir) -> list[str]:
     control_plane = [] if cluster.joined else ["apiserver", "manager"]
     if cluster.has_member:
         control_plane.insert(0, ZOOKEEPER)
-    return [*control_plane, *(one.process for one in found), *map(ingress_process, found if cluster.ingress else ())]
+    agents = [member.process for member in found]
+    ingresses = [ingress_process(member) for member in found] if cluster.ingress else []
+    return [*control_plane, *agents, *ingresses]
 
 
 def start_cluster(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
@@ -90,7 +92,10 @@ def start_cluster(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, 
 
 
 def _other_control_planes(cluster: Cluster, data_dir: DataDir) -> list[str]:
-    """Return their URLs. The agent never forgets a server, but the roster has only those that were not removed."""
+    """Return the URLs of the other control planes.
+
+    The agent never forgets a server, so ZooKeeper's roster filters out those that were removed.
+    """
     servers = other_servers(cluster, data_dir)
     if not servers or not cluster.has_member:
         return servers
@@ -139,7 +144,7 @@ def _keep_node(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, err
 
 
 def _admit(data_dir: DataDir, processes: ProcessTable) -> None:
-    """Let a joining member count. If that fails halfway, it may have a vote already, so it must keep running."""
+    """Admit a joining ZooKeeper member. If that fails halfway, it may have a vote already, so it must keep running."""
     try:
         admit(data_dir)
     except WindlassError:
@@ -173,8 +178,9 @@ def _sync_ingress(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, 
         if changed:
             stop_controller(data_dir, member, processes)
         start_ingress(cluster, data_dir, member, processes)
-    for member in found if cluster.ingress else ():
-        wait_for_ingress(cluster, data_dir, member, processes)
+    if cluster.ingress:
+        for member in found:
+            wait_for_ingress(cluster, data_dir, member, processes)
 
 
 def stop_keeping_pods(
@@ -228,13 +234,15 @@ def _start(
         start_apiserver(cluster, data_dir, processes)
     start_manager(cluster, data_dir, processes)
     found = members(cluster, data_dir)
-    # Nothing waits for the API server yet: the processes import their modules at the same time, and retry until it responds.
+    # Nothing waits for the API server yet: the processes import their modules at the same time, and retry until it
+    # responds.
     for member in found:
         start_agent(cluster, data_dir, member, processes, drivers)
     api = Api.of(cluster, data_dir)
     wait_for_api(api, processes, for_pods=cluster.has_agents)
     wait_until(lambda: api.fetch(MANAGER_LEASE)[0] == 200, processes, "manager", goal=lambda: "elect a leader")
     for member in found:
+        # For an agent that was already running, any earlier renewal of its Lease counts.
         since = datetime.fromtimestamp(0, UTC) if member.process in running else began
         wait_alive(cluster, data_dir, member, processes, since)
     if underlay is not None:
@@ -278,11 +286,10 @@ def _route_pods(cluster: Cluster, data_dir: DataDir, underlay: simulated.Underla
 def _roll_back(
     cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers", running: Collection[str]
 ) -> None:
-    """Stop what was started, and remove hosts if nothing ran before. An agent's record stays, so that `down` cleans up."""
-    agents = [member.process for member in members(cluster, data_dir)]
-    for name in ("manager", *agents):
-        if name not in running:
-            (processes.end if name in agents else processes.stop)(name, ROLLBACK_GRACE_SECONDS)
+    """Stop what was started, and remove the hosts if nothing ran before. `running` has the processes to leave alone."""
+    if "manager" not in running:
+        processes.stop("manager", ROLLBACK_GRACE_SECONDS)
+    _end_new_agents(cluster, data_dir, processes, running)
     if not running:
         stop_helper(processes)
     if "apiserver" not in running:
@@ -295,3 +302,9 @@ def _roll_back(
         processes.stop(name, ROLLBACK_GRACE_SECONDS)
     if cluster.has_private_address and not was_started(data_dir, processes):
         host_network.remove_node_address(cluster.node_ip)
+
+
+def _end_new_agents(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, running: Collection[str]) -> None:
+    for member in members(cluster, data_dir):
+        if member.process not in running:
+            processes.end(member.process, ROLLBACK_GRACE_SECONDS)  # its record stays, so that `down` cleans up

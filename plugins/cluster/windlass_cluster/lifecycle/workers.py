@@ -23,7 +23,9 @@ def purge_workers(cluster: Cluster, data_dir: DataDir) -> None:
     hook = hookspecs.register_node_workers
     with silenced():
         registered = drivers.plugins.drivers(hook)
-    for state_dir in (path for path in state_dirs if path.name in registered):
+    for state_dir in state_dirs:
+        if state_dir.name not in registered:
+            continue
         node = state_dir.parents[1].name
         try:
             with silenced():

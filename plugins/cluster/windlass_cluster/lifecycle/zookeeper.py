@@ -25,8 +25,8 @@ from windlass_cluster.zookeeper.roster import Member, State
 
 GRACE_SECONDS = 20
 QUORUM_SECONDS = 20.0
-POLL_SECONDS = 0.25
 """An election takes at most 15 seconds."""
+POLL_SECONDS = 0.25
 
 
 def check_member(cluster: Cluster, data_dir: DataDir) -> None:
@@ -50,8 +50,9 @@ def check_not_removed(member_dir: MemberDir) -> None:
     """Raise ConfigError if the member no longer belongs to the cluster."""
     if member_dir.removed.exists():
         raise ConfigError(
-            f"{member_dir.removed.read_text()}. If `windlass demote` was interrupted, run it again. Otherwise run `windlass "
-            "token create --control-plane` on a control plane and its `windlass join` command here; volumes are kept"
+            f"{member_dir.removed.read_text()}. If `windlass demote` was interrupted, run it again. "
+            "Otherwise run `windlass token create --control-plane` on a control plane and its `windlass join` "
+            "command here; volumes are kept"
         )
 
 
@@ -69,7 +70,7 @@ def start_member(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -
     member_dir = MemberDir(data_dir)
     address = member_address(cluster)
     if not member_dir.exists:
-        _found(member_dir, cluster.node_name, address)
+        _create_ensemble(member_dir, cluster.node_name, address)
     elif _has_moved(cluster, member_dir.member):
         stop_member(processes)
         member_dir.found(replace(member_dir.member, name=cluster.node_name, address=address, port=free_port(address)))
@@ -93,7 +94,7 @@ def _confirm_membership(member_dir: MemberDir, cluster: Cluster) -> bool:
     return bool(view.serving)
 
 
-def _found(member_dir: MemberDir, name: str, address: str) -> None:
+def _create_ensemble(member_dir: MemberDir, name: str, address: str) -> None:
     member_dir.discard_authority()  # it may be from a backup, and the members of that ensemble may still exist
     member_dir.found(Member(1, name, address, free_port(address)))
 
@@ -123,6 +124,7 @@ def _check_ports(own: Member) -> None:
 
 
 def _goal(member_dir: MemberDir) -> str:
+    """Describe what a member that does not serve yet is waiting for."""
     own = member_dir.member
     if not member_dir.peers or probe(member_dir, [own])[own.id] is Mode.UNREACHABLE:
         return "start"
@@ -131,9 +133,11 @@ def _goal(member_dir: MemberDir) -> str:
         return "copy the data after its election (the members are connected; on busy machines this takes minutes)"
     if stage is Stage.ELECTING:
         return f"elect a leader (it reaches another member; a majority must be up, and reach port {own.port + 1})"
+    peers = ", ".join(peer.name for peer in member_dir.peers)
+    last_port = own.port + PORTS_PER_MEMBER - 1
     return (
-        f"reach a quorum with {', '.join(peer.name for peer in member_dir.peers)} (they must be up, and TCP ports {own.port} to "
-        f"{own.port + PORTS_PER_MEMBER - 1} open in both directions)"
+        f"reach a quorum with {peers} (they must be up, and TCP ports {own.port} to "
+        f"{last_port} open in both directions)"
     )
 
 
@@ -153,7 +157,10 @@ def roll_back_member(data_dir: DataDir, processes: ProcessTable) -> None:
 
 
 def end_member_if_spared(data_dir: DataDir, processes: ProcessTable, *, may_pause: bool) -> str:
-    """Stop the member for a restart, or return why the quorum needs it. With `may_pause`, the only voter is stopped too."""
+    """Stop the member for a restart and return '', or return why the quorum needs it.
+
+    With `may_pause`, the only voter is stopped too.
+    """
     member_dir = MemberDir(data_dir)
     try:
         with locked(member_dir) as (_, view):
@@ -161,7 +168,7 @@ def end_member_if_spared(data_dir: DataDir, processes: ProcessTable, *, may_paus
             if view.keeps_quorum_without(own) or (may_pause and view.voters == {own.id}):
                 processes.end(ZOOKEEPER, GRACE_SECONDS)
                 return ""
-    except NoQuorumError:
+    except NoQuorumError:  # there is no quorum to lose
         processes.end(ZOOKEEPER, GRACE_SECONDS)
         return ""
     if view.voters == {own.id}:
@@ -186,7 +193,7 @@ def running_member(data_dir: DataDir) -> Iterator[None]:
     check_not_removed(member_dir)
     data_dir.prepare()
     if not member_dir.exists:
-        _found(member_dir, default_node_name(), member_address(None))
+        _create_ensemble(member_dir, default_node_name(), member_address(None))
     cluster = Cluster.load(data_dir)
     member_dir.issue_certificate(
         member_dir.member.address, certificate_seconds(cluster) if cluster else LIFETIME_SECONDS
@@ -212,8 +219,8 @@ def _require_quorum(member_dir: MemberDir, processes: ProcessTable) -> None:
         if time.monotonic() > deadline:
             members = member_dir.roster.members
             raise StoreUnavailableError(
-                f"{NoQuorumError(members, probe(member_dir, members))}. Run `windlass up` on all control planes at the same "
-                "time; for a restore, then stop them with `windlass down --keep-pods --keep-store`. If a majority is "
-                "lost, run `windlass recover` first"
+                f"{NoQuorumError(members, probe(member_dir, members))}. Run `windlass up` on all control planes at "
+                "the same time; for a restore, then stop them with `windlass down --keep-pods --keep-store`. "
+                "If a majority is lost, run `windlass recover` first"
             )
         time.sleep(POLL_SECONDS)

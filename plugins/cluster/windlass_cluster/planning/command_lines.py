@@ -25,7 +25,7 @@ def node_options(cluster: Cluster, data_dir: DataDir, name: str, address: str, p
 
 
 def agent_options(cluster: Cluster, data_dir: DataDir, name: str, endpoint: str = "") -> Options:
-    """Return the options of a running agent, beside `node_options`. `endpoint` is the address of its runtime's daemon."""
+    """Return what a running agent needs besides `node_options`. `endpoint` is the address of its runtime's daemon."""
     user = f"node-{name}"
     return {
         "kubeconfig": data_dir.kubeconfig(user),

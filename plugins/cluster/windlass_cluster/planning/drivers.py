@@ -129,9 +129,15 @@ class Drivers:
         return best
 
     def auto_warning(self, cluster: Cluster) -> str:
-        """Return the warning about a runtime that `auto` chose, or ''. A cluster keeps it when a better one appears."""
+        """Return the warning about a runtime that `auto` chose, or ''.
+
+        A cluster keeps its runtime when a better one becomes usable, so the warning then explains how to switch.
+        """
         warning = self.of_runtime(cluster).auto_warning if cluster.auto_runtime else ""
-        if not warning or not (better := self._better_runtime(cluster)):
+        if not warning:
+            return warning
+        better = self._better_runtime(cluster)
+        if not better:
             return warning
         effect = ", so its containers are only simulated" if cluster.runtime == "hollow" else ""
         return (

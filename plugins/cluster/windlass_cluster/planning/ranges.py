@@ -48,9 +48,12 @@ def _with_ranges(wanted: Cluster, known: Cluster | None, used: Sequence[UsedNetw
         services = services or known.service_cidrs
         pods = pods or known.cluster_cidrs
     else:
-        services = services or (_free_range("Service", SERVICE_CIDR, used, (*pods, CLUSTER_CIDR, wanted.pod_cidr)),)
-        if not pods and (free := _free_range("pod", CLUSTER_CIDR, used, services)) != CLUSTER_CIDR:
-            pods = (free,)
+        if not services:
+            services = (_free_range("Service", SERVICE_CIDR, used, (*pods, CLUSTER_CIDR, wanted.pod_cidr)),)
+        if not pods:
+            free = _free_range("pod", CLUSTER_CIDR, used, services)
+            if free != CLUSTER_CIDR:  # the default is recorded as an empty tuple
+                pods = (free,)
     pod_cidr = wanted.pod_cidr or ("" if pods else Cluster.DEFAULT_POD_CIDR)
     return replace(wanted, service_cidrs=services, cluster_cidrs=pods, pod_cidr=pod_cidr)
 
@@ -85,11 +88,13 @@ def _underlay(cluster: Cluster, known: Cluster | None, data_dir: DataDir) -> str
 def _reject_new_overlaps(cluster: Cluster, known: Cluster | None, used: Sequence[UsedNetwork]) -> None:
     """Reject a range that hides a network of the host. A range that the cluster had before is the agent's to report."""
     before = {*known.pod_ranges, *known.service_cidrs} if known else set()
-    options = {
-        **dict.fromkeys(cluster.cluster_cidrs, POD_RANGE_OPTION),
-        **dict.fromkeys(filter(None, (cluster.pod_cidr,)), "--pod-cidr"),
-        **dict.fromkeys(cluster.service_cidrs, "--service-cidr"),
-    }
+    options = dict.fromkeys(cluster.cluster_cidrs, POD_RANGE_OPTION)
+    if cluster.pod_cidr:
+        options[cluster.pod_cidr] = "--pod-cidr"
+    options |= dict.fromkeys(cluster.service_cidrs, "--service-cidr")
     for cidr, option in options.items():
-        if cidr not in before and (overlap := addresses.find_overlap(cidr, used)) is not None:
+        if cidr in before:
+            continue
+        overlap = addresses.find_overlap(cidr, used)
+        if overlap is not None:
             raise ConfigError(f"range {cidr} overlaps this machine's {overlap.source}; choose another with {option}")

@@ -44,7 +44,8 @@ def in_foreground(processes: ProcessTable, stop_command: Sequence[str]) -> Itera
 def _wait(processes: ProcessTable) -> None:
     """Feed systemd's watchdog while the supervisor responds. Connecting kills one that hangs."""
     # systemd expects a notification within half of its timeout.
-    seconds = min(CHECK_SECONDS, int(os.environ.get("WATCHDOG_USEC") or 0) / 3e6 or CHECK_SECONDS)
+    watchdog_seconds = int(os.environ.get("WATCHDOG_USEC") or 0) / 1e6
+    seconds = min(CHECK_SECONDS, watchdog_seconds / 3) if watchdog_seconds else CHECK_SECONDS
     while True:
         processes.disconnect()
         control = Control.connect(processes.run_dir)
@@ -54,10 +55,12 @@ def _wait(processes: ProcessTable) -> None:
                 notify("WATCHDOG=1")
             with suppress(ProcessLookupError):
                 _wait_for_exit(control.pid, seconds)
-        elif (processes.run_dir / SOCKET).exists() and (kept := processes.kept()):
-            processes.keep_running(*kept)  # it has crashed: connect to the next one, or start it
         else:
-            return
+            has_crashed = (processes.run_dir / SOCKET).exists()
+            kept = processes.kept() if has_crashed else ()
+            if not kept:
+                return
+            processes.keep_running(*kept)  # connects to the next supervisor, or starts it
 
 
 def _wait_for_exit(pid: int, seconds: float) -> None:
@@ -73,5 +76,7 @@ def notify(state: str) -> None:
     """Send a state to systemd, if it has started this process with Type=notify."""
     address = os.environ.get("NOTIFY_SOCKET")
     if address:
+        if address.startswith("@"):  # systemd's notation for an abstract socket
+            address = "\0" + address[1:]
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection, suppress(OSError):
-            connection.sendto(state.encode(), "\0" + address[1:] if address.startswith("@") else address)
+            connection.sendto(state.encode(), address)

@@ -36,11 +36,12 @@ class Template:
         assert self._process.stdin and self._process.stdout  # noqa: PT018 - for the type checker
         self._requests = self._process.stdin
         self._responses = self._process.stdout
-        if not select.select([self._responses], [], [], IMPORT_SECONDS)[0] or self._responses.readline() != b"\n":
-            self.close()
+        readable, _, _ = select.select([self._responses], [], [], IMPORT_SECONDS)
+        if not readable or self._responses.readline() != b"\n":
+            self.close()  # `spawn` then starts the servers without it
 
     def is_current(self, environment: Mapping[str, str]) -> bool:
-        """Return whether a new template would be the same. The helper of a rollout stays connected while it installs."""
+        """Return whether a new template would be the same. A rollout's helper stays connected while it installs."""
         return self._origin == (environment, _installation())
 
     def spawn(self, command: Sequence[str], environment: Mapping[str, str], log_path: Path) -> int:

@@ -19,16 +19,19 @@ _regions: list[mmap.mmap] = []
 
 
 def show_as(command: Sequence[str], environment: Mapping[str, str]) -> None:
-    """Replace /proc/self/cmdline and /proc/self/environ. Raises OSError on a kernel without CONFIG_CHECKPOINT_RESTORE."""
+    """Replace /proc/self/cmdline and /proc/self/environ. Raises OSError without CONFIG_CHECKPOINT_RESTORE."""
     arguments = _place(command)
     variables = _place([f"{name}={value}" for name, value in environment.items()])
     # The call sets all addresses at once, so the others are copied. The numbers are those in proc_pid_stat(5).
     fields = dict(enumerate(Path("/proc/self/stat").read_bytes().rpartition(b")")[2].split(), start=3))
-    code, data, heap_start, stack = (
-        [int(fields[n]) for n in numbers] for numbers in ((26, 27), (45, 46), (47,), (28,))
-    )
-    heap_end = ctypes.CFUNCTYPE(ctypes.c_size_t, ctypes.c_ssize_t)(("sbrk", libc))(0)
-    packed = MEMORY_MAP.pack(*code, *data, *heap_start, heap_end, *stack, *arguments, *variables, 0, 0, -1)
+    code_range = (int(fields[26]), int(fields[27]))
+    data_range = (int(fields[45]), int(fields[46]))
+    heap_start = int(fields[47])
+    stack_start = int(fields[28])
+    sbrk = ctypes.CFUNCTYPE(ctypes.c_size_t, ctypes.c_ssize_t)(("sbrk", libc))
+    heap_end = sbrk(0)
+    addresses = (*code_range, *data_range, heap_start, heap_end, stack_start, *arguments, *variables)
+    packed = MEMORY_MAP.pack(*addresses, 0, 0, -1)  # the auxiliary vector and the executable stay as they are
     size = ctypes.c_ulong(len(packed))
     unused = ctypes.c_ulong(0)
     checked(libc.prctl(PR_SET_MM, ctypes.c_ulong(PR_SET_MM_MAP), packed, size, unused), "set the command line")

@@ -15,7 +15,7 @@ PIDFD_GETFD = 438
 
 
 def hold_sockets(record: ProcessRecord | None, port: int, keeper: Path) -> None:
-    """Leave a keeper with the sockets on which a process serves a port, unless there is one. Does nothing if that fails."""
+    """Pass the sockets on which a process serves a port to a keeper process, unless one exists. Ignores failures."""
     if record is None or not record.running or keeper.exists():
         return
     with suppress(OSError), ExitStack() as copies:

@@ -21,7 +21,7 @@ Build = Mapping[str, Any]
 
 
 def describe_environment(path: Iterable[str] | None = None) -> dict[str, Any]:
-    """Return, as JSON, this interpreter's markers and wheel tags, and the distributions on `path` or else `sys.path`."""
+    """Return this interpreter's markers and wheel tags, and the distributions on `path` or `sys.path`, as JSON."""
     supported = list(tags.sys_tags())
     distributions: dict[str, str] = {}
     for distribution in metadata.distributions(path=list(sys.path if path is None else path)):

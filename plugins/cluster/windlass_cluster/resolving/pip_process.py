@@ -27,12 +27,15 @@ own = markers.default_environment()
 markers.default_environment = lambda: {**own, **target}
 runpy.run_module("pip", run_name="__main__", alter_sys=True)
 """
-"""pip's `--platform` selects wheels, but it has no option for the environment markers. pex replaces the same function."""
+"""pip's `--platform` selects wheels, but no option sets the environment markers. pex replaces the same function."""
 PROGRESS = ("Processing ", "Collecting ", "Looking in ", "  Downloading ", "  Using cached ", "  File was already ")
 MAX_ERROR_LINES = 20
 TIMEOUT_MINUTES = 60
 REPRODUCIBLE = {"SOURCE_DATE_EPOCH": "315532800"}
-"""With a fixed time in the archive, an unchanged folder builds the same wheel, and installing it again changes nothing."""
+"""With a fixed time in the archive, an unchanged folder builds the same wheel, so a reinstall changes nothing.
+
+The time is 1980-01-01, the earliest that a ZIP file can store.
+"""
 
 
 class PipError(PluginError):
@@ -154,7 +157,8 @@ def _index_of_uv() -> dict[str, str]:
             others += [index for index in settings.get("index", ()) if not index.get("default")]
             others.append(settings.get("extra-index-url"))
     if any(others) and "PIP_INDEX_URL" not in os.environ:
-        # uv prefers the first index that has a name. pip takes the highest version from any, which may be an impostor's.
+        # uv prefers the first index that has a name. pip takes the highest version from any index, which may be an
+        # attacker's package.
         raise PluginError("uv is configured with several package indexes; choose one with --index-url")
     default = next(filter(None, defaults), None)
     return {"PIP_INDEX_URL": default} if default else {}

@@ -73,6 +73,7 @@ def _dependencies(
             found.append(needed)
             continue
         named_extras = re.findall(r'extra == "([^"]*)"', str(needed.marker))
-        if canonicalize_name(extra) in (map(canonicalize_name, named_extras) if named_extras else [""]):
+        needed_with = [canonicalize_name(name) for name in named_extras or [""]]  # '' stands for no extra
+        if canonicalize_name(extra) in needed_with:
             skipped.append({"name": needed.name, "marker": str(needed.marker), "extra": extra})
     return found

@@ -134,9 +134,8 @@ class Resolver:
                     continue
                 raise PluginError(problem.explain(error)) from None
             resolutions = problem.split(wheels)
-            while missing := [needed for resolution in resolutions for needed in resolution.missing]:
+            while needed := _first_missing(resolutions):
                 # pip does not build a dependency that names a repository or a folder.
-                needed = missing[0]
                 if not needed.url:
                     raise PluginError(f"pip returned no wheel for {needed.name}; check its configuration")
                 wheels[canonicalize_name(needed.name)] = self.build(needed.url)
@@ -187,6 +186,13 @@ class Resolver:
         if is_compiled_here and not set(platform_tags()).issubset(environment["platforms"]):
             return False
         return supports(environment, wheel.path.name)
+
+
+def _first_missing(resolutions: Sequence[Resolution]) -> Requirement | None:
+    for resolution in resolutions:
+        if resolution.missing:
+            return resolution.missing[0]
+    return None
 
 
 def _parse(text: str) -> Requirement | None:

@@ -20,7 +20,7 @@ LOCK_FILE = "windlass_cluster/constraints.txt"
 
 @dataclass(frozen=True, slots=True)
 class Wheel:
-    """A wheel on this machine. `name` is normalized, and `entry_points` has the module of each Windlass plugin in it."""
+    """A wheel on this machine. `name` is normalized, and `entry_points` has the module of each of its plugins."""
 
     path: Path
     name: str

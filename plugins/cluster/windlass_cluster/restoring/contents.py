@@ -11,9 +11,10 @@ from windlass.store.backup.format import DELETE, OBJECT, BackupReader, BackupWri
 
 
 class Objects(StoredObjects):
-    """The objects of a plain backup, parsed on first use. `made` is when it was taken. Raises BackupError if it is damaged.
+    """The objects of a plain backup, parsed on first use. Raises BackupError if it is damaged.
 
-    Change the objects that `of` and `get` return in place. `saved` has the plugins' files, by `RULES/NAME`.
+    Change the objects that `of` and `get` return in place. `made` is when the backup was taken. `saved` has the
+    plugins' files, by `RULES/NAME`.
     """
 
     def __init__(self, backup: IO[bytes]) -> None:

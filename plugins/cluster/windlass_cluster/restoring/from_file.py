@@ -65,7 +65,10 @@ def open_restore(request: Request, objects: Objects, files: Mapping[str, bytes])
 
 
 class FileRestore:
-    """Call `plan`, which changes nothing, and then `apply`. Both raise WindlassError. Only a new machine has a `preview`."""
+    """One restore. Call `plan`, which changes nothing, and then `apply`. Both raise WindlassError.
+
+    Only a new machine has a `preview`: a temporary data directory with the backup's options and configuration.
+    """
 
     def __init__(self, request: Request, objects: Objects, files: Mapping[str, bytes], preview: DataDir | None) -> None:
         self._request = request
@@ -114,6 +117,7 @@ class FileRestore:
         data_dir = request.data_dir
         if request.planned:
             return Present()
+        # The store is opened from the real data directory, unless only the preview has its credentials.
         needs_credentials = CREDENTIALS_FILE in self._files and not data_dir.zookeeper_credentials.exists()
         if not (needs_credentials and access.url.startswith("zookeeper://")):
             access = replace(access, data_dir=data_dir)
@@ -211,7 +215,8 @@ class FileRestore:
             if not force or access.url.partition("://")[0] != "sqlite":
                 raise
             database = access.data_dir.database
-            report(f"moved the corrupt {database} to {move_aside(database, label)}")
+            moved_database = move_aside(database, label)
+            report(f"moved the corrupt {database} to {moved_database}")
             access.run(work)
         except NotReadyError as error:  # ZooKeeper exits if it cannot load its files
             member_dir = MemberDir(access.data_dir)

@@ -62,7 +62,7 @@ def _keep_authorities(restore: Restore) -> None:
 
 
 def _keep_join_tokens_revoked(restore: Restore) -> None:
-    """Cover approved signing requests too, which also lead to a certificate of the present CA."""
+    """Keep deleted join tokens deleted, and approved signing requests too: both lead to a valid certificate."""
     is_revoked_by_rotation = restore.present is None and restore.has_newer_keys and not restore.allows_revoked_access
     revoke = restore.remove_all if is_revoked_by_rotation else restore.keep_revoked
     # The garbage collector deletes the Secrets that belong to a token.
@@ -72,7 +72,8 @@ def _keep_join_tokens_revoked(restore: Restore) -> None:
     now = rfc3339(SystemClock().now())
     for secret in filter(_is_join_token, restore.revived(SECRETS)):
         data = bootstrap_tokens.token_data(secret)
-        if (data.get("expiration") or now) >= now:
+        expiration = data.get("expiration")
+        if not expiration or expiration >= now:
             restore.access.append(f"join token {data.get('token-id')}")
 
 

@@ -24,7 +24,7 @@ MAX_STORED_BYTES = 128 << 20
 """Every API server keeps the stored files in memory."""
 MAX_LOGGED_LENGTH = 500
 POLL_SECONDS = 0.5
-SURVEY_SECONDS = 60.0
+QUERY_SECONDS = 60.0
 OUTAGE_SECONDS = 600.0
 NOT_SERVED = (
     "the API server does not serve MachineRollouts; upgrade Windlass on each control plane, and do not block the "
@@ -58,12 +58,13 @@ class Rollouts:
         return wire.rollout_of(await self._stored())
 
     async def reports(self) -> list[Report]:
-        """Return the machines' last reports. There are none before the first survey."""
+        """Return the machines' last reports. There are none before the first `query_machines`."""
         return [wire.report_of(obj) for obj in (await self._client.list(wire.REPORTS))["items"]]
 
-    async def survey(self, timeout_seconds: float = SURVEY_SECONDS) -> list[Machine]:
+    async def query_machines(self, timeout_seconds: float = QUERY_SECONDS) -> list[Machine]:
         """Have every machine report, and return them with the control planes first. Waits only for Ready nodes."""
         earlier = {report.name: report.beat for report in await self._reports_if_served()}
+        # Any new value makes each machine write its report again, with a new `beat`.
         await self._update(lambda rollout: replace(rollout, survey=uuid4().hex))
         deadline = time.monotonic() + timeout_seconds
         while True:
@@ -96,7 +97,7 @@ class Rollouts:
     async def start(
         self, change: Change, machines: Sequence[Machine], *, after: Rollout, plugins: Sequence[Plugin] | None = None
     ) -> Rollout:
-        """Start a rollout. `machines` are those of a survey, in the order of their turns.
+        """Start a rollout. `machines` are the result of `query_machines`, in the order of their turns.
 
         `plugins` is the whole new set; by default it stays as it is. `after` is the result of `read` that the change is
         based on. Raises RolloutError if another rollout is active, or has started since.
@@ -106,7 +107,8 @@ class Rollouts:
             check_idle(current)
             if current.id != after.id or after.is_active:
                 raise RolloutError(
-                    f"another command has changed the cluster meanwhile ({current.change.description}); run this one again"
+                    f"another command has changed the cluster meanwhile ({current.change.description}); "
+                    "run this one again"
                 )
             rollout = replace(
                 current,
@@ -167,7 +169,7 @@ class Rollouts:
         return next(iter(listed["items"]), {})
 
     async def _reports_if_served(self) -> list[Report]:
-        await self._stored()
+        await self._stored()  # raises RolloutError if the kinds are not served
         return await self.reports()
 
     async def _nodes(self) -> dict[str, Obj]:
@@ -176,10 +178,12 @@ class Rollouts:
         return {}
 
     async def _update(self, change: Callable[[Rollout], Rollout], params: Mapping[str, str] | None = None) -> Rollout:
+        """Apply a change to the stored rollout, and retry after a conflict."""
         while True:
             stored = await self._stored()
             rollout = change(wire.rollout_of(stored))
-            method, name = ("PUT", wire.NAME) if stored else ("POST", "")
+            method = "PUT" if stored else "POST"
+            name = wire.NAME if stored else ""
             body = wire.rollout_object(rollout, stored)
             with suppress(AlreadyExistsError, ConflictError):
                 await self._client.raw(method, path_of(wire.ROLLOUTS, name=name), params=params, body=body)
@@ -206,6 +210,7 @@ def _check_size(rollout: Rollout) -> None:
 
 
 def _machines(reports: Sequence[Report], live: Sequence[Report], nodes: Mapping[str, Obj]) -> list[Machine]:
+    # A machine that does not respond, and whose Nodes were all deleted, has left the cluster.
     known = [report for report in reports if report in live or not report.nodes or nodes.keys() & report.nodes]
     unreported = nodes.keys() - {node for report in known for node in report.nodes}
     known += [Report(name, nodes=(name,)) for name in unreported]

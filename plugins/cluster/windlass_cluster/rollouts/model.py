@@ -89,7 +89,7 @@ class Report:
     """What a machine reports. A machine is a data directory: it has one node, or none, or those of `up --nodes N`.
 
     `environment`: the result of `describe_environment`. `plugins`: the versions of those that came from the cluster.
-    `facts`: what each kind of step reports about the machine. `survey`: the last survey that it has responded to.
+    `facts`: what each kind of step reports about the machine. `survey`: the last `Rollout.survey` that it has seen.
     `state` and `message` refer to `rollout`. `problem`: why it has not caught up. `beat` changes while it works.
     """
 
@@ -151,6 +151,7 @@ class Rollout:
     """The cluster's latest rollout. `id` is empty before the first. `machines` are in the order of their turns.
 
     `accepts_new_machines`: a control plane has opted in, so new machines do too. `message`: why the machines return.
+    `survey`: a random value that a command changes to make every machine report again.
     """
 
     id: str = ""

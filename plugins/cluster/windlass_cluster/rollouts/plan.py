@@ -23,8 +23,10 @@ def advance(rollout: Rollout, reports: Mapping[str, Report], silent: Collection[
         _progress(rollout, machine, reports.get(machine.name, Report(machine.name)), is_silent=machine.name in silent)
         for machine in (*rollout.machines, *joined)
     )
-    if rollout.phase is not Phase.RETURNING and (failure := _failure(rollout, reports, silent)):
-        rollout = replace(rollout, phase=Phase.RETURNING, message=failure)
+    if rollout.phase is not Phase.RETURNING:
+        failure = _failure(rollout, reports, silent)
+        if failure:
+            rollout = replace(rollout, phase=Phase.RETURNING, message=failure)
     rollout = replace(rollout, machines=machines)
     phase, turn = _next_return(rollout) if rollout.phase is Phase.RETURNING else _next_turn(rollout)
     return replace(rollout, phase=phase, turn=turn)
@@ -70,14 +72,18 @@ def _next_turn(rollout: Rollout) -> tuple[Phase, str]:
         return Phase.ROLLING, turn
     if is_checking:
         return Phase.ROLLING, ""
-    return Phase.CONFIRMING if _in_state(rollout, [State.APPLIED]) else Phase.SUCCEEDED, ""
+    if _in_state(rollout, [State.APPLIED]):
+        return Phase.CONFIRMING, ""
+    return Phase.SUCCEEDED, ""
 
 
 def _next_return(rollout: Rollout) -> tuple[Phase, str]:
     if rollout.turn in _in_state(rollout, [State.CHECKED]):  # it may have begun, and not reported that yet
         return Phase.RETURNING, rollout.turn
-    turn = _choose(rollout, _in_state(rollout, CHANGED)[::-1])
-    return Phase.RETURNING if turn else Phase.ROLLED_BACK, turn
+    last_changed_first = _in_state(rollout, CHANGED)[::-1]
+    turn = _choose(rollout, last_changed_first)
+    phase = Phase.RETURNING if turn else Phase.ROLLED_BACK
+    return phase, turn
 
 
 def _choose(rollout: Rollout, candidates: Sequence[str]) -> str:

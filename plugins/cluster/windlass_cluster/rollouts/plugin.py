@@ -1,4 +1,4 @@
-"""The built-in plugin `windlass-rollouts`. Every process loads this module, so it imports the others when they are used."""
+"""The built-in plugin `windlass-rollouts`. Every process loads this module, so it imports the others lazily."""
 
 import os
 from collections.abc import Mapping, Sequence
@@ -38,7 +38,10 @@ def register_commit_wrappers() -> Sequence[ServerRegistration[Any]]:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Register the section `windlass-cluster`. Earlier releases ignore it, and would reject one of this plugin's name."""
+    """Register the section `windlass-cluster`.
+
+    Earlier releases ignore it, but would reject a section with this plugin's name.
+    """
     from marshmallow import Schema, fields  # noqa: PLC0415
 
     class ClusterSchema(Schema):
@@ -48,7 +51,8 @@ def register_config_schema() -> Mapping[str, Any]:
             truthy={True},
             falsy={False},
             metadata={
-                "description": "Whether administrators may install plugins on this machine, upgrade it and restart it through the API.",
+                "description": "Whether administrators may install plugins on this machine, upgrade it and restart "
+                "it through the API.",
                 "default": "`true`, except in a cluster from release 0.2.0 or earlier",
             },
         )

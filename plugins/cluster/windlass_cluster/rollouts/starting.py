@@ -1,4 +1,4 @@
-"""Give a machine the cluster's plugins before its processes start, so that it never serves or takes pods without them."""
+"""Give a machine the cluster's plugins before it starts, so that it never serves or takes pods without them."""
 
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
@@ -32,7 +32,7 @@ def caught_up(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, join
     first = "hostagent" if cluster.joined else "apiserver"
     directory = RolloutDir(data_dir)
     switched = None
-    servers = [joins] if joins else known_servers(cluster, data_dir)[0 if cluster.joined else 1 :]
+    servers = [joins] if joins else _remote_servers(cluster, data_dir)
     must_catch_up = bool(joins) or directory.default is Default.NEW
     with closing(Connection(cluster, data_dir, servers)) as connection:
         host = hosts.build_host(cluster, data_dir, processes, connection)
@@ -53,6 +53,12 @@ def caught_up(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, join
             _undo(host, switched, f"the machine did not start with the cluster's plugins: {error}")
             warn("this machine has returned to its previous plugins; run `windlass up` again")
         raise
+
+
+def _remote_servers(cluster: Cluster, data_dir: DataDir) -> list[str]:
+    """Return the API servers, except a control plane's own, which has yet to start."""
+    servers = known_servers(cluster, data_dir)
+    return servers if cluster.joined else servers[1:]
 
 
 def _switch(host: Host, connection: Connection | None, *, must_catch_up: bool) -> Journal | None:
@@ -93,7 +99,7 @@ def _read(connection: Connection, *, must_catch_up: bool) -> Rollout | None:
 
 
 def install_plugins(host: Host, rollout: Rollout, earlier: Journal) -> Journal | None:
-    """Switch a stopped machine to the cluster's plugins if it accepts them. Return the journal, or None for no change."""
+    """Switch a stopped machine to the cluster's plugins if it accepts them. Return the journal of a change."""
     directory = RolloutDir(host.data_dir)
     step = PluginSets()
     if not hosts.accepts_rollouts(host.cluster, directory, rollout):

@@ -25,6 +25,7 @@ from windlass_cluster.rollouts.model import Rollout
 LABEL_SECONDS = 15
 """How often an agent reads its node's labels, if a plugin has a selector."""
 WAKE_SECONDS = 1.0
+FIRST_RETRY_SECONDS = 0.25
 MAX_RETRY_SECONDS = 15.0
 log = get_logger(__name__)
 
@@ -34,14 +35,14 @@ async def run(client: Client, section: Mapping[str, Any], *, is_manager: bool) -
     directory = RolloutDir(DataDir(Path(os.environ[FILE_VARIABLE]).parents[1]))
     trigger = Trigger(client, directory, os.environ.get(NODE_VARIABLE, ""))
     must_announce = is_manager
-    retry_seconds = 0.25
+    retry_seconds = FIRST_RETRY_SECONDS
     while True:
         try:
             if must_announce:
                 await _announce_choice(client, directory, section)
                 must_announce = False
             await trigger.watch()
-            retry_seconds = 0.25
+            retry_seconds = FIRST_RETRY_SECONDS
         except (WindlassError, OSError) as error:
             log.debug("rollout_not_watched", error=str(error), retry_seconds=retry_seconds)
             retry_seconds = min(retry_seconds * 2, MAX_RETRY_SECONDS)

@@ -1,4 +1,4 @@
-"""Convert the model to and from API objects. Unknown fields are ignored, because machines may run different releases."""
+"""Convert the model to and from API objects. Unknown fields are ignored: machines may run different releases."""
 
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass

@@ -1,4 +1,7 @@
-"""The host agent's `--rotation-helper`: reads an order, and prints the machine's progress. The argument is the data directory."""
+"""The host agent's `--rotation-helper`: reads an order, and prints the machine's progress.
+
+The argument is the data directory.
+"""
 
 import fcntl
 import os
@@ -18,7 +21,8 @@ def main(data_dir: DataDir) -> None:
         cluster = Cluster.load(data_dir)
         if cluster is None:
             sys.exit(f"{data_dir.cluster_file} is missing; run `windlass up` there")
-        sys.stdout.buffer.write(LocalMachine(cluster, data_dir).execute_order(sys.stdin.buffer.read()).encode())
+        progress = LocalMachine(cluster, data_dir).execute_order(sys.stdin.buffer.read())
+        sys.stdout.buffer.write(progress.encode())
     except (WindlassError, OSError) as error:
         sys.exit(str(error))
 

@@ -82,7 +82,7 @@ async def _publish_authorities(client: Client, staging: Staging) -> None:
 
 
 async def _publish_cluster_info(client: Client, staging: Staging, server: str) -> None:
-    """Publish the new CA, and the hashes of those before it, by which a node that has missed this recognizes its cluster."""
+    """Publish the new CA and the hashes of earlier ones, by which a node that missed this recognizes its cluster."""
     try:
         known = (await client.get(CONFIGMAPS, INFO_NAME, INFO_NAMESPACE)).get("data") or {}
     except NotFoundError:

@@ -97,8 +97,13 @@ def other_dependents(inventory: Inventory, staging: Staging, kubeconfigs: Iterab
 
 
 def _api_clients(inventory: Inventory, since: datetime) -> list[str]:
-    """Nearly every pod mounts a token, but only one whose account is bound to a role has a use for it."""
-    accounts = {(one["namespace"], one["name"]) for one in inventory.subjects if one["kind"] == "ServiceAccount"}
+    """Return the pods that may call the API and have a container that started before `since`.
+
+    Nearly every pod mounts a token, but only one whose account is bound to a role has a use for it.
+    """
+    accounts = {
+        (subject["namespace"], subject["name"]) for subject in inventory.subjects if subject["kind"] == "ServiceAccount"
+    }
     return [
         _name(pod)
         for pod in inventory.pods
@@ -117,7 +122,9 @@ def _start_times(pod: Obj) -> Iterator[datetime]:
 def _people(inventory: Inventory) -> list[str]:
     people = (subject for subject in inventory.subjects if subject["kind"] != "ServiceAccount")
     own = ("system:", INGRESS_USER)
-    return sorted({f"{one['kind'].lower()} {one['name']}" for one in people if not one["name"].startswith(own)})
+    return sorted(
+        {f"{subject['kind'].lower()} {subject['name']}" for subject in people if not subject["name"].startswith(own)}
+    )
 
 
 def _has_old_certificate(path: Path, staging: Staging) -> bool:

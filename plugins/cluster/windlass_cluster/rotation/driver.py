@@ -38,13 +38,13 @@ class Driver:
         self._staging = Staging(data_dir.pki)
         self._machines = machines
 
-    def survey(self) -> Outcomes:
+    def query_machines(self) -> Outcomes:
         """Return each machine's progress, or why it is unknown. Changes nothing."""
         return Agents(self._staging).send(self._machines, self._order)
 
     def states(self) -> States:
         """Return each machine's progress."""
-        return require_all(self.survey())
+        return require_all(self.query_machines())
 
     def advance(self, step: Step) -> States:
         """Bring every machine to a step, and wait until its processes use the result."""
@@ -80,7 +80,8 @@ class Driver:
         local = dict(self._cluster.identities())
         orders = {machine: self._order(machine, Step.COMPLETE) for machine in self._machines}
         for is_local in (False, True):
-            require_all(agents.send([one for one in orders if (one.name in local) == is_local], orders.__getitem__))
+            group = [machine for machine in orders if (machine.name in local) == is_local]
+            require_all(agents.send(group, orders.__getitem__))
 
     def _wait_for_zookeeper(self) -> States:
         states = self._wait(lambda state: state.is_loading, ZOOKEEPER_SECONDS, "ZooKeeper to restart")
@@ -137,7 +138,9 @@ class Driver:
 
 def require_all(outcomes: Outcomes) -> States:
     """Return the progress of all machines, or raise RotationError with the reason for each that has failed."""
-    failed = [f"node {one.name}: {error}" for one, error in outcomes.items() if isinstance(error, RotationError)]
+    failed = [
+        f"node {machine.name}: {error}" for machine, error in outcomes.items() if isinstance(error, RotationError)
+    ]
     if failed:
         raise RotationError(
             "\n  ".join(["the rotation cannot continue:", *failed])

@@ -59,20 +59,20 @@ async def list_machines(client: Client) -> list[Machine]:
 
 
 async def find_machines(client: Client, cluster: Cluster, skip: Collection[str]) -> list[Machine]:
-    """Return the machines that take part. `skip` has names of Nodes and addresses of API servers. Raises RotationError."""
+    """Return the machines that take part. `skip` has Node names and API server addresses. Raises RotationError."""
     found = await list_machines(client)
-    subsets = (
-        one for obj in await list_all(client, ENDPOINTS, "default", API_SERVERS) for one in obj.get("subsets") or ()
-    )
-    servers = {address["ip"] for subset in subsets for address in subset.get("addresses") or ()}
+    servers: set[str] = set()
+    for endpoints in await list_all(client, ENDPOINTS, "default", API_SERVERS):
+        for subset in endpoints.get("subsets") or ():
+            servers.update(address["ip"] for address in subset.get("addresses") or ())
     unknown = set(skip) - {machine.name for machine in found} - servers
     if unknown:
         raise RotationError(f"--skip {min(unknown)}: there is no such Node")
-    strays = servers - {cluster.own_address, *(machine.address for machine in found), *skip}
-    if strays:
+    without_node = servers - {cluster.own_address, *(machine.address for machine in found), *skip}
+    if without_node:
         raise RotationError(
-            f"the API server at {min(strays)} has no Node, so the rotation cannot reach it. Run `windlass restart` "
-            f"there, or stop it and pass --skip {min(strays)}"
+            f"the API server at {min(without_node)} has no Node, so the rotation cannot reach it. "
+            f"Run `windlass restart` there, or stop it and pass --skip {min(without_node)}"
         )
     machines = [machine for machine in found if machine.name not in skip]
     if not any(machine.name in dict(cluster.identities()) for machine in machines):

@@ -14,7 +14,7 @@ DRIVERS = ("projected", "configmap", "secret")
 
 
 def stale_pods(agent_directory: Path, staging: Staging, token_key: str) -> list[str]:
-    """Return the UIDs of the pods that have the old CA without the new one, or a token of another key than `token_key`."""
+    """Return the UIDs of the pods that have only the old CA, or a token that `token_key` did not sign."""
     old = _compact((staging.previous / "ca.crt").read_bytes())
     new = _compact(staging.authority)
 

@@ -23,7 +23,10 @@ from windlass_cluster.zookeeper.roster import State
 
 
 def check_voters(cluster: Cluster, data_dir: DataDir, machines: Iterable[Machine]) -> None:
-    """Raise RotationError unless every voter of the built-in ensemble takes part. The others restart only while it does."""
+    """Raise RotationError unless every voter of the built-in ensemble takes part.
+
+    Each member must restart with its new certificate, and does so only while the others keep the quorum.
+    """
     if not cluster.has_member:
         return
     view = _observe_rejoined(MemberDir(data_dir))
@@ -57,7 +60,10 @@ async def read_api_hosts(client: Client, pki: Path) -> HostSet:
 
 
 def check_workers(states: States, api_hosts: HostSet) -> None:
-    """Raise RotationError if a worker's new certificate would be valid for an API server. A node reports its own address."""
+    """Raise RotationError if a worker's new certificate would be valid for an API server.
+
+    A node reports its own address, so it could claim that of an API server.
+    """
     for machine, state in states.items():
         if not state.is_control_plane and machine.address in api_hosts:
             raise RotationError(

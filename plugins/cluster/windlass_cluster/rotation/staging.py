@@ -30,7 +30,7 @@ class Step(IntEnum):
 
 
 class Staging:
-    """It has the layout of `pki`. On a worker it has no key but the node's next one."""
+    """The staging folder, which has the layout of `pki`. On a worker it has no key but the node's next one."""
 
     def __init__(self, pki: Path) -> None:
         self.pki = pki

@@ -40,9 +40,11 @@ class LocalMachine:
         order = self._authenticate(message)
         finish_replacements(self._pki)
         done = self._last_step(order)
-        # Neither `demote` nor `join` works during a rotation, and afterwards this machine's copies of the keys are stale.
-        if done is Step.NONE and (problem := unfinished_role_change(self._cluster, self._data_dir)):
-            raise RotationError(problem)
+        if done is Step.NONE:
+            # Neither `demote` nor `join` works during a rotation, and afterwards this machine's keys are stale.
+            problem = unfinished_role_change(self._cluster, self._data_dir)
+            if problem:
+                raise RotationError(problem)
         if order.step > done + 1:
             raise RotationError(f"it has missed the step {Step(done + 1).name.lower()}; run `windlass rotate-ca start`")
         if order.step is Step.COMPLETE:
@@ -59,8 +61,8 @@ class LocalMachine:
         order = verify(message, staging.authority if staging.exists else (self._pki / "ca.crt").read_bytes())
         if order is None and staging.exists:
             raise RotationError(
-                f"it takes part in another rotation, to the CA {certificate_key_hash(staging.authority)}. Continue that "
-                "one on the control plane that began it. If none did, treat this machine as compromised"
+                f"it takes part in another rotation, to the CA {certificate_key_hash(staging.authority)}. "
+                "Continue that one on the control plane that began it. If none did, treat this machine as compromised"
             )
         if order is None:
             raise RotationError("the order is not signed by this machine's CA")
@@ -89,7 +91,8 @@ class LocalMachine:
             new = (staged / "ca.crt").read_bytes()
             if new not in bundle:
                 write_private(current / "ca.crt", bundle.rstrip() + b"\n" + new)
-        if (token_key := self._staging.directory / KEY_FILE).exists():
+        token_key = self._staging.directory / KEY_FILE
+        if token_key.exists():
             public = load_key(token_key).public_key()
             pem = public.public_bytes(serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo)
             write_private((self._pki / NEXT_KEY_FILE).with_suffix(".pub"), pem)
@@ -103,7 +106,8 @@ class LocalMachine:
         for current, staged in self._authorities():
             write_private(current / "ca.key", (staged / "ca.key").read_bytes())
         self._rekey(public_facing=False)
-        if (token_key := self._staging.directory / KEY_FILE).exists():
+        token_key = self._staging.directory / KEY_FILE
+        if token_key.exists():
             write_private(self._pki / NEXT_KEY_FILE, token_key.read_bytes())
 
     def _serve(self, _order: Order) -> None:
@@ -113,7 +117,8 @@ class LocalMachine:
     def _retire(self, _order: Order) -> None:
         self._record_replaced()
         # The token key goes first, because dropping the CA is what ends the streams of old tokens.
-        if (token_key := self._staging.directory / KEY_FILE).exists():
+        token_key = self._staging.directory / KEY_FILE
+        if token_key.exists():
             write_private(self._pki / KEY_FILE, token_key.read_bytes())
             for path in list(self._pki.glob(OLD_KEYS)):
                 path.unlink()

@@ -58,7 +58,8 @@ class StoreAccess:
     def check_exists(self) -> None:
         """Raise a WindlassError instead of letting `run` create an empty SQLite file or ensemble."""
         self.marker.check_file()
-        if self.url == MANAGED and not (member_dir := MemberDir(self.data_dir)).exists:
+        member_dir = MemberDir(self.data_dir)
+        if self.url == MANAGED and not member_dir.exists:
             raise UnusableStoreError(
                 f"there is no ZooKeeper member in {member_dir.directory}; check --store and --data-dir"
             )

@@ -43,7 +43,9 @@ def rewrite(database: Path, *, encrypt: bool) -> None:
             # This deletes the WAL, and fails while there is another connection. The commit itself empties the journal.
             file.execute("PRAGMA journal_mode = TRUNCATE")
             file.backup(copy)
-            _convert(copy, cipher_of(file, database), load_key(database.with_name(KEY_FILE)) if encrypt else None)
+            old_cipher = cipher_of(file, database)
+            new_cipher = load_key(database.with_name(KEY_FILE)) if encrypt else None
+            _convert(copy, old_cipher, new_cipher)
             copy.backup(file)
             with suppress(sqlite3.Error):  # the next process that opens the file repeats it
                 file.execute("PRAGMA journal_mode = WAL")
@@ -72,30 +74,33 @@ def encrypt_upgrade_backups(data_dir: DataDir) -> None:
     """Encrypt the plain backups of `windlass upgrade`, with the store's key as their passphrase. Raises OSError."""
     key_file = data_dir.root / KEY_FILE
     for path in sorted(data_dir.root.glob("before-upgrade-*.backup")):
-        if not (content := path.read_bytes()).startswith(backups.MAGIC):
+        content = path.read_bytes()
+        if not content.startswith(backups.MAGIC):
             write_private(path, backups.encrypt(content, {}, backups.read_passphrase(key_file)))
             report(f"Encrypted {path}; to restore it, pass --passphrase-file {key_file}")
 
 
 def check_encryption(data_dir: DataDir) -> Finding:
-    """Report whether the Secrets of an existing SQLite store are encrypted, and name the copies in which they are not."""
+    """Report whether the Secrets of an existing SQLite store are encrypted, and name its unencrypted copies."""
     try:
         key_file = key_in_use(data_dir)
         if not key_file:
             return Finding(Level.WARNING, "Secrets", "not encrypted in SQLite", "run `windlass encrypt-secrets`")
     except (StoreUnavailableError, sqlite3.Error) as error:
         return Finding(Level.FAILED, "Secrets", str(error))
-    copies = shlex.join(_plain_copies(data_dir.database.resolve()))
-    if copies:  # it may be a link to another disk
+    database = data_dir.database.resolve()  # it may be a link to another disk
+    copies = shlex.join(_plain_copies(database))
+    if copies:
         detail = "encrypted in the store, but not in its earlier copies"
         return Finding(Level.WARNING, "Secrets", detail, f"if you no longer need them, run `rm {copies}`")
     return Finding(Level.OK, "Secrets", f"encrypted with {key_file}")
 
 
 def _plain_copies(database: Path) -> Iterator[str]:
-    """Yield the files that `restore` and `convert` have moved aside. They may be damaged, so only the header is read."""
+    """Yield the unencrypted files that `restore` and `convert` have moved aside."""
     for path in sorted(database.parent.glob(f"{glob.escape(database.name)}.*-*Z")):
         with path.open("rb") as file:
+            # The file may be damaged, so only SQLite's header is read. Its bytes 60 to 63 are `user_version`.
             user_version = int.from_bytes(file.read(64)[60:])
         if user_version != FORMAT_VERSION:
             yield from sorted(map(str, path.parent.glob(f"{glob.escape(path.name)}*")))

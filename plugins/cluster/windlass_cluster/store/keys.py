@@ -28,7 +28,7 @@ def check_names(files: Mapping[str, bytes]) -> None:
 
 
 def set_keys_aside(data_dir: DataDir, files: Mapping[str, bytes], store: str, label: str) -> None:
-    """Rename the keys that a backup's replace to NAME.`label`."""
+    """Rename the keys that the backup's will replace, to NAME.`label`."""
     _rename(data_dir.pki, label)
     if differs(data_dir, files, CREDENTIALS_FILE) and not store:
         _rename(data_dir.root / CREDENTIALS_FILE, label)
@@ -43,11 +43,13 @@ def install_keys(data_dir: DataDir, files: Mapping[str, bytes], store: str) -> N
     if (data_dir.root / TOKEN_KEY_FILE).exists():
         contents = {name: content for name, content in contents.items() if not name.startswith(TRANSITIONAL)}
     elif TOKEN_KEY_FILE in contents:
-        contents[TOKEN_KEY_FILE] = contents.pop(TOKEN_KEY_FILE)  # last, so that an interruption loses none of those
+        # It is written last, because once it exists, a repeated restore skips the transitional files.
+        contents[TOKEN_KEY_FILE] = contents.pop(TOKEN_KEY_FILE)
     if not data_dir.cluster_file.exists():
         contents |= _options(data_dir, files, store)
     for name, content in contents.items():
-        if not (path := data_dir.root / name).exists():
+        path = data_dir.root / name
+        if not path.exists():
             write_private(path, content)
 
 
@@ -72,4 +74,5 @@ def differs(data_dir: DataDir, files: Mapping[str, bytes], name: str) -> bool:
 
 
 def _rename(path: Path, label: str) -> None:
-    report(f"moved {path} to {path.rename(path.with_name(f'{path.name}.{label}'))}")
+    moved = path.rename(path.with_name(f"{path.name}.{label}"))
+    report(f"moved {path} to {moved}")

@@ -28,11 +28,13 @@ def store_marker(data_dir: DataDir, url: str) -> StoreMarker:
 
 
 def _check_member_not_lost(data_dir: DataDir, marker: StoreMarker) -> None:
-    if marker.is_set and not (member_dir := MemberDir(data_dir)).exists:
+    member_dir = MemberDir(data_dir)
+    if marker.is_set and not member_dir.exists:
         raise UnusableStoreError(
-            f"the ZooKeeper member in {member_dir.directory} is missing, but this data directory has a cluster. If other control "
-            "planes run, remove this machine there and join it again. Otherwise restore a backup with `windlass restore "
-            f"FILE`. To start an empty cluster instead, which removes all containers, delete {data_dir.root / MARKER_FILE}"
+            f"the ZooKeeper member in {member_dir.directory} is missing, but this data directory has a cluster. "
+            "If other control planes run, remove this machine there and join it again. "
+            "Otherwise restore a backup with `windlass restore FILE`. "
+            f"To start an empty cluster instead, which removes all containers, delete {data_dir.root / MARKER_FILE}"
         )
 
 

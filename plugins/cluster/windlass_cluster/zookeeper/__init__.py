@@ -5,10 +5,11 @@
   keeper applies it too, so an interrupted command is completed.
 - **A member counts only once its machine has joined.** Until then it follows the leader without being in the
   configuration, so a join that fails changes no quorum.
-- **The ensemble has its own CA.** ZooKeeper sends all its data to any peer whose certificate it trusts, and the cluster's
-  CA also signs for users and workers. A new or recovered ensemble gets a new CA, which locks former members out.
-- **A keeper is the JVM's parent.** ZooKeeper 3.8 cannot reload the certificate of its client port, so the keeper restarts
-  it when the quorum allows. It also copies the roster to the files that the API server reads.
+- **The ensemble has its own CA.** ZooKeeper sends all its data to any peer whose certificate it trusts, and the
+  cluster's CA also signs for users and workers. A new or recovered ensemble gets a new CA, which locks former members
+  out.
+- **A keeper is the JVM's parent.** ZooKeeper 3.8 cannot reload the certificate of its client port, so the keeper
+  restarts it when the quorum allows. It also copies the roster to the files that the API server reads.
 
 See decision 0017.
 

@@ -83,6 +83,7 @@ def stage_of(members: Iterable[Member]) -> Stage:
             _, local, remote, state, *_ = line.split()
             if state == ESTABLISHED:
                 connected.update(int(end.rpartition(":")[2], 16) for end in (local, remote))
+    # After its client port, a member has the port for replication, and then the one for elections.
     ports = {member.port for member in members}
     if any(port + 1 in connected for port in ports):
         return Stage.COPYING

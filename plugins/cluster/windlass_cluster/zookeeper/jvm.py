@@ -100,8 +100,8 @@ def check_installed() -> None:
         raise ConfigError(f"--store zookeeper needs ZooKeeper and Java on each control plane; {fix}")
     if version < MINIMUM_VERSION:
         raise ConfigError(
-            f"--store zookeeper needs ZooKeeper {_dotted(MINIMUM_VERSION)} or later, but {JARS} has {_dotted(version[:2])}; "
-            f"{ALTERNATIVES}"
+            f"--store zookeeper needs ZooKeeper {_dotted(MINIMUM_VERSION)} or later, but {JARS} has "
+            f"{_dotted(version[:2])}; {ALTERNATIVES}"
         )
 
 

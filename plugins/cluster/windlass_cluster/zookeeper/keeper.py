@@ -54,7 +54,8 @@ class Keeper:
                 beat()
                 self._jvm = self._jvm or self._start()
                 with suppress(subprocess.TimeoutExpired):
-                    raise WindlassError(f"the JVM exited with code {self._jvm.wait(CHECK_SECONDS)}")
+                    code = self._jvm.wait(CHECK_SECONDS)
+                    raise WindlassError(f"the JVM exited with code {code}")
                 beat()
                 if self._responses and self._silence.measure(self._jvm.pid, self._responses) >= HUNG_SECONDS:
                     raise WindlassError(f"the JVM has not responded for {HUNG_SECONDS:g} s")
@@ -69,7 +70,11 @@ class Keeper:
         jvm.configure(self._member_dir, self._copy_limit.start(self._member_dir.directory))
         self._responses = 0  # loading a large snapshot is not a hang
         log.info("member_starting", id=self._member_dir.member.id, server=self._member_dir.member.server)
-        return subprocess.Popen(jvm.command(), cwd=self._member_dir.directory, preexec_fn=die_with_parent)  # noqa: S603, PLW1509
+        return subprocess.Popen(  # noqa: S603
+            jvm.command(),
+            cwd=self._member_dir.directory,
+            preexec_fn=die_with_parent,  # noqa: PLW1509
+        )
 
     def _stop(self) -> None:
         if self._jvm is not None:
@@ -86,7 +91,8 @@ class Keeper:
         own = member_dir.member
         view = observe(member_dir)
         beat()  # each step of a check can wait for a slow member
-        self._responses += view.modes.get(own.id) is not Mode.UNREACHABLE
+        if view.modes.get(own.id) is not Mode.UNREACHABLE:
+            self._responses += 1
         if cluster is None or member_dir.founding.exists():
             return
         reason = why_removed(member_dir, view, cluster.port)
@@ -104,11 +110,12 @@ class Keeper:
         if not is_stopped and view.modes[own.id] is Mode.LEADER and (next_roles(view) or next_roster(view)):
             beat()
             with locked(member_dir) as (administrator, current):
-                log.info("ensemble_reconciled", changed=reconcile(administrator, current))
+                changed = reconcile(administrator, current)
+                log.info("ensemble_reconciled", changed=changed)
         self._record(view)
 
     def _stop_for_certificates(self, view: View) -> bool:
-        """Stop the JVM if the quorum allows it, or if waiting cannot help. Return whether it did. `run` starts it again."""
+        """Stop the JVM if the quorum allows it or waiting cannot help, and return whether it did. `run` restarts it."""
         own = self._member_dir.member
         if not view.serving or view.voters == {own.id} or self._is_about_to_expire():
             self._stop()

@@ -52,7 +52,7 @@ class MemberDir:
 
     @property
     def roster(self) -> Roster:
-        """The roster as this machine last read it, and any member that its JVM has learned of since. Raises ConfigError."""
+        """The roster as this machine last read it, plus any newer member that its JVM knows. Raises ConfigError."""
         roster = _read_roster(self.roster_file)
         with suppress(FileNotFoundError):  # a joining machine has no configuration yet
             return roster.with_servers(self.dynamic_config.read_text())
@@ -65,7 +65,10 @@ class MemberDir:
         return [peer for peer in self.roster.members if peer.id != own.id and peer.state is not State.JOINING]
 
     def remember(self, roster: Roster, own: Member) -> None:
-        """Save the roster, and the list from which the API server chooses. A local member fails only with its machine."""
+        """Save the roster, and the list of servers from which the API server chooses.
+
+        This machine's member comes first, because the loss of another machine does not affect it.
+        """
         servers = [member.server for member in sorted(roster.members, key=lambda member: member.id != own.id)]
         write_if_changed(self.roster_file, roster.encode())
         write_if_changed(self.files.servers, "".join(f"{server}\n" for server in servers).encode())
@@ -88,7 +91,7 @@ class MemberDir:
 
     @property
     def dynamic_config(self) -> Path:
-        """The dynamic configuration in use. ZooKeeper writes a new file for each version, and names it in the static one."""
+        """The dynamic configuration in use. ZooKeeper writes a file per version, and names it in the static one."""
         with suppress(FileNotFoundError):
             static = (self.directory / STATIC_CONFIG).read_text(errors="replace")
             found = re.search(r"^dynamicConfigFile=.*/(.+)$", static, re.MULTILINE)
@@ -112,7 +115,7 @@ class MemberDir:
         _remove_tree(self.files.pki)
 
     def key_stores(self) -> dict[Path, bytes]:
-        """Return the content for the JVM's key store and trust store. It needs the key and the certificate in one file."""
+        """Return the contents of the JVM's key store, which has both the key and the certificate, and trust store."""
         tls = {name: Path(path).read_bytes() for name, path in self.files.tls.items()}
         return {self.directory / KEY_STORE: tls["key"] + tls["cert"], self.directory / TRUST_STORE: tls["ca"]}
 
@@ -148,5 +151,6 @@ def _read_roster(path: Path) -> Roster:
         return Roster.decode(path.read_bytes())
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise ConfigError(
-            f"{path} is missing or damaged ({error}); replace this machine, or restore a backup into a new data directory"
+            f"{path} is missing or damaged ({error}); "
+            "replace this machine, or restore a backup into a new data directory"
         ) from error

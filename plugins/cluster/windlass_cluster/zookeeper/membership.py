@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 FIRST_PORT = 6481
-PORTS_PER_MEMBER = 3
 """Not ZooKeeper's usual ports, which a server of the user's own may need."""
+PORTS_PER_MEMBER = 3
 ELECTION_SECONDS = 15.0
 SETTLE_SECONDS = 90.0
 POLL_SECONDS = 0.25
@@ -64,13 +64,15 @@ def enroll(cluster: Cluster, data_dir: DataDir) -> None:
     def add(administrator: "Administrator", view: View) -> None:
         own = Member(view.roster.next_id, cluster.node_name, address, port, State.JOINING)
         roster = view.roster
-        for other in (one for one in view.roster.members if one.name == own.name or one.server == own.server):
+        for other in view.roster.members:
+            if other.name != own.name and other.server != own.server:
+                continue
             if other.state is not State.JOINING:
                 raise ConfigError(
                     f"ZooKeeper already has the member {other.name} at {other.server}; "
                     f"run `windlass remove {other.name}` on a control plane first"
                 )
-            roster = roster.without(other)
+            roster = roster.without(other)  # left by an interrupted join
         roster = roster.with_member(own)
         administrator.write_roster(roster.encode(), view.roster_version)
         member_dir.create(own, roster, roster.config_lines({**view.roles, own.id: Role.VOTER}))
@@ -105,7 +107,8 @@ def admit(data_dir: DataDir) -> None:
         member_dir.remember(roster, own)
         return view.serving
 
-    _settle(member_dir, _change(member_dir, mark, "run `windlass up` to finish joining"))
+    serving = _change(member_dir, mark, "run `windlass up` to finish joining")
+    _settle(member_dir, serving)
 
 
 def remove_member(data_dir: DataDir, name: str, before: Callable[[], object] = lambda: None) -> bool:
@@ -143,11 +146,12 @@ def reconcile(administrator: "Administrator", view: View) -> bool:
     roles = next_roles(view)
     if roles:
         administrator.reconfigure(view.roster.config_lines(roles), view.config_version)
-    elif roster := next_roster(view):
+        return True
+    roster = next_roster(view)
+    if roster:
         administrator.write_roster(roster.encode(), view.roster_version)
-    else:
-        return False
-    return True
+        return True
+    return False
 
 
 def _change(member_dir: MemberDir, change: Callable[["Administrator", View], T], fix: str) -> T:
@@ -187,7 +191,8 @@ def _settle(member_dir: MemberDir, expected: Collection[int]) -> None:
         if reconcile(administrator, view):
             return False
         is_leaving = any(member.state is State.LEAVING for member in view.roster.members)
-        return not is_leaving and all(one.id in view.serving for one in view.roster.members if one.id in expected)
+        are_serving = all(member.id in view.serving for member in view.roster.members if member.id in expected)
+        return not is_leaving and are_serving
 
     progress("reconfiguring ZooKeeper")
     fix = "its leader completes the change when it can; see `windlass status`"

@@ -71,10 +71,8 @@ def locked(member_dir: MemberDir) -> Iterator[tuple["Administrator", View]]:
     """Yield a session and a view, while no other machine changes or restarts a member. Raises StoreUnavailableError."""
     with connected(member_dir, member_dir.roster.members) as (administrator, _):
         administrator.lock()
-        yield (
-            administrator,
-            _read(member_dir, administrator, {}),
-        )  # probe again: the previous holder may have stopped one
+        # The members are probed again, because the lock's previous holder may have stopped one.
+        yield administrator, _read(member_dir, administrator, {})
 
 
 def observe(member_dir: MemberDir) -> View:
@@ -94,9 +92,8 @@ def _read(member_dir: MemberDir, administrator: "Administrator", known: dict[int
     data, version = administrator.read_roster()
     roster = Roster.decode(data) if data and not member_dir.founding.exists() else member_dir.roster
     modes = known | probe(member_dir, [member for member in roster.members if member.id not in known])
-    return View(
-        roster, parse_roles(config), {one.id: modes[one.id] for one in roster.members}, version, parse_version(config)
-    )
+    member_modes = {member.id: modes[member.id] for member in roster.members}
+    return View(roster, parse_roles(config), member_modes, version, parse_version(config))
 
 
 def why_removed(member_dir: MemberDir, view: View, api_port: int) -> str:

@@ -118,8 +118,10 @@ def next_roles(view: View) -> Roles | None:
 
 def next_roster(view: View) -> Roster | None:
     """Return the roster without a member that has finished leaving, or None if there is no such member."""
-    left = (other for other in view.roster.members if other.state is State.LEAVING and other.id not in view.roles)
-    return next(map(view.roster.without, left), None)
+    for member in view.roster.members:
+        if member.state is State.LEAVING and member.id not in view.roles:
+            return view.roster.without(member)
+    return None
 
 
 def why_not_recoverable(view: View, own: Member) -> str:

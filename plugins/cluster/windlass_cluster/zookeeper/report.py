@@ -42,7 +42,8 @@ def summary(view: View) -> str:
 
 
 def _counted(count: int, noun: str) -> str:
-    return f"{count or 'no'} {noun}{'s' * (count > 1)}"
+    suffix = "s" if count > 1 else ""
+    return f"{count or 'no'} {noun}{suffix}"
 
 
 def member_lines(view: View) -> list[str]:

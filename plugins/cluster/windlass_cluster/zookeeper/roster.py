@@ -48,7 +48,7 @@ class Member:
 
 @dataclass(frozen=True, slots=True)
 class Roster:
-    """The members, by id. An id is never reused, so a removed member that returns is not mistaken for its replacement."""
+    """The members, by id. No id is reused, so a removed member that returns is not mistaken for its replacement."""
 
     members: tuple[Member, ...]
     next_id: int

@@ -1,4 +1,4 @@
-"""`windlass plugins install --cluster` and `uninstall --cluster`. They need a kubeconfig, and nothing else of a cluster."""
+"""`windlass plugins install --cluster` and `uninstall --cluster`. They need only a kubeconfig."""
 
 import json
 import tomllib
@@ -78,11 +78,10 @@ def install(connection: Connection, requirements: Sequence[str], **options: Any)
         requests = [resolver.request(text) for text in requirements]
         description = f"install {' '.join(request.source for request in requests)}"
         before = _wait_for_same(connection, description)
-        machines = _survey(connection)
+        machines = _check_machines(connection)
         targets = [machine for machine in machines if machine.report.accepts and machine.report.environment]
-        planner = Planner(
-            resolver, before.installed, partial(download, resolver.directory, partial(_read_stored, connection))
-        )
+        download_installed = partial(download, resolver.directory, partial(_read_stored, connection))
+        planner = Planner(resolver, before.installed, download_installed)
         plan = planner.plan(requests, targets, choices)
         plugins = transfer.with_urls(list(plan.plugins.values()), before.installed, resolver.url_of)
         changed = [
@@ -118,6 +117,7 @@ def uninstall(connection: Connection, names: Sequence[str], settle_seconds: int,
     description = f"uninstall {' '.join(names)}"
     was_active = call(connection, Rollouts.read).is_active
     before = _wait_for_same(connection, description)
+    # A rollout that was active is this same uninstall, and has finished by now.
     if not was_active:
         removed = [_installed_plugin(before, name) for name in names]
         remaining = [plugin for plugin in before.installed if plugin not in removed]
@@ -128,7 +128,7 @@ def uninstall(connection: Connection, names: Sequence[str], settle_seconds: int,
             output.report(f"Dry run: nothing was changed. {', '.join(names)} can be uninstalled")
             return
         change = Change(description=description, settle_seconds=settle_seconds)
-        _roll_out(connection, change, _survey(connection), before, remaining)
+        _roll_out(connection, change, _check_machines(connection), before, remaining)
     output.report(f"Uninstalled from the cluster: {', '.join(names)}")
 
 
@@ -146,7 +146,7 @@ def _read_sections(path: Path | None) -> dict[str, Any] | None:
     try:
         sections = tomllib.loads(path.read_text()).get("plugins", {}).get("config", {})
         tables = {name: section for name, section in sections.items() if isinstance(section, dict)}
-        json.dumps(tables, allow_nan=False)
+        json.dumps(tables, allow_nan=False)  # rejects the TOML values that JSON lacks
     except (OSError, ValueError, AttributeError) as error:
         raise ConfigError(f"{path}: cannot read [plugins.config]: {error}") from None
     except TypeError:
@@ -164,8 +164,9 @@ def _wait_for_same(connection: Connection, description: str) -> Rollout:
     return rollout
 
 
-def _survey(connection: Connection) -> list[Machine]:
-    machines = call(connection, Rollouts.survey)
+def _check_machines(connection: Connection) -> list[Machine]:
+    """Return the machines, and warn of those that a rollout skips. Raises RolloutError if it would skip all."""
+    machines = call(connection, Rollouts.query_machines)
     if not any(machine.is_live and machine.report.accepts for machine in machines):
         if not any(machine.is_live for machine in machines):
             raise RolloutError(

@@ -15,12 +15,13 @@ T = TypeVar("T")
 
 
 def call(connection: Connection, work: Callable[[Rollouts], Awaitable[T]]) -> T:
-    """Run a coroutine function with the cluster's rollouts. Raises RolloutError for a user who may not."""
+    """Run a coroutine function with the cluster's rollouts. Raises RolloutError if the user lacks permission."""
     try:
         return connection.run(lambda client: work(Rollouts(client)))
     except ForbiddenError as error:
         raise RolloutError(
-            f"only the group system:masters may change the cluster's machines; use the administrator's kubeconfig ({error})"
+            "only the group system:masters may change the cluster's machines; "
+            f"use the administrator's kubeconfig ({error})"
         ) from None
 
 

@@ -73,7 +73,7 @@ def upgrade(  # noqa: PLR0913 - one per option
         description = f"the upgrade to Windlass {target}"
         rollout = before
         if not _is_resumed(before, description):
-            machines = _survey(connection)
+            machines = _read_machines(connection)
             resolutions = _resolve(resolver, wheel, check_upgrade(machines, target))
             if not no_backup:
                 _back_up(connection, data_dir, backup_file, passphrase_file)
@@ -89,7 +89,7 @@ def restart_cluster(connection: Connection, settle_seconds: int) -> None:
     before = call(connection, Rollouts.read)
     rollout = before
     if not _is_resumed(before, change.description):
-        machines = _survey(connection)
+        machines = _read_machines(connection)
         check_restart(machines)
         rollout = call(connection, lambda rollouts: rollouts.start(change, machines, after=before))
     finished = follow(connection, rollout)
@@ -115,9 +115,9 @@ def _is_resumed(rollout: Rollout, description: str) -> bool:
     return False
 
 
-def _survey(connection: Connection) -> list[Machine]:
+def _read_machines(connection: Connection) -> list[Machine]:
     progress("Checking the machines")
-    return call(connection, Rollouts.survey)
+    return call(connection, Rollouts.query_machines)
 
 
 def _resolve(resolver: Resolver, wheel: Wheel, machines: Sequence[Machine]) -> list[Resolution]:
@@ -138,8 +138,8 @@ def _back_up(connection: Connection, data_dir: DataDir, file: Path | None, passp
     cluster = Cluster.load(data_dir)
     if cluster is None or cluster.joined or not _is_same_cluster(connection, data_dir):
         raise ConfigError(
-            f"cannot make a backup, because {data_dir.root} is not a control plane of this cluster; run this command on "
-            "one, or run `windlass backup` there and pass --no-backup"
+            f"cannot make a backup, because {data_dir.root} is not a control plane of this cluster; "
+            "run this command on one, or run `windlass backup` there and pass --no-backup"
         )
     if not (file or passphrase_file or os.environ.get(PASSPHRASE_VARIABLE)):
         passphrase_file = key_in_use(data_dir)

@@ -17,7 +17,7 @@ MAX_OUTPUT_CHARACTERS = 2000
 
 
 def run_child(host: Host, title: str, command: Sequence[str], seconds: float, plugins: Path | None = None) -> None:
-    """Run a command with the cluster's plugins, or with those in the file `plugins`. Raises RolloutError with its output."""
+    """Run a command with the cluster's plugins, or those in the file `plugins`. Raises RolloutError with its output."""
     variables = host.cluster.environment_in(host.data_dir)
     if plugins is not None:
         variables[FILE_VARIABLE] = str(plugins)

@@ -69,9 +69,11 @@ class Connection:
                     return dict(orjson.loads(response))
                 api.close()
                 failures.append((code, error_message(code, response)))
-                if code == 409:
+                if code == 409:  # the servers share one store, so the others would report the conflict too
                     break
-            code, message = next((failure for failure in reversed(failures) if failure[0]), failures[0])
+            # The last real response explains more than a server that is down, whose code is 0.
+            responses = [(status, text) for status, text in failures if status]
+            code, message = responses[-1] if responses else failures[0]
             if code in (404, 409) or time.monotonic() >= deadline:
                 raise RequestError(f"{method} {path}: {message}", code)
             time.sleep(RETRY_SECONDS)

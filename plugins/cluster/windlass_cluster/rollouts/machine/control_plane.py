@@ -70,9 +70,11 @@ def own_reports(host: Host, reports: list[Obj]) -> list[Obj]:
     hosts = (host.cluster.own_address, socket.gethostname())
     nodes = [node for node, _ in host.cluster.identities()]
     specs = []
-    for spec in (report["spec"] for report in reports):
+    for report in reports:
+        spec = report["spec"]
         name = spec["instance"].rsplit(":", 1)[0]
-        if name in (nodes if spec["process"] == "hostagent" else hosts):
+        own_names = nodes if spec["process"] == "hostagent" else hosts
+        if name in own_names:
             specs.append(spec)
     return specs
 
@@ -181,7 +183,8 @@ class ControlPlane:
         `lead` does not notice that, and a standby takes over during the probe.
         """
         plugins = [plugin for report in self._manager_reports() for plugin in report.get("plugins") or ()]
-        if plugins and not any(name.startswith(driver) for one in plugins for name in one.get("drivers", ())):
+        drivers = (name for plugin in plugins for name in plugin.get("drivers", ()))
+        if plugins and not any(name.startswith(driver) for name in drivers):
             raise SkippedError("that is turned off")
         for term in range(MAX_TERMS):
             if term:

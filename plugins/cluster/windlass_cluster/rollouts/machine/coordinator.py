@@ -17,6 +17,7 @@ from windlass_cluster.rollouts.plan import advance, awaited
 
 SILENT_SECONDS = 60.0
 MAX_GAP_SECONDS = 10.0
+"""A longer gap between two observations counts only this much, because no report could be noticed in it."""
 UPLOAD_AGE = timedelta(minutes=30)
 """A newer chunk may belong to a command that has yet to start its rollout."""
 METADATA = {"Accept": "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"}
@@ -35,13 +36,20 @@ class Silences:
         now = self._monotonic()
         elapsed = min(now - self._observed, MAX_GAP_SECONDS)
         self._observed = now
-        keys = [(name, rollout.id, reports[name].beat if name in reports else "") for name in awaited(rollout)]
-        self._seconds = {key: self._seconds.get(key, -elapsed) + elapsed for key in keys}
-        return {name for (name, *_), seconds in self._seconds.items() if seconds >= SILENT_SECONDS}
+        seconds = {}
+        silent = set()
+        for name in awaited(rollout):
+            beat = reports[name].beat if name in reports else ""
+            key = (name, rollout.id, beat)  # a new rollout or report starts the count again
+            seconds[key] = self._seconds[key] + elapsed if key in self._seconds else 0.0
+            if seconds[key] >= SILENT_SECONDS:
+                silent.add(name)
+        self._seconds = seconds
+        return silent
 
 
 def coordinate(connection: Connection, stored: Obj, silences: Silences) -> Rollout:
-    """Advance the active rollout in `stored`, and return it. Raises RequestError, also if another machine was faster."""
+    """Advance and return the active rollout in `stored`. Raises RequestError, also if another machine was faster."""
     rollout = wire.rollout_of(stored)
     reports = {report.name: report for report in map(wire.report_of, connection.items(wire.REPORTS))}
     advanced = advance(rollout, reports, silences.observe(rollout, reports))

@@ -33,7 +33,8 @@ def restart(host: Host, names: Sequence[str]) -> None:
     with NamedTemporaryFile("r", encoding="utf-8", errors="replace") as reason_file:
         options = ["--data-dir", str(host.data_dir.root), "--reason-file", reason_file.name]
         # Unless it is named, a ZooKeeper member that the quorum needs is skipped.
-        command = [*WINDLASS, "builtin:restart", *options, *(() if ZOOKEEPER in names else names)]
+        named = () if ZOOKEEPER in names else names
+        command = [*WINDLASS, "builtin:restart", *options, *named]
         try:
             run_child(host, title, command, RESTART_SECONDS * len(names))
         except RolloutError as error:
@@ -53,7 +54,8 @@ def restart_each(host: Host, names: Sequence[str]) -> list[str]:
     errors = []
     for name in names:
         try:
-            restart(host, [] if name == ZOOKEEPER else [name])
+            if name != ZOOKEEPER:  # for this name, `restart` would restart all processes again
+                restart(host, [name])
         except RolloutError as error:
             errors.append(str(error))
     return errors
@@ -93,7 +95,9 @@ def settle(processes: ProcessTable, exits: Mapping[str, str], seconds: float) ->
         check_exits(processes, exits)
         time.sleep(POLL_SECONDS)
     check_exits(processes, exits)
-    for name in exits.keys() - processes.running():
+    stopped = exits.keys() - processes.running()
+    if stopped:
+        name = stopped.pop()
         raise RolloutError(f"{name} does not run; {log_tail(processes, name)}")
 
 

@@ -68,13 +68,14 @@ class Helper:
                         return
                     reached = time.monotonic()
                 except RequestError as error:
+                    # A helper that has applied its step must stay, because its successor would undo the step.
                     if self._journal.state is not State.APPLIED and time.monotonic() > reached + UNREACHABLE_SECONDS:
                         sys.exit(f"cannot read the rollout: {error}")
                 time.sleep(self._poll_seconds())
 
     def _poll_seconds(self) -> float:
         machines = self._rollout.machines if self._rollout else ()
-        is_waiting = any(one.state in BUSY and one.name != self._host.cluster.node_name for one in machines)
+        is_waiting = any(machine.state in BUSY and machine.name != self._host.cluster.node_name for machine in machines)
         return (BUSY_POLL_SECONDS if is_waiting else POLL_SECONDS) + POLL_SECONDS_PER_MACHINE * len(machines)
 
     def _sync(self) -> bool:

@@ -16,7 +16,7 @@ CATCH_UP = "catch-up:"
 
 
 def catch_up_name(rollout: Rollout) -> str:
-    """Return the journal's `rollout` for catching up. A failed attempt is repeated once a command has changed this name."""
+    """Return the journal's `rollout` for catching up. A failed attempt is retried once a command changes this name."""
     return f"{CATCH_UP}{rollout.id}:{rollout.survey}"
 
 

@@ -152,8 +152,8 @@ def _choose_wheels(plugin: Plugin, environment: Environment) -> list[File]:
     # That copy is loaded instead. A machine needs one to join with a runtime or a network driver of the plugin.
     if installed.get(plugin.name, plugin.version) != plugin.version:
         raise RolloutError(
-            f"another version of {plugin.name} is also installed in Windlass's own environment; run `windlass plugins uninstall "
-            f"{plugin.name}` on this machine"
+            f"another version of {plugin.name} is also installed in Windlass's own environment; "
+            f"run `windlass plugins uninstall {plugin.name}` on this machine"
         )
     reasons = []
     for build in plugin.builds:
@@ -190,6 +190,7 @@ def concerned_processes(host: Host, old: Sequence[Entry], new: Sequence[Entry]) 
 
 
 def _used(entries: Iterable[Entry], role: str, node: str) -> dict[str, object]:
+    """Return the files and the configuration of each plugin that a process uses."""
     return {
         entry["name"]: (entry["paths"], entry["config"])
         for entry in entries
@@ -198,6 +199,7 @@ def _used(entries: Iterable[Entry], role: str, node: str) -> dict[str, object]:
 
 
 def _concerns(entry: Entry, role: str) -> bool:
+    """Return whether a plugin may affect a kind of process: by a hook, or by the section of a built-in plugin."""
     others = {hook for process, hooks in HOOKS.items() if process != role for hook in hooks}
     may_configure_others = bool(entry["hooks"]) and any(
         section.startswith("windlass-") and section not in (entry["name"], *entry["entry_points"])

@@ -81,13 +81,16 @@ class Probes:
 
     def verify(self, baseline: Baseline) -> str:
         """Return what could not be checked. Raises RolloutError if something has stopped working."""
-        notes = [note for probe in self._probes() if (note := self._run(probe, baseline))]
-        if self._control_plane and (loops := self._control_plane.exiting_loops().difference(baseline.exiting_loops)):
+        notes = [self._run(probe, baseline) for probe in self._probes()]
+        exiting = self._control_plane.exiting_loops() if self._control_plane else set()
+        loops = exiting.difference(baseline.exiting_loops)
+        if loops:
             tail = log_tail(self._host.processes, "manager")
             raise RolloutError(f"manager cannot run {', '.join(sorted(loops))}, which keeps exiting; {tail}")
-        return "; ".join(notes)
+        return "; ".join(note for note in notes if note)
 
     def _run(self, probe: Probe, baseline: Baseline) -> str:
+        """Run a probe after the change. Return why it was skipped, or ''. Raises RolloutError if it fails."""
         if str(probe) in baseline.failures:
             return f"not checked that {probe}, which failed before the rollout"
         try:
@@ -112,6 +115,7 @@ class Probes:
         return probes
 
     def _leading(self) -> list[Probe]:
+        """Return the probes that need the managers' Lease. The first one acquires it."""
         if self._control_plane is None or not self._has_turn:
             return []
         return [

@@ -106,7 +106,7 @@ class UpgradeStep:
 
     def finish(self, host: Host, plan: Plan) -> None:
         """Move the release into `site-packages` unless it was undone, and delete those that are unused."""
-        if self._installation.read_switch()[0] == "trial":  # the machine was cut off while the others confirmed
+        if self._installation.read_switch().state == "trial":  # the machine was cut off while the others confirmed
             self.confirm(host, plan)
         self._trial.close()
         self._installation.settle()

@@ -1,4 +1,4 @@
-"""Keep a machine's report up to date. A thread repeats it while a step blocks, which shows that the machine is alive."""
+"""Keep a machine's report up to date. A thread repeats it while a step blocks, to show that the machine is alive."""
 
 import threading
 from collections.abc import Iterator

@@ -34,7 +34,8 @@ def download(directory: Path, from_store: Callable[[File], Iterable[bytes]], fil
                 raise RolloutError(f"{file.name} is larger than was recorded; install it again")
         if digest.hexdigest() != file.sha256:
             raise RolloutError(
-                f"{file.name} has the SHA-256 hash {digest.hexdigest()}, but {file.sha256} was recorded; install it again"
+                f"{file.name} has the SHA-256 hash {digest.hexdigest()}, but {file.sha256} was recorded; "
+                "install it again"
             )
     return path
 
@@ -64,7 +65,8 @@ def unpack_wheel(wheel: Path, directory: Path) -> None:
                     path.parent.mkdir(parents=True, exist_ok=True)
                     with archive.open(member) as source, path.open("wb") as target:
                         shutil.copyfileobj(source, target)
-                    path.chmod(0o755 if member.external_attr >> 16 & 0o111 else 0o644)
+                    mode = member.external_attr >> 16  # ZIP keeps the Unix mode in the upper 16 bits
+                    path.chmod(0o755 if mode & 0o111 else 0o644)
     except zipfile.BadZipFile as error:
         raise RolloutError(f"{wheel.name} is not a valid wheel: {error}") from error
 
@@ -81,12 +83,15 @@ def _destination(wheel: Path, member: zipfile.ZipInfo) -> tuple[str, ...]:
 
 
 def install_wheel(wheel: Path, directory: Path) -> None:
-    """Unpack a wheel into a new directory, which is whole once it exists, also after a power failure."""
+    """Unpack a wheel into a new directory, which is complete once it exists, also after a power failure."""
     unfinished = directory.with_suffix(".new")
     shutil.rmtree(unfinished, ignore_errors=True)
     make_directories(unfinished)
     unpack_wheel(wheel, unfinished)
     for path in (*unfinished.rglob("*"), unfinished):
-        (sync_directory if path.is_dir() else sync_file)(path)
+        if path.is_dir():
+            sync_directory(path)
+        else:
+            sync_file(path)
     unfinished.rename(directory)
     sync_directory(directory.parent)

@@ -42,7 +42,8 @@ class Overview:
         """Return the plugins and the rollout."""
         rollout = self.rollout
         machines = [
-            {"name": each.name, "state": each.state.value, "message": each.message} for each in rollout.machines
+            {"name": machine.name, "state": machine.state.value, "message": machine.message}
+            for machine in rollout.machines
         ]
         latest = {"description": rollout.change.description, "phase": rollout.phase.value, "message": rollout.message}
         return {
@@ -75,7 +76,8 @@ class Overview:
             if not report.accepts and differences:
                 yield f"{report.name} has opted out of rollouts, and {differences}; to opt in, {OPT_IN}"
             elif report.accepts and (report.problem or differences):
-                yield f"{report.name} has not caught up with the cluster's plugins: {report.problem or 'it ' + differences}"
+                reason = report.problem or f"it {differences}"
+                yield f"{report.name} has not caught up with the cluster's plugins: {reason}"
 
     def _differences(self, report: Report) -> Iterator[str]:
         installed = {plugin.name: plugin for plugin in self.rollout.installed}

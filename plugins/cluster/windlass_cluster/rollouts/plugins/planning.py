@@ -66,7 +66,7 @@ class Planner:
         """By name, the wheels that earlier machines got."""
 
     def plan(self, requests: Sequence[Request], machines: Sequence[Machine], choices: Choices) -> Plan:
-        """Return the plan for the machines that accept rollouts. Blocks. Raises PluginError, which names the machines."""
+        """Return the plan for the machines that accept rollouts. Blocks. Raises PluginError, naming the machines."""
         names = [request.name for request in requests]
         for request in requests:
             if request.name == OWN_DISTRIBUTION:
@@ -166,7 +166,9 @@ class Planner:
         )
 
     def _check_minimum_version(self, plugin: Plugin, machine: Machine) -> None:
-        for wheel in self._wheels_on(plugin, machine) if is_for(plugin, machine) else ():
+        if not is_for(plugin, machine):
+            return
+        for wheel in self._wheels_on(plugin, machine):
             for name, minimum in wheel.minimum_versions().items():
                 error = version_error(minimum, machine.report.version)
                 if error:
@@ -205,7 +207,9 @@ def _check_versions(plugins: Iterable[Plugin], machine: Machine) -> None:
     seen: dict[str, tuple[str, str]] = {}
     for plugin in plugins:
         build = build_for(plugin, machine)
-        for file in files_of(build) if build else ():
+        if not build:
+            continue
+        for file in files_of(build):
             library, version, *_ = parse_wheel_filename(file.name)
             first_user, first_version = seen.setdefault(library, (plugin.name, str(version)))
             if first_version != str(version):

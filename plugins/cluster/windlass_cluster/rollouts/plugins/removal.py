@@ -1,4 +1,7 @@
-"""What would break if a plugin were removed from the cluster. It is read from the API, as the plugin is not installed here."""
+"""What would break if a plugin were removed from the cluster.
+
+It is read from the API, because the plugin need not be installed on this machine.
+"""
 
 from collections.abc import Sequence
 
@@ -48,7 +51,8 @@ def _read_reports(reports: Sequence[Obj], plugin: Plugin) -> tuple[list[str], se
     """Return the obstacles that the processes report, and the plugin's kinds."""
     obstacles = []
     kinds = set()
-    for spec in (report["spec"] for report in reports):
+    for report in reports:
+        spec = report["spec"]
         for entry in spec.get("plugins") or ():
             if entry["name"] not in plugin.entry_points:
                 continue

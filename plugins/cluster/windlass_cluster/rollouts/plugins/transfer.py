@@ -29,7 +29,10 @@ def with_urls(plugins: Sequence[Plugin], installed: Sequence[Plugin], url_of: Ca
     stored_bytes = sum(file.size for file in files if not urls.get(file.sha256))
     for file in files:
         is_too_large = file.size > MAX_FILE_BYTES or stored_bytes > MAX_STORED_BYTES
-        if is_too_large and file.sha256 not in urls and (url := url_of(file.name)):
+        if not is_too_large or file.sha256 in urls:
+            continue
+        url = url_of(file.name)
+        if url:
             urls[file.sha256] = url
             stored_bytes -= file.size
     largest = next((file for file in files if not urls.get(file.sha256)), None)

@@ -58,7 +58,7 @@ def check_restart(machines: Sequence[Machine]) -> None:
 
 
 def check_upgrade(machines: Sequence[Machine], target: Release) -> list[Machine]:
-    """Return the live machines that lack the release. Raises RolloutError with everything that prevents an upgrade. Pure."""
+    """Return the live machines that lack the release. Raises RolloutError with all that prevents an upgrade. Pure."""
     outdated = [machine for machine in machines if machine.is_live and Release.of_report(machine.report) != target]
     problems = [
         f"{machine.name}: {problem}"

@@ -1,4 +1,4 @@
-"""Replace Windlass and some of its dependencies in a virtual environment, so that one version is whole at every moment.
+"""Replace Windlass and some of its dependencies in a virtual environment, so that one version is always complete.
 
 An installer deletes files and then writes others, which a crash leaves half done and running processes import. So a new
 release is unpacked into a directory of its own, and one `.pth` file puts that directory before `site-packages`. Python
@@ -22,7 +22,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import Literal, NamedTuple
 
 import windlass
 from windlass.cli.local.processes import table
@@ -49,6 +49,13 @@ if is_active and release not in sys.path:
 State = Literal["trial", "confirmed", "settling"]
 
 
+class SwitchState(NamedTuple):
+    """What the `.pth` file says. Both fields are empty if there is none."""
+
+    state: str
+    release: str
+
+
 @dataclass(frozen=True, slots=True)
 class Installation:
     """A virtual environment and its `site-packages`. The methods block, and raise OSError."""
@@ -71,12 +78,12 @@ class Installation:
         """The `.pth` file. Its first line has the state and the name of the release."""
         return self.site / "windlass-release.pth"
 
-    def read_switch(self) -> tuple[str, str]:
+    def read_switch(self) -> SwitchState:
         """Return the state and the name of the release; empty if no upgrade is under way."""
         with suppress(FileNotFoundError):
             _, state, name = self.switch.read_text().partition("\n")[0].split()
-            return state, name
-        return "", ""
+            return SwitchState(state, name)
+        return SwitchState("", "")
 
     @contextmanager
     def staging(self, name: str) -> Iterator[Path]:
@@ -105,20 +112,25 @@ class Installation:
             try:
                 yield
             finally:
-                if self.read_switch()[0] == "trial":
+                if self.read_switch().state == "trial":
                     self.revert()
 
     def confirm(self, name: str) -> None:
         """Have new processes use a release, also after a reboot."""
         self._set_switch("confirmed", name)
 
+    def can_revert(self) -> bool:
+        """Return whether an upgrade is under way that can still return to the previous release."""
+        state, _ = self.read_switch()
+        return state in ("trial", "confirmed")
+
     def revert(self) -> None:
-        """Have new processes use `site-packages` again. It needs no free space, and does nothing once `settle` has begun."""
-        if self.read_switch()[0] in ("trial", "confirmed"):
+        """Have new processes use `site-packages` again, unless `settle` has begun. It needs no free space."""
+        if self.can_revert():
             self._remove_switch()
 
     def settle(self) -> None:
-        """Make the confirmed release, if any, the content of `site-packages`. That ends the way back. Safe to repeat."""
+        """Make the confirmed release, if any, the content of `site-packages`. It can be repeated, but not reverted."""
         state, name = self.read_switch()
         if state in ("confirmed", "settling"):
             self._set_switch("settling", name)
@@ -133,10 +145,10 @@ class Installation:
     def collect(self) -> None:
         """Delete the releases that neither the switch nor a running process uses."""
         for users in self.releases.glob("*.users"):
-            if users.stem == self.read_switch()[1]:
+            if users.stem == self.read_switch().release:
                 continue
             with suppress(BlockingIOError), _locked(users, fcntl.LOCK_EX | fcntl.LOCK_NB):
-                with suppress(FileNotFoundError):  # a release that has its name is whole
+                with suppress(FileNotFoundError):  # renamed first, so that no half-deleted release keeps its name
                     users.with_suffix("").rename(users.with_suffix(".new"))
                 users.unlink()
         for unfinished in self.releases.glob("*.new"):

@@ -74,7 +74,7 @@ async def test_a_survey_waits_only_for_ready_nodes_and_sorts_the_machines():
     client = Client(FINISHED)
     client.nodes = {"z": "True", "a": "True", "off": "Unknown", "unreported": "False"}
     client.reports = [[control, worker, off, removed], [first, worker, off, removed], [first, second, off, removed]]
-    machines = await Rollouts(client).survey()
+    machines = await Rollouts(client).query_machines()
     assert [(one.name, one.is_live, one.unready_nodes) for one in machines] == [
         ("z", True, ()),
         ("a", True, ()),

@@ -27,7 +27,7 @@ CONCURRENT_UPLOADS = 4
 """All uploads pass through the API server."""
 PUSHED_PATH = "/apis/images.windlass.dev/v1/namespaces/{}/pushedimages"
 AS_TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
-UNITS = ("B", "kB", "MB", "GB")
+UNITS = ("B", "kB", "MB", "GB", "TB")
 
 node_option = click.option(
     "--node",
@@ -115,12 +115,11 @@ def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> No
 def human_size(size: int) -> str:
     """Return a size in powers of 1000, such as 1.5MB."""
     value = float(size)
-    unit = UNITS[0]
-    for unit in UNITS:  # noqa: B007 - the last unit is used after the loop
-        if value < 1000:
-            break
+    for unit in UNITS[:-1]:
+        if round(value) < 1000:  # three digits would show 999.6 as 1e+03
+            return f"{value:.3g}{unit}"
         value /= 1000
-    return f"{value:.3g}{unit}"
+    return f"{value:.3g}{UNITS[-1]}"
 
 
 def rows_of(node: str, items: Sequence[dict[str, Any]]) -> list[tuple[str, str, str, str]]:

@@ -119,7 +119,10 @@ def test_the_list(run):
     assert done.stderr == "n2: no connection\n"
 
 
-@pytest.mark.parametrize(("size", "text"), [(0, "0B"), (999, "999B"), (1500, "1.5kB"), (2_000_000_000, "2GB")])
+@pytest.mark.parametrize(
+    ("size", "text"),
+    [(0, "0B"), (999, "999B"), (1500, "1.5kB"), (2_000_000_000, "2GB"), (999_600_000, "1GB"), (15 * 10**11, "1.5TB")],
+)
 def test_sizes(size, text):
     assert human_size(size) == text
 

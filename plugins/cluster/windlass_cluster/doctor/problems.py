@@ -24,7 +24,9 @@ def read_diagnosis(api: Api) -> Obj:
 
 def listed_problems(diagnosis: Obj) -> list[Obj]:
     """Return the problems, except for degraded Nodes and the scheduled backup, which have their own warnings. Pure."""
-    return [problem for problem in diagnosis["problems"] if not _has_own_warning(problem)]
+    problems = [problem for problem in diagnosis["problems"] if not _has_own_warning(problem)]
+    # A failing notification target comes first, because it keeps every other problem from being noticed.
+    return sorted(problems, key=lambda problem: problem["reason"] != "NotificationFailed")
 
 
 def _has_own_warning(problem: Obj) -> bool:
@@ -42,8 +44,7 @@ def describe_problem(problem: Obj) -> str:
 
 def describe_diagnosis(diagnosis: Obj) -> Iterator[str]:
     """Yield a count, and the first causes. Pure."""
-    # A failing notification target comes first, because it keeps every other problem from being noticed.
-    problems = sorted(listed_problems(diagnosis), key=lambda problem: problem["reason"] != "NotificationFailed")
+    problems = listed_problems(diagnosis)
     if problems:
         yield f"problems: {len(problems)}; `windlass why -A` shows the evidence and the fixes"
     elif not diagnosis["skipped"]:

@@ -6,7 +6,8 @@ from types import SimpleNamespace
 from tests.support.command_line import run_windlass
 from windlass.cli.local.datadir import DataDir
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.doctor.problems import describe_diagnosis, read_diagnosis
+from windlass_cluster.doctor.problems import MAX_LINES, describe_diagnosis, read_diagnosis
+from windlass_cluster.doctor.volume_backups import describe_backups
 
 
 def as_json(command, tmp_path):
@@ -57,3 +58,14 @@ def test_a_failing_notification_target_is_listed_before_other_problems():
     about = {"kind": "Kind", "namespace": "", "name": "name"}
     problems = [{"object": about, "reason": one, "cause": one} for one in [*["CrashLoop"] * 9, "NotificationFailed"]]
     assert list(describe_diagnosis({"problems": problems, "skipped": []}))[1] == "  kind/name: NotificationFailed"
+
+
+def test_a_failed_backup_is_shown_although_a_notification_target_takes_its_line():
+    about = {"kind": "Kind", "namespace": "", "name": "name"}
+    reasons = ["CrashLoop"] * (MAX_LINES - 1) + ["BackupFailed", "NotificationFailed"]
+    diagnosis = {
+        "problems": [{"object": about, "reason": reason, "cause": reason} for reason in reasons],
+        "skipped": [],
+    }
+    lines = [*describe_diagnosis(diagnosis), *describe_backups(diagnosis)]
+    assert lines.count("  kind/name: BackupFailed") == 1

@@ -115,10 +115,11 @@ def uninstall(connection: Connection, names: Sequence[str], settle_seconds: int,
     reinstall, unless their namespace is deleted.
     """
     description = f"uninstall {' '.join(names)}"
-    was_active = call(connection, Rollouts.read).is_active
+    earlier = call(connection, Rollouts.read)
     before = _wait_for_same(connection, description)
-    # A rollout that was active is this same uninstall, and has finished by now.
-    if not was_active:
+    is_resumed = earlier.is_active and earlier.change.description == description
+    # The resumed rollout may have been rolled back between the two reads.
+    if not is_resumed or any(removal.find_plugin(before.installed, name) for name in names):
         removed = [_installed_plugin(before, name) for name in names]
         remaining = [plugin for plugin in before.installed if plugin not in removed]
         removal.check_unneeded(removed, remaining)

@@ -5,9 +5,9 @@ import json
 from tests.support.compose import model_of
 from windlass.client.manifests import ApplySet, apply_manifests
 from windlass.client.rollout.progress import progress_of
-from windlass_compose.survey.deployed import read_deployed
+from windlass_compose.facts.deployed import read_deployed
 from windlass_compose.translation import translate
-from windlass_compose.translation.inputs import Survey
+from windlass_compose.translation.inputs import Facts
 
 SERVICE = "compose.windlass.dev/service"
 AWAITED = {"condition": "service_completed_successfully"}
@@ -25,8 +25,8 @@ def up(cluster, services, *, prune=False, rewrite=lambda manifests: manifests, *
     model = model_of({"services": services, "volumes": {"data": {}, "logs": {}}}, name="default")
 
     async def apply(client):
-        survey = Survey(await read_deployed(client, "default", "default"), **options)
-        manifests = rewrite(translate(model, survey=survey).manifests[1:])
+        facts = Facts(await read_deployed(client, "default", "default"), **options)
+        manifests = rewrite(translate(model, facts=facts).manifests[1:])
         return await apply_manifests(client, json.dumps(manifests), apply_set=ApplySet("shop", prune, take_over=True))
 
     results = cluster.run(apply)

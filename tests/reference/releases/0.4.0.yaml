@@ -36,6 +36,14 @@ suites:
     - integration/plugins/network/test_acme.py
 variables: {SSL_CERT_FILE: /dev/null}
 moved:
+  windlass_compose.survey: windlass_compose.facts
+  # Only these keyword arguments: a rollout's field `survey` keeps its name.
+  survey=Survey: facts=Facts
+  survey=survey: facts=survey
+  survey=replace: facts=replace
+  Survey: Facts
+  doubt=: read_problem=
+  read().doubt: read().read_problem
   Rollouts(client).survey(): Rollouts(client).query_machines()
   windlass_cluster.zookeeper.reconfiguration: windlass.store.zookeeper.reconfiguration
   # A withdrawn limit on the lines of source code, which would end the test before it follows the guide.

@@ -11,11 +11,11 @@ from typing import Any
 
 from windlass.client import Client
 from windlass.errors import ApiError, NotFoundError, WindlassError
+from windlass_compose.facts.inspection import Inspection
 from windlass_compose.image_names import builders, built_names, canonical, name_of
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.naming.catalog import LATEST, Catalog, Stored
 from windlass_compose.naming.docker_tags import add_tag, docker_node, find_image, remove_tag, restoring_tags
-from windlass_compose.survey.inspection import Inspection
 from windlass_images.public import Builder, Image, PushedReference, PythonBuild, archive_path, image_name, push_image
 
 Table = Mapping[str, Any]

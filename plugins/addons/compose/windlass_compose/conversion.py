@@ -1,6 +1,6 @@
 """Convert Compose files: load the project, build and inspect its images, and translate it.
 
-The translation is a pure function of the project and a `Survey`: the facts that were read from the cluster, from Docker
+The translation is a pure function of the project and the `Facts` that were read from the cluster, from Docker
 and from the images. It runs up to three times: with placeholders for the images, to reject an invalid project early;
 with the built images, to learn what to pull; and finally with what the images declare.
 """
@@ -16,6 +16,11 @@ from pathlib import Path
 from windlass import Obj
 from windlass.client.manifests import ApplySet, apply_manifests
 from windlass.plugin.formats import Conversion, FormatRequest
+from windlass_compose.facts.images import pull_images, resolve_images, services_in
+from windlass_compose.facts.inspection import Inspection
+from windlass_compose.facts.neighbours import Neighbourhood, read_neighbourhood
+from windlass_compose.facts.ports import read_host_ports, without_ports_of
+from windlass_compose.facts.project import gather_facts
 from windlass_compose.image_names import builders
 from windlass_compose.loading import ComposeError, Project, Source, find_files, load_project, local_source
 from windlass_compose.local_files import LocalFiles
@@ -26,11 +31,6 @@ from windlass_compose.option_volumes import create_option_volumes
 from windlass_compose.origin import origin_of
 from windlass_compose.shared_images import shared_images
 from windlass_compose.spare_copies import describe_dependence, fill_spares
-from windlass_compose.survey.images import pull_images, resolve_images, services_in
-from windlass_compose.survey.inspection import Inspection
-from windlass_compose.survey.neighbours import Neighbourhood, read_neighbourhood
-from windlass_compose.survey.ports import read_host_ports, without_ports_of
-from windlass_compose.survey.project import survey_project
 from windlass_compose.translation import (
     SERVICE_LABEL,
     Translation,
@@ -39,7 +39,7 @@ from windlass_compose.translation import (
     service_label_value,
     translate,
 )
-from windlass_compose.translation.inputs import Survey
+from windlass_compose.translation.inputs import Facts
 from windlass_compose.translation.takeover.containers import as_if_stopped, way_back
 from windlass_compose.translation.warnings import record_warnings
 from windlass_compose.uploads import NOT_UPLOADED, upload
@@ -84,10 +84,10 @@ async def convert(request: FormatRequest) -> Conversion:
 
 @dataclass(frozen=True, slots=True)
 class Rehearsal:
-    """What an apply would do. The `survey` has Docker's containers as they are now."""
+    """What an apply would do. The `facts` have Docker's containers as they are now."""
 
     conversion: Conversion
-    survey: Survey
+    facts: Facts
     neighbours: NeighbourCheck
 
 
@@ -109,21 +109,21 @@ class Converter:
         """Return the manifests. `reused` has the images of earlier builds by service. Raises WindlassError."""
         if self.request.is_deletion:
             return self._conversion(())
-        survey = await self._with_ports(await survey_project(self.project, self.request, self._namespace))
-        survey = replace(survey, wants_spares=self.wants_spares)
+        facts = await self._with_ports(await gather_facts(self.project, self.request, self._namespace))
+        facts = replace(facts, wants_spares=self.wants_spares)
         try:
-            conversion, translation = await self._convert(survey, reused or {})
+            conversion, translation = await self._convert(facts, reused or {})
         except ComposeError as error:
-            advice = way_back(survey, self.project.model["name"])
+            advice = way_back(facts, self.project.model["name"])
             if advice and self.request.may_write:
                 raise ComposeError(f"{error}\n{advice}") from error
             raise
         if self.request.may_write:
-            warnings = create_option_volumes(self.project.model, self._namespace, survey.docker)
+            warnings = create_option_volumes(self.project.model, self._namespace, facts.docker)
             conversion = replace(conversion, warnings=[*conversion.warnings, *warnings])
-        await self._fill_spares(translation, survey)
+        await self._fill_spares(translation, facts)
         if self.request.client is not None:
-            neighbours = await self._check_neighbours(survey, conversion)
+            neighbours = await self._check_neighbours(facts, conversion)
             conversion = self._with_warnings(conversion, neighbours.warnings())
         return await self._upload(conversion, translation) if translation.uploads else conversion
 
@@ -132,41 +132,41 @@ class Converter:
 
         Docker Compose may still run the project, so its containers and their ports are no conflict.
         """
-        survey = await self._with_ports(await survey_project(self.project, self.request, self._namespace))
-        stopped = survey
-        if survey.docker is not None:
-            ports = without_ports_of(survey.docker.containers, survey.ports)
-            stopped = replace(survey, docker=as_if_stopped(survey.docker), ports=ports)
+        facts = await self._with_ports(await gather_facts(self.project, self.request, self._namespace))
+        stopped = facts
+        if facts.docker is not None:
+            ports = without_ports_of(facts.docker.containers, facts.ports)
+            stopped = replace(facts, docker=as_if_stopped(facts.docker), ports=ports)
         conversion, _ = await self._convert(stopped, reused)
-        neighbours = await self._check_neighbours(survey, conversion)
-        return Rehearsal(self._with_warnings(conversion, neighbours.warnings()), survey, neighbours)
+        neighbours = await self._check_neighbours(facts, conversion)
+        return Rehearsal(self._with_warnings(conversion, neighbours.warnings()), facts, neighbours)
 
-    async def _check_neighbours(self, survey: Survey, conversion: Conversion) -> NeighbourCheck:
+    async def _check_neighbours(self, facts: Facts, conversion: Conversion) -> NeighbourCheck:
         around = Neighbourhood(services=None)
-        if self.request.client is not None and survey.docker is not None:
-            around = await read_neighbourhood(self.request.client, survey.docker)
+        if self.request.client is not None and facts.docker is not None:
+            around = await read_neighbourhood(self.request.client, facts.docker)
         return NeighbourCheck(self.project.model, self._namespace, conversion.objects, around, self.only)
 
     def _with_warnings(self, conversion: Conversion, warnings: Sequence[str]) -> Conversion:
         located = (_located(self.project, warning) for warning in warnings)
         return replace(conversion, warnings=[*conversion.warnings, *located])
 
-    async def _convert(self, survey: Survey, reused: Mapping[str, str]) -> tuple[Conversion, Translation]:
+    async def _convert(self, facts: Facts, reused: Mapping[str, str]) -> tuple[Conversion, Translation]:
         # A key that is rejected should not cost a build or a pull, or leave an image in the cluster.
         images = self._unbuilt
-        translation = self._translate(survey, images)
+        translation = self._translate(facts, images)
         conversion = self._conversion(translation.manifests)
         self._check_builder()
-        if images or not survey.deployed.workloads:
+        if images or not facts.deployed.workloads:
             await self._prepare_namespace(conversion)
         built: dict[str, Inspection] = {}
         if images:
             images = await self._build(reused, built)
         images |= await shared_images(self.project.model, self.request, self._namespace)
         if images:
-            translation = self._translate(survey, images)
-        survey, unknown = await self._with_images(survey, translation, built)
-        translation = self._translate(survey, images)
+            translation = self._translate(facts, images)
+        facts, unknown = await self._with_images(facts, translation, built)
+        translation = self._translate(facts, images)
         record_warnings(translation.manifests, self.project.unset_variables, [*unknown, *translation.warnings])
         located = (_located(self.project, warning) for warning in (*unknown, *translation.warnings))
         conversion = replace(conversion, objects=translation.manifests, warnings=[*self.project.warnings, *located])
@@ -174,8 +174,8 @@ class Converter:
 
     async def without_images(self) -> Conversion:
         """Return manifests whose claims can be applied, without a build or a pull. Raises WindlassError."""
-        survey = await survey_project(self.project, self.request, self._namespace)
-        translation = self._translate(survey, self._unbuilt)
+        facts = await gather_facts(self.project, self.request, self._namespace)
+        translation = self._translate(facts, self._unbuilt)
         conversion = self._conversion(translation.manifests)
         await self._prepare_namespace(conversion)
         volume_warnings = [warning for warning in translation.warnings if warning.startswith("volumes.")]
@@ -191,13 +191,13 @@ class Converter:
     async def pull(self, policy: str = "always") -> None:
         """Pull the images on their nodes. Services with `build` are skipped. Raises WindlassError."""
         # Docker Compose may go on running the project while its images are pulled.
-        survey = replace(await survey_project(self.project, self.request, self._namespace), docker=None)
-        manifests = self._translate(survey, self._unbuilt).manifests
+        facts = replace(await gather_facts(self.project, self.request, self._namespace), docker=None)
+        manifests = self._translate(facts, self._unbuilt).manifests
         await self._prepare_namespace(self._conversion(manifests))
         names = [name for name in self.only or self.project.model["services"] if name not in self._unbuilt]
-        services = services_in(manifests, names, survey.deployed)
+        services = services_in(manifests, names, facts.deployed)
         wanted = [service for service in services if service.container["imagePullPolicy"] != "Never"]
-        await pull_images(self.request, self._namespace, wanted, survey.deployed, policy)
+        await pull_images(self.request, self._namespace, wanted, facts.deployed, policy)
         assert self.request.client is not None
         catalog = await Catalog.read(self.request.client, self._namespace)
         for service in wanted:
@@ -226,54 +226,54 @@ class Converter:
             manifests, (), self._namespace, f"compose-{namespace_of(self.project.model)}", selector, origin
         )
 
-    def _translate(self, survey: Survey, images: Mapping[str, str]) -> Translation:
+    def _translate(self, facts: Facts, images: Mapping[str, str]) -> Translation:
         project = self.project
         request = self.request
         local = LocalFiles(Path(project.directory), project.variables) if request.is_local else None
         try:
-            return translate(project.model, namespace=request.namespace, images=images, local=local, survey=survey)
+            return translate(project.model, namespace=request.namespace, images=images, local=local, facts=facts)
         except TranslationError as error:
             raise ComposeError("\n".join(_located(project, line) for line in str(error).splitlines())) from None
 
-    async def _fill_spares(self, translation: Translation, survey: Survey) -> None:
+    async def _fill_spares(self, translation: Translation, facts: Facts) -> None:
         request = self.request
         if request.client is None:
             return
         local = LocalFiles(Path(self.project.directory), {})
-        spared = await fill_spares(request.client, translation, survey, local)
+        spared = await fill_spares(request.client, translation, facts, local)
         note = describe_dependence(translation, spared, local.directory)
-        if note and survey.node and self.wants_spares and request.may_write:
+        if note and facts.node and self.wants_spares and request.may_write:
             request.report(note)
 
-    async def _with_ports(self, survey: Survey) -> Survey:
+    async def _with_ports(self, facts: Facts) -> Facts:
         client = self.request.client
         apply_set = self.request.apply_set
         if client is None:
-            return survey
+            return facts
         prunes = bool(apply_set and apply_set.prune)
         ports = await read_host_ports(
-            client, self._namespace, self.project.model, survey.deployed, only=self.only, prunes=prunes
+            client, self._namespace, self.project.model, facts.deployed, only=self.only, prunes=prunes
         )
-        return replace(survey, ports=ports)
+        return replace(facts, ports=ports)
 
     async def _with_images(
-        self, survey: Survey, preliminary: Translation, built: Mapping[str, Inspection]
-    ) -> tuple[Survey, list[str]]:
-        """Return the complete survey, and warnings. If the manifests will be applied, their images are pulled."""
+        self, facts: Facts, preliminary: Translation, built: Mapping[str, Inspection]
+    ) -> tuple[Facts, list[str]]:
+        """Return the complete facts, and warnings. If the manifests will be applied, their images are pulled."""
         request = self.request
         names = list(self.project.model["services"])
         renewed = request.options.get("renew-anon-volumes", ())
         unknown = sorted({*renewed} - {"*", *names})
         if unknown:
             raise ComposeError(f"renew-anon-volumes: the project has no service {unknown[0]}; name one of them, or *")
-        services = services_in(preliminary.manifests, names, survey.deployed)
+        services = services_in(preliminary.manifests, names, facts.deployed)
         applied = [service for service in services if not self.only or service.name in self.only]
         if request.may_write and request.client is not None:
             policy = request.options.get("pull", [""])[-1]
-            await pull_images(request, self._namespace, applied, survey.deployed, policy, built)
+            await pull_images(request, self._namespace, applied, facts.deployed, policy, built)
         images, warnings = resolve_images(services, applied)
         renewed = [service.name for service in applied if "*" in renewed or service.name in renewed]
-        return replace(survey, images=images, renewed=renewed, is_preliminary=False), warnings
+        return replace(facts, images=images, renewed=renewed, is_preliminary=False), warnings
 
     def _check_builder(self) -> None:
         if self._unbuilt and find_spec("windlass_images") is None:

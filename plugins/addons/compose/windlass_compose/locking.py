@@ -21,7 +21,7 @@ from windlass import AlreadyExistsError, ConflictError, ForbiddenError, InvalidE
 from windlass.apis.resources import LEASES
 from windlass.client import Client
 from windlass.commands import Scope, connection_of
-from windlass_compose.survey.deployed import read_deployed
+from windlass_compose.facts.deployed import read_deployed
 from windlass_compose.translation.names import object_name
 
 T = TypeVar("T")

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 
 from windlass import Obj
 from windlass.objects import annotations_of, labels_of
+from windlass_compose.facts.neighbours import Neighbour, Neighbourhood
 from windlass_compose.markers import DOCKER_PRESENCE, PEER_NAMES, PROJECT_LABEL, services_of
 from windlass_compose.status import WORKLOADS
-from windlass_compose.survey.neighbours import Neighbour, Neighbourhood
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.names import object_name
 from windlass_compose.translation.network.networks import BRIDGE, Network, networks_of
@@ -81,8 +81,8 @@ class NeighbourCheck:
 
     def _missing(self, network: Network) -> Iterator[str]:
         """Yield a warning if a network could not be checked, or is external and was not found."""
-        if network.is_named and self.around.node and self.around.doubt:
-            yield f"the containers on the Docker network {network.name} were not checked: {self.around.doubt}"
+        if network.is_named and self.around.node and self.around.read_problem:
+            yield f"the containers on the Docker network {network.name} were not checked: {self.around.read_problem}"
         if not network.is_external or network.name in self.around.drivers:
             return
         if self.around.services is None:
@@ -91,7 +91,7 @@ class NeighbourCheck:
         others = (service for service in self.around.services if not self._is_own_service(service))
         if any(f"{network.label}=" in annotations_of(service).get(PEER_NAMES, "") for service in others):
             return
-        reason = self.around.doubt
+        reason = self.around.read_problem
         docker = f"Docker was not searched ({reason})" if reason else "Docker does not have it"
         yield (
             f"the external network {network.name} was not found: no other project uses it, and {docker}; "

@@ -9,7 +9,7 @@ from pathlib import PurePosixPath
 from windlass import NotFoundError, Obj
 from windlass.apis.resources import SECRETS
 from windlass.client import Client
-from windlass_compose.translation.inputs import LocalReader, Survey, Translation
+from windlass_compose.translation.inputs import Facts, LocalReader, Translation
 from windlass_compose.translation.storage.copies import read_only_archive
 from windlass_compose.translation.storage.files import KEY_BYTES, MAX_BYTES
 from windlass_compose.translation.storage.unrecorded import mounts_of
@@ -19,7 +19,7 @@ MAX_PROJECT_CHARACTERS = 4 << 20
 """A request has at most 9 MiB."""
 
 
-async def fill_spares(client: Client, translation: Translation, survey: Survey, local: LocalReader) -> set[str]:
+async def fill_spares(client: Client, translation: Translation, facts: Facts, local: LocalReader) -> set[str]:
     """Add the data to the manifests of the spare copies, and return the paths that have one. Raises ApiError."""
     spared = set()
     characters = 0
@@ -27,7 +27,7 @@ async def fill_spares(client: Client, translation: Translation, survey: Survey, 
     # The copies that are only for backups get the space that is left.
     for name, storage in sorted(translation.spares.items(), key=lambda item: item[1].is_saved):
         secret = by_name[name]
-        data = _read(local, storage.path) if survey.is_on(storage) else None
+        data = _read(local, storage.path) if facts.is_on(storage) else None
         if data is None:
             data = await _stored(client, secret)
         characters += sum(map(len, data.values()))

@@ -8,11 +8,11 @@ from windlass.client import Client
 from windlass.objects import annotations_of
 from windlass.plugin.formats import FormatRequest
 from windlass_compose.commands.target import Target, report
+from windlass_compose.facts.deployed import read_deployed
+from windlass_compose.facts.images import pull_images, resolve_images, services_in
+from windlass_compose.facts.machine import local_nodes
 from windlass_compose.markers import IMAGE_PREFIX
 from windlass_compose.status import Service
-from windlass_compose.survey.deployed import read_deployed
-from windlass_compose.survey.images import pull_images, resolve_images, services_in
-from windlass_compose.survey.machine import local_nodes
 
 
 def check_unsaved(target: Target, services: Sequence[Service]) -> None:

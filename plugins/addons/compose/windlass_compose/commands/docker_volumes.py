@@ -6,10 +6,10 @@ from windlass import WindlassError
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass_compose.commands.deployment import claims_of
 from windlass_compose.commands.target import Target
+from windlass_compose.facts.docker import read_docker
+from windlass_compose.facts.machine import local_nodes
+from windlass_compose.facts.volumes import docker_name, persistent_volumes
 from windlass_compose.status import Service
-from windlass_compose.survey.docker import read_docker
-from windlass_compose.survey.machine import local_nodes
-from windlass_compose.survey.volumes import docker_name, persistent_volumes
 from windlass_compose.translation.takeover.containers import describe_conflict
 from windlass_compose.translation.takeover.volumes import docker_volume_of
 from windlass_kinds.objects.volumes import fits_node

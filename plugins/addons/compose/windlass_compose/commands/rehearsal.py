@@ -18,7 +18,7 @@ from windlass_compose.conversion import Rehearsal
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.markers import DOCKER_VOLUME, SHARED_WITH
 from windlass_compose.status import WORKLOADS
-from windlass_compose.translation.inputs import Survey
+from windlass_compose.translation.inputs import Facts
 from windlass_compose.translation.takeover.containers import stop_command
 
 
@@ -29,7 +29,7 @@ async def rehearse(
     rehearsal = await deployment.prepare(client, target, project, names, build=build)
     conversion = rehearsal.conversion
     objects = deployment.select_objects(conversion.objects, names)
-    for line in (*describe_mounts(objects, rehearsal.survey), *rehearsal.neighbours.connections()):
+    for line in (*describe_mounts(objects, rehearsal.facts), *rehearsal.neighbours.connections()):
         report(line)
     for warning in conversion.warnings:
         report(f"warning: {warning}")
@@ -44,7 +44,7 @@ async def rehearse(
     )
     with redirect_stdout(sys.stderr):
         show_results([result for result in results if result.error or result.warnings], dry_run=True)
-    conflicts = list(second_writers(objects, rehearsal.survey))
+    conflicts = list(second_writers(objects, rehearsal.facts))
     if conflicts:
         raise ComposeError("\n".join(conflicts))
     commands = _commands(rehearsal)
@@ -56,7 +56,7 @@ async def rehearse(
 
 def _commands(rehearsal: Rehearsal) -> list[str]:
     """Return the Docker commands that the user must run before `up` can take the project over."""
-    docker = rehearsal.survey.docker
+    docker = rehearsal.facts.docker
     containers = docker.containers if docker else ()
     running = [found for found in containers if found.is_running]
     commands = list(dict.fromkeys(map(stop_command, running)))
@@ -66,21 +66,21 @@ def _commands(rehearsal: Rehearsal) -> list[str]:
     return commands + rehearsal.neighbours.renames()
 
 
-def describe_mounts(objects: Sequence[Obj], survey: Survey) -> Iterator[str]:
+def describe_mounts(objects: Sequence[Obj], facts: Facts) -> Iterator[str]:
     """Yield where the data of each mount will be. Pure."""
     claims = {obj["metadata"]["name"]: obj for obj in objects if obj["kind"] == "PersistentVolumeClaim"}
     for pod in (obj["spec"]["template"]["spec"] for obj in objects if obj["kind"] in WORKLOADS):
         volumes = {volume["name"]: volume for volume in pod.get("volumes", ())}
         for container in pod["containers"]:
             for mount in container.get("volumeMounts", ()):
-                source = _describe_source(volumes[mount["name"]], mount.get("subPath", ""), claims, survey)
+                source = _describe_source(volumes[mount["name"]], mount.get("subPath", ""), claims, facts)
                 yield f"Mount {container['name']}:{mount['mountPath']}: {source}"
 
 
-def _describe_source(volume: Obj, sub_path: str, claims: Mapping[str, Obj], survey: Survey) -> str:
+def _describe_source(volume: Obj, sub_path: str, claims: Mapping[str, Obj], facts: Facts) -> str:
     if "persistentVolumeClaim" in volume:
         name = volume["persistentVolumeClaim"]["claimName"]
-        return _describe_claim(name, claims.get(name, {}), survey)
+        return _describe_claim(name, claims.get(name, {}), facts)
     if "hostPath" in volume:
         return f"uses {posixpath.normpath(posixpath.join(volume['hostPath']['path'], sub_path))} in place"
     if "nfs" in volume:
@@ -90,13 +90,13 @@ def _describe_source(volume: Obj, sub_path: str, claims: Mapping[str, Obj], surv
     return "gets a copy that is stored in the cluster"
 
 
-def _describe_claim(name: str, manifest: Obj, survey: Survey) -> str:
-    if name in survey.deployed.claims:
+def _describe_claim(name: str, manifest: Obj, facts: Facts) -> str:
+    if name in facts.deployed.claims:
         return f"keeps the claim {name}"
     if DOCKER_VOLUME in annotations_of(manifest):
         return f"uses the Docker volume {annotations_of(manifest)[DOCKER_VOLUME]} in place"
     if SHARED_WITH in annotations_of(manifest):
         return f"uses the volume of namespace {annotations_of(manifest)[SHARED_WITH]} in place"
-    if survey.docker and survey.docker.doubt:
+    if facts.docker and facts.docker.read_problem:
         return f"gets the new claim {name}; Docker's volumes were not searched"
     return f"starts without earlier data, on the new claim {name}"

@@ -6,19 +6,19 @@ from pathlib import PurePosixPath
 
 from windlass import Obj
 from windlass.objects import annotations_of
+from windlass_compose.facts.docker import inspect_existing, run_docker
 from windlass_compose.guard.mounts import data_mounts
 from windlass_compose.guard.writers import NODE_LABEL, Mount, Writer, allowed_names, sharing_of, writer_of
 from windlass_compose.markers import IMAGE_PREFIX, SHARES_DATA, SHARES_DATA_WITH
 from windlass_compose.status import WORKLOADS
-from windlass_compose.survey.docker import inspect_existing, run_docker
-from windlass_compose.translation.inputs import ImageFacts, Survey
+from windlass_compose.translation.inputs import Facts, ImageFacts
 
 
-def second_writers(objects: Sequence[Obj], survey: Survey) -> Iterator[str]:
+def second_writers(objects: Sequence[Obj], facts: Facts) -> Iterator[str]:
     """Yield an error for each container outside the project that writes a service's data. Raises ComposeError."""
-    if survey.docker is None or not survey.docker.has_responded:
+    if facts.docker is None or not facts.docker.has_responded:
         return
-    stopping = {container.name for container in survey.docker.containers}
+    stopping = {container.name for container in facts.docker.containers}
     others = [writer for writer in _running() if writer.name not in stopping]
     volumes = (obj["spec"] for obj in objects if obj["kind"] == "PersistentVolume" and "local" in obj["spec"])
     claims = {spec["claimRef"]["name"]: spec["local"]["path"] for spec in volumes}

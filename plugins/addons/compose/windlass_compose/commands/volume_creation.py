@@ -14,15 +14,15 @@ from windlass_compose.commands.docker_holds import until_released
 from windlass_compose.commands.lifecycle import delete_pods
 from windlass_compose.commands.target import RUN_LABEL, Target
 from windlass_compose.conversion import Converter
+from windlass_compose.facts.docker import read_docker
+from windlass_compose.facts.inspection import NOTHING
+from windlass_compose.facts.machine import local_nodes
+from windlass_compose.facts.volumes import docker_name, persistent_volumes
 from windlass_compose.markers import PROJECT_LABEL
-from windlass_compose.survey.docker import read_docker
-from windlass_compose.survey.inspection import NOTHING
-from windlass_compose.survey.machine import local_nodes
-from windlass_compose.survey.volumes import docker_name, persistent_volumes
 from windlass_compose.switches import is_created
 from windlass_compose.translation.docker_facts import runs_docker
 from windlass_compose.translation.drafts import Project
-from windlass_compose.translation.inputs import Deployed, Survey
+from windlass_compose.translation.inputs import Deployed, Facts
 from windlass_compose.translation.names import object_name
 from windlass_compose.translation.storage.identity import claim_name, recorded_name, volume_keys, volume_name
 from windlass_kinds.objects.docker_volumes import CREATES_VOLUMES, DockerVolumeRequest
@@ -77,7 +77,7 @@ def _missing_in_docker(target: Target, keys: Collection[str]) -> set[str]:
         return set()
     claims = {claim["metadata"]["name"]: claim for claim in target.scope.items(PERSISTENTVOLUMECLAIMS)}
     stored = target.scope.run(persistent_volumes)
-    project = Project(target.project.model, "", None, Survey(Deployed(claims=claims)))
+    project = Project(target.project.model, "", None, Facts(Deployed(claims=claims)))
     names = set()
     for key in keys:
         name = volume_name(project, key)

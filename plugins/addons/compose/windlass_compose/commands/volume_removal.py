@@ -16,6 +16,9 @@ from windlass.errors import ForbiddenError
 from windlass.objects import annotations_of, labels_of
 from windlass_compose.commands.deployment import claims_of
 from windlass_compose.commands.target import Target, report
+from windlass_compose.facts.docker import read_docker, run_docker
+from windlass_compose.facts.machine import local_nodes
+from windlass_compose.facts.volumes import docker_name, persistent_volumes
 from windlass_compose.loading import ComposeError
 from windlass_compose.markers import (
     DOCKER_VOLUME,
@@ -28,12 +31,9 @@ from windlass_compose.markers import (
 )
 from windlass_compose.option_volumes import is_option_volume
 from windlass_compose.status import WORKLOADS, Service
-from windlass_compose.survey.docker import read_docker, run_docker
-from windlass_compose.survey.machine import local_nodes
-from windlass_compose.survey.volumes import docker_name, persistent_volumes
 from windlass_compose.translation.docker_facts import Docker, runs_docker
 from windlass_compose.translation.drafts import Project
-from windlass_compose.translation.inputs import Deployed, Survey
+from windlass_compose.translation.inputs import Deployed, Facts
 from windlass_compose.translation.names import is_anonymous_claim, namespace_of
 from windlass_compose.translation.storage.identity import claim_name, last_mounts, volume_name
 from windlass_compose.translation.takeover.volumes import PREFIX, SHARED_PREFIX, docker_volume_of, retention_note
@@ -255,7 +255,7 @@ def _declared(target: Target, claims: Mapping[str, Obj]) -> dict[str, Obj]:
     """Return the definitions of the volumes that the files declare as their own, by claim."""
     if not target.has_files:
         return {}
-    project = Project(target.project.model, "", None, Survey(Deployed(claims=claims)))
+    project = Project(target.project.model, "", None, Facts(Deployed(claims=claims)))
     own = {key: volume for key, volume in project.model.get("volumes", {}).items() if not volume.get("external")}
     return {claim_name(project, key): {**volume, "name": volume_name(project, key)} for key, volume in own.items()}
 

@@ -6,11 +6,11 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
 from windlass.client import Client
+from windlass_compose.facts.docker import LABEL, run_docker
+from windlass_compose.facts.inspection import inspect_images, inspecting_spec
+from windlass_compose.facts.machine import local_nodes
 from windlass_compose.loading import ComposeError
 from windlass_compose.naming.catalog import Stored, tag_for
-from windlass_compose.survey.docker import LABEL, run_docker
-from windlass_compose.survey.inspection import inspect_images, inspecting_spec
-from windlass_compose.survey.machine import local_nodes
 
 PREVIEWS = "windlass-preview"
 

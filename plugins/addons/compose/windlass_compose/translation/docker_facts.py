@@ -57,7 +57,7 @@ class Docker:
     volumes: Mapping[str, DockerVolume] = field(default_factory=dict)
     containers: Sequence[Container] = ()
     has_responded: bool = False
-    doubt: str = ""
+    read_problem: str = ""
     """Why Docker could not be read completely, so that it may have further volumes and containers. Otherwise ''."""
     persistent_volumes: Mapping[str, Obj] = field(default_factory=dict)
     """The PersistentVolumes that stand for Docker volumes, of all projects."""

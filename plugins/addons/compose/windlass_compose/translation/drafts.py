@@ -9,11 +9,11 @@ from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
 from windlass_compose.translation.inputs import (
     LATEST_EDITION,
     Edition,
+    Facts,
     HostPort,
     ImageFacts,
     LocalReader,
     Storage,
-    Survey,
     TranslationError,
 )
 from windlass_compose.translation.names import object_name
@@ -65,7 +65,7 @@ class Project:
     model: Obj
     namespace: str
     local: LocalReader | None
-    survey: Survey = field(default_factory=Survey)
+    facts: Facts = field(default_factory=Facts)
     drafts: dict[str, "Draft"] = field(default_factory=dict)
     claims: dict[str, Obj] = field(default_factory=dict)
     volume_claims: dict[str, str] = field(default_factory=dict)
@@ -81,7 +81,7 @@ class Project:
     editions: dict[str, Edition] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        self.storage.update(self.survey.deployed.storage)
+        self.storage.update(self.facts.deployed.storage)
 
     def warn(self, key: str, text: str) -> None:
         """Record that a key has less effect than in Compose."""
@@ -170,8 +170,8 @@ class Draft:
     @property
     def image(self) -> ImageFacts | None:
         """What its image declares. None if that is unknown, or if obeying it would discard a container's data."""
-        image = self.project.survey.images.get(self.name)
-        return None if image and image.unsaved and self.name not in self.project.survey.renewed else image
+        image = self.project.facts.images.get(self.name)
+        return None if image and image.unsaved and self.name not in self.project.facts.renewed else image
 
     @property
     def container_names(self) -> list[str]:

@@ -11,20 +11,20 @@ from windlass import Obj
 from windlass.objects import annotations_of, is_being_deleted
 from windlass_compose.markers import EDITION, REVISION, services_of
 from windlass_compose.translation.drafts import Project
-from windlass_compose.translation.inputs import LATEST_EDITION, Edition, Survey
+from windlass_compose.translation.inputs import LATEST_EDITION, Edition, Facts
 from windlass_compose.translation.names import object_name
 from windlass_compose.translation.succession import revision_of
 
 
-def earlier_editions(services: Iterable[str], survey: Survey) -> dict[str, Edition]:
+def earlier_editions(services: Iterable[str], facts: Facts) -> dict[str, Edition]:
     """Return the editions other than the latest that services may keep, by object name."""
-    if "*" in survey.retranslated:
+    if "*" in facts.retranslated:
         return {}
-    requested = set(map(object_name, survey.retranslated))
-    if survey.is_blind:
+    requested = set(map(object_name, facts.retranslated))
+    if facts.is_blind:
         return dict.fromkeys(set(map(object_name, services)) - requested, Edition.V0_4)
     editions: dict[str, Edition] = {}
-    for workload in _deployed(survey):
+    for workload in _deployed(facts):
         members = services_of(workload)
         edition = LATEST_EDITION if requested.intersection(members) else _edition_of(workload)
         for member in members:
@@ -32,11 +32,11 @@ def earlier_editions(services: Iterable[str], survey: Survey) -> dict[str, Editi
     return {service: edition for service, edition in editions.items() if edition < LATEST_EDITION}
 
 
-def changed_services(workloads: Sequence[Obj], survey: Survey) -> set[str]:
+def changed_services(workloads: Sequence[Obj], facts: Facts) -> set[str]:
     """Return the object names of the services whose containers these workloads are known to replace."""
-    if survey.is_blind:
+    if facts.is_blind:
         return set()
-    revisions = set(map(revision_of, _deployed(survey)))
+    revisions = set(map(revision_of, _deployed(facts)))
     changed = (workload for workload in workloads if annotations_of(workload)[REVISION] not in revisions)
     return {service for workload in changed for service in services_of(workload)}
 
@@ -49,8 +49,8 @@ def record_editions(project: Project, workloads: Sequence[Obj]) -> None:
             workload["metadata"]["annotations"][EDITION] = str(edition)
 
 
-def _deployed(survey: Survey) -> list[Obj]:
-    return [workload for workload in survey.deployed.workloads if not is_being_deleted(workload)]
+def _deployed(facts: Facts) -> list[Obj]:
+    return [workload for workload in facts.deployed.workloads if not is_being_deleted(workload)]
 
 
 def _edition_of(workload: Obj) -> Edition:

@@ -54,7 +54,7 @@ def add_readiness(draft: Draft) -> None:
 
 def _reject_waiting_without_check(draft: Draft) -> None:
     """Fail as Compose does. For a service that is already deployed, an open port goes on counting as health."""
-    deployed = draft.project.survey.deployed.workloads
+    deployed = draft.project.facts.deployed.workloads
     if not draft.image or any(draft.object_name in services_of(workload) for workload in deployed):
         return
     for other in draft.dependents("service_healthy"):

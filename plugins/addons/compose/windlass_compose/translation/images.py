@@ -41,7 +41,7 @@ def _anonymous_volumes(draft: Draft) -> Iterator[Obj]:
         # A Deployment's pods would share one claim, which corrupts what expects a volume of its own.
         text = f"each replica has its own VOLUME {path}, which is lost with its container; to keep it, list a volume"
         claim = anonymous_claim_name(draft, path)
-        if claim in draft.project.survey.deployed.claims:
+        if claim in draft.project.facts.deployed.claims:
             text += f". The data of the single replica stays in the claim {claim}"
         draft.warn("image", text)
 
@@ -62,9 +62,9 @@ def _targets(draft: Draft, visited: set[str]) -> Iterator[str]:
 def record_images(project: Project, workloads: Sequence[Obj]) -> None:
     """Record the facts on the workloads, and protect data that only a running container has."""
     new = {service: workload for workload in workloads for service in services_of(workload)}
-    revisions = {_revision(workload) for workload in project.survey.deployed.workloads}
+    revisions = {_revision(workload) for workload in project.facts.deployed.workloads}
     for draft in project.drafts.values():
-        image = project.survey.images.get(draft.name)
+        image = project.facts.images.get(draft.name)
         workload = new.get(draft.object_name)
         if image is None or workload is None:
             continue

@@ -181,7 +181,7 @@ class HostPort:
 
 
 @dataclass(frozen=True, slots=True)
-class Survey:
+class Facts:
     """The facts that were read from the cluster, Docker and the images, and the options of one translation.
 
     Without a client, as in the API server, there are no facts.

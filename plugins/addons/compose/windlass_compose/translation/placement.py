@@ -91,10 +91,10 @@ def _stay_on_host(draft: Draft) -> None:
 
 def _stay_with_loopback(draft: Draft) -> None:
     """Make 127.0.0.1 mean the machine on which the project was first applied, if that is a node."""
-    survey = draft.project.survey
+    facts = draft.project.facts
     storage = draft.project.storage
-    if survey.node and HOST_CLAIM not in survey.deployed.claims:
-        storage.setdefault(LOOPBACK, Storage(Kind.NODE, survey.node))
+    if facts.node and HOST_CLAIM not in facts.deployed.claims:
+        storage.setdefault(LOOPBACK, Storage(Kind.NODE, facts.node))
     if LOOPBACK in storage and not draft.node and draft.can_stay_on(storage[LOOPBACK].node):
         draft.pin(storage[LOOPBACK].node, "ports")
 
@@ -142,7 +142,7 @@ def _stay_on(draft: Draft, node: str) -> None:
     draft.pin(node, "volumes")
     draft.pod.setdefault("nodeSelector", {})[HOSTNAME] = node
     for name in sorted(_local_claims(draft)):
-        other = draft.project.survey.deployed.node_of(name)
+        other = draft.project.facts.deployed.node_of(name)
         if other not in ("", node):
             advice = f"apply the project on {other}, or set `x-windlass: {{storage: writable-copy}}` on its bind mounts"
             draft.reject("volumes", f"it needs files of the node {node}, but its claim {name} is on {other}; {advice}")
@@ -156,5 +156,5 @@ def _local_claims(draft: Draft) -> set[str]:
 
 def _was_created_by(project: Project, name: str) -> bool:
     """Recognize a volume that has since been declared external, which must not replace its services."""
-    existing = project.survey.deployed.claims.get(name)
+    existing = project.facts.deployed.claims.get(name)
     return existing is not None and is_own(project, existing) and VOLUME_NAME in annotations_of(existing)

@@ -67,7 +67,7 @@ def _set_command(draft: Draft) -> None:
         # Only a `command` replaces the image's entrypoint.
         entrypoint = command or (draft.image and draft.image.command)
         command = []
-        if not (entrypoint or draft.project.survey.is_preliminary):
+        if not (entrypoint or draft.project.facts.is_preliminary):
             draft.reject("entrypoint", "an empty entrypoint needs a `command`; copy the image's CMD there")
     if entrypoint:
         draft.container["command"] = literal(entrypoint)

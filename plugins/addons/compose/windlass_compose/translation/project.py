@@ -9,7 +9,7 @@ from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.editions import changed_services, earlier_editions, record_editions
 from windlass_compose.translation.health import add_readiness
 from windlass_compose.translation.images import apply_images, record_images
-from windlass_compose.translation.inputs import LocalReader, Survey, Translation, TranslationError
+from windlass_compose.translation.inputs import Facts, LocalReader, Translation, TranslationError
 from windlass_compose.translation.names import namespace_of
 from windlass_compose.translation.network.discovery import add_names
 from windlass_compose.translation.network.groups import find_groups, merge_groups, record_guests
@@ -38,22 +38,22 @@ def translate(
     namespace: str = "",
     images: Mapping[str, str] | None = None,
     local: LocalReader | None = None,
-    survey: Survey | None = None,
+    facts: Facts | None = None,
 ) -> Translation:
     """Return the manifests of the loader's model.
 
     `namespace` replaces the one that is named after the project. `images` has the images of the services that were
     built. Without `local`, a key that needs the user's files or variables is rejected. Raises TranslationError.
     """
-    survey = survey or Survey()
-    editions = earlier_editions(model.get("services") or (), survey)
+    facts = facts or Facts()
+    editions = earlier_editions(model.get("services") or (), facts)
     # A service keeps the rules of its earlier edition only while it is unchanged. Moving one to the latest rules can
     # change others, so repeat until none moves.
     while True:
-        project = Project(model, namespace or namespace_of(model), local, survey, editions=editions)
+        project = Project(model, namespace or namespace_of(model), local, facts, editions=editions)
         _check(project, namespace)
         manifests, workloads = _manifests(project, images or {})
-        changed = changed_services(workloads, survey)
+        changed = changed_services(workloads, facts)
         if changed.isdisjoint(editions):
             break
         editions = {service: edition for service, edition in editions.items() if service not in changed}

@@ -69,7 +69,7 @@ def _is_retried(draft: Draft, template: Obj) -> bool:
         deployed = annotations_of(deployment["spec"]["template"])
         if all(deployed.get(key) == annotations_of(template).get(key) for key in (REVISION, ATTEMPT)):
             return NOT_RETRIED not in annotations_of(deployment)
-    if draft.project.survey.retries:
+    if draft.project.facts.retries:
         return True
     for deployment in predecessors(draft, "Deployment"):
         was_kept_running = NOT_RETRIED not in annotations_of(deployment) and not has_condition(deployment, "Completed")

@@ -24,7 +24,7 @@ JOB_LABELS = ("controller-uid", "job-name")
 
 def predecessors(draft: Draft, kind: str) -> list[Obj]:
     """Return a service's deployed workloads of one kind."""
-    workloads = draft.project.survey.deployed.workloads
+    workloads = draft.project.facts.deployed.workloads
     own = (found for found in workloads if labels_of(found).get(SERVICE_LABEL) == draft.object_name)
     return [found for found in own if found["kind"] == kind and not is_being_deleted(found)]
 
@@ -48,7 +48,7 @@ def completed_job(draft: Draft, template: Obj, revision: str) -> Obj | None:
 
 
 def _is_rerun(draft: Draft) -> bool:
-    return any(member.name in draft.project.survey.rerun for member in (draft, *draft.guests))
+    return any(member.name in draft.project.facts.rerun for member in (draft, *draft.guests))
 
 
 def job_spec_of(job: Obj) -> Obj:
@@ -89,7 +89,7 @@ def add_attempt(draft: Draft, template: Obj) -> None:
     """Change the template of an unchanged Deployment if it has failed for good, or is to run again."""
     for deployment in predecessors(draft, "Deployment"):
         if revision_of(deployment) == annotations_of(template)[REVISION]:
-            pods = (pod for pod in draft.project.survey.deployed.pods if is_current(pod, deployment))
+            pods = (pod for pod in draft.project.facts.deployed.pods if is_current(pod, deployment))
             attempt = number_of(annotations_of(deployment["spec"]["template"]).get(ATTEMPT, "1"))
             if _is_rerun(draft) or has_condition(deployment, PODS_LOST) or any(map(has_failed, pods)):
                 attempt += 1
@@ -99,13 +99,11 @@ def add_attempt(draft: Draft, template: Obj) -> None:
 
 def follows(draft: Draft) -> dict[str, str]:
     """Return the annotation that lists the removed services whose data a service writes, as after it was renamed."""
-    survey = draft.project.survey
+    facts = draft.project.facts
     sharing = (
-        found
-        for found in survey.deployed.workloads
-        if _sources(found["spec"]["template"]["spec"]) & _sources(draft.pod)
+        found for found in facts.deployed.workloads if _sources(found["spec"]["template"]["spec"]) & _sources(draft.pod)
     )
-    removed = sorted({labels_of(found)[SERVICE_LABEL] for found in sharing}.intersection(survey.pruned))
+    removed = sorted({labels_of(found)[SERVICE_LABEL] for found in sharing}.intersection(facts.pruned))
     return {FOLLOWS: " ".join(removed)} if removed and draft.writes else {}
 
 

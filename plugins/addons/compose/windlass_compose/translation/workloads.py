@@ -73,7 +73,7 @@ def build_workload(draft: Draft, built: dict[str, Obj]) -> Obj:
     waits = [_dependency(draft.project.drafts[name], use, built[name]) for name, use in dependencies.items()]
     draft.charge(waits)
     annotations = workload["metadata"]["annotations"]
-    annotations |= replaced_by(workload, draft.project.survey.deployed) | follows(draft)
+    annotations |= replaced_by(workload, draft.project.facts.deployed) | follows(draft)
     annotations |= restart_annotations(draft, workload)
     keys = volume_keys(member.source for member in (draft, *draft.guests))
     if keys:

@@ -206,7 +206,7 @@ def test_up_reuses_the_last_build(project, tmp_path, monkeypatch):
 
 def test_no_node_has_to_inspect_an_image_that_was_just_built(project, tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.setattr("windlass_compose.survey.images.inspect_images", None)
+    monkeypatch.setattr("windlass_compose.facts.images.inspect_images", None)
     (tmp_path / "base.tar").write_bytes(docker_archive(python_base(Volumes={"/data": {}}, ExposedPorts=None)))
     write("requirements.txt", "")
     write("compose.yaml", "services: {web: {scale: 0, build: {context: ., x-windlass: {base: ../base.tar}}}}")

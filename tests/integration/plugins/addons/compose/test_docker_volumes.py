@@ -15,8 +15,8 @@ from tests.support.waiting import wait_until
 from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS
 from windlass.client.manifests import apply_manifests
 from windlass_backups.moves.objects import new_claim
+from windlass_compose.facts import docker as local_docker
 from windlass_compose.loading import ComposeError
-from windlass_compose.survey import docker as survey
 from windlass_compose.translation.docker_facts import Container, DockerVolume
 from windlass_kinds.objects.docker_volumes import REQUEST
 
@@ -53,7 +53,7 @@ def docker(tmp_path, monkeypatch):
         return (await client.list(NODES))["items"][:1]
 
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.environ['PATH']}")
-    monkeypatch.setattr(survey, "local_nodes", first_node)
+    monkeypatch.setattr(local_docker, "local_nodes", first_node)
     monkeypatch.setattr("windlass_compose.commands.volume_removal.local_nodes", first_node)
     monkeypatch.setattr("windlass_compose.commands.docker_volumes.local_nodes", first_node)
     return FakeDocker(tmp_path / "bin")
@@ -86,7 +86,7 @@ def test_a_docker_volume_is_used_again_after_every_kind_of_deletion(cluster, doc
         "Retain",
     )
     with monkeypatch.context() as laptop:
-        laptop.setattr(survey, "local_nodes", no_nodes)
+        laptop.setattr(local_docker, "local_nodes", no_nodes)
         unchanged = invoke("diff", "-f", "shop", "--prune", "--delete-data")
         assert (unchanged.exit_code, "warning" in unchanged.output) == (0, False)
 
@@ -107,7 +107,7 @@ async def no_nodes(_client):
 
 
 def test_a_laptop_names_the_volumes_that_start_empty(cluster, docker, monkeypatch):  # noqa: F811
-    monkeypatch.setattr(survey, "local_nodes", no_nodes)
+    monkeypatch.setattr(local_docker, "local_nodes", no_nodes)
     write("remote/compose.yaml", DATABASE)
     docker.has_volumes("remote_data")
     warning = "start empty, because this machine is not a node of the cluster: data (for remote_data)"
@@ -205,7 +205,7 @@ def test_a_takeover_is_prepared_while_docker_runs_and_a_failure_shows_the_way_ba
 
 
 def test_a_rehearsal_reports_the_mounts_and_what_up_would_reject(cluster, docker, monkeypatch):  # noqa: F811
-    monkeypatch.setattr("windlass_compose.survey.ports.local_nodes", survey.local_nodes)
+    monkeypatch.setattr("windlass_compose.facts.ports.local_nodes", local_docker.local_nodes)
     prepare = ("compose", "-f", "forum/compose.yaml", "up", "--prepare")
     database = container("forum-db-1", "forum", [])
     docker.has_volumes("forum_data")
@@ -244,7 +244,7 @@ def container(name, project, mounts):
 
 
 def read():
-    return survey.read_docker("shop", "/srv/my shop", ["shop_data"])
+    return local_docker.read_docker("shop", "/srv/my shop", ["shop_data"])
 
 
 def test_containers_are_read(docker):
@@ -289,18 +289,18 @@ def test_only_a_volume_that_was_just_removed_may_fail_its_inspection(docker):
     assert read().volumes == {}
 
 
-def test_a_docker_that_cannot_be_asked_leaves_a_doubt(docker, monkeypatch, tmp_path):
-    assert (read().doubt, read().has_responded) == ("", True)
+def test_a_docker_that_cannot_be_read_has_a_reason(docker, monkeypatch, tmp_path):
+    assert (read().read_problem, read().has_responded) == ("", True)
     (docker.folder / "ps").unlink()
     with pytest.raises(ComposeError, match="`docker ps` failed"):
         read()
     (docker.folder / "volume-ls").unlink()
-    assert read().doubt.startswith("`docker volume` failed: cat: ")
+    assert read().read_problem.startswith("`docker volume` failed: cat: ")
     docker.prints(context="ssh://server\n")
-    assert read().doubt == "`docker` uses the remote daemon ssh://server"
+    assert read().read_problem == "`docker` uses the remote daemon ssh://server"
     monkeypatch.setattr(shutil, "which", lambda _name: None)
     for sign in ("DATA_ROOT", "SOCKET", "DAEMON_SETTINGS"):
-        monkeypatch.setattr(survey, sign, str(tmp_path / "docker"))
-    assert (read().doubt, read().has_responded) == ("", False)
-    Path(survey.DATA_ROOT).mkdir()
-    assert read().doubt == "the command `docker` is not on the PATH"
+        monkeypatch.setattr(local_docker, sign, str(tmp_path / "docker"))
+    assert (read().read_problem, read().has_responded) == ("", False)
+    Path(local_docker.DATA_ROOT).mkdir()
+    assert read().read_problem == "the command `docker` is not on the PATH"

@@ -6,14 +6,14 @@ from tests.integration.plugins.addons.compose.test_rollouts import CHECK, pods_o
 from tests.support.compose import model_of
 from windlass_compose.status import describe
 from windlass_compose.translation import translate
-from windlass_compose.translation.inputs import Deployed, Survey
+from windlass_compose.translation.inputs import Deployed, Facts
 
 pytestmark = pytest.mark.windlass(virtual_clock=True)
 
 
 def apply(cluster, **services):
-    survey = Survey(Deployed(cluster.list("deployments")))
-    for manifest in translate(model_of({"services": services}, name="default"), survey=survey).manifests:
+    facts = Facts(Deployed(cluster.list("deployments")))
+    for manifest in translate(model_of({"services": services}, name="default"), facts=facts).manifests:
         cluster.apply(manifest)
 
 

@@ -13,7 +13,7 @@ from tests.support.waiting import wait_until
 from windlass import RuntimeDriverError
 from windlass.client.manifests import apply_manifests
 from windlass.plugin.interfaces.runtime import Image
-from windlass_compose.survey import inspection
+from windlass_compose.facts import inspection
 from windlass_runtime.hollow.driver import HollowDriver
 
 OLD, NEW = "sha256:" + "a" * 64, "sha256:" + "b" * 64

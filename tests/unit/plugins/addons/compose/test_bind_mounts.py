@@ -10,7 +10,7 @@ import pytest
 from tests.support.compose import model_of, of_kind
 from windlass_compose.local_files import LocalFiles
 from windlass_compose.translation import TranslationError, translate
-from windlass_compose.translation.inputs import Deployed, Survey
+from windlass_compose.translation.inputs import Deployed, Facts
 from windlass_compose.translation.storage.record import parse_record
 
 OLD_MANIFESTS = Path(__file__).with_name("manifests_of_0_3_0.json")
@@ -37,9 +37,9 @@ class Cluster:
         }
         directory = directory or self.directory
         deployed = Deployed(list(self.workloads.values()), dict(self.claims), self.storage)
-        survey = Survey(deployed, node=node, is_take_over=take_over)
+        facts = Facts(deployed, node=node, is_take_over=take_over)
         model = model_of({"services": services, **top}, directory)
-        translation = translate(model, local=LocalFiles(directory, {}), survey=survey)
+        translation = translate(model, local=LocalFiles(directory, {}), facts=facts)
         self.workloads = of_kind(translation, "Deployment") | of_kind(translation, "DaemonSet")
         for name, workload in self.workloads.items():
             workload["metadata"]["uid"] = name

@@ -6,8 +6,8 @@ import pytest
 
 from tests.support.compose import model_of
 from windlass.objects import annotations_of
+from windlass_compose.facts.neighbours import Neighbour, Neighbourhood
 from windlass_compose.neighbours import NeighbourCheck
-from windlass_compose.survey.neighbours import Neighbour, Neighbourhood
 from windlass_compose.translation import translate
 from windlass_hostagent.presence.grants import REQUEST, is_granted, plan_presence
 from windlass_hostagent.presence.hosts import write_hosts

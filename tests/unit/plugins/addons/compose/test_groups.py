@@ -7,7 +7,7 @@ import pytest
 from tests.support.compose import model_of, of_kind, translated
 from windlass_compose.markers import DEPENDS_ON, REPLACES, services_of
 from windlass_compose.translation import TranslationError, translate
-from windlass_compose.translation.inputs import Deployed, Survey
+from windlass_compose.translation.inputs import Deployed, Facts
 
 GUEST = {"network_mode": "service:vpn"}
 CHECK = {"test": ["CMD", "check"]}
@@ -128,7 +128,7 @@ def test_a_guests_earlier_workload_is_replaced():
     earlier = of_kind(translated(project(app={})), "Deployment")
     for name, deployment in earlier.items():
         deployment["metadata"]["uid"] = f"uid-of-{name}"
-    translation = translate(model_of(project(app=GUEST)), survey=Survey(Deployed(list(earlier.values()))))
+    translation = translate(model_of(project(app=GUEST)), facts=Facts(Deployed(list(earlier.values()))))
     assert of_kind(translation, "Deployment")["vpn"]["metadata"]["annotations"][REPLACES] == "1 uid-of-app"
 
 

@@ -10,6 +10,8 @@ import pytest
 from tests.support.compose import model_of, of_kind
 from tests.unit.plugins.addons.compose.test_takeover import applied, docker, node
 from windlass import ForbiddenError
+from windlass_compose.facts import docker as local_docker
+from windlass_compose.facts.machine import is_server_elsewhere
 from windlass_compose.guard.controller import DockerHoldController
 from windlass_compose.guard.diagnosis import examine
 from windlass_compose.guard.mounts import writes_data
@@ -18,12 +20,10 @@ from windlass_compose.guard.reports import CONDITION, warning_of
 from windlass_compose.guard.requests import WANTED_PREFIX, Hold, encode
 from windlass_compose.guard.writers import Mount, Writer, sharing_of
 from windlass_compose.markers import IMAGE_IDS, SERVICE_LABEL
-from windlass_compose.survey import docker as survey
-from windlass_compose.survey.machine import is_server_elsewhere
 from windlass_compose.switches import STOPPED
 from windlass_compose.translation import TranslationError, translate
 from windlass_compose.translation.docker_facts import NEW_VOLUMES, Docker
-from windlass_compose.translation.inputs import Survey
+from windlass_compose.translation.inputs import Facts
 from windlass_compose.wording import wording_of
 
 HELD = Hold("db", frozenset({"shop_data"}))
@@ -182,12 +182,12 @@ def test_why_names_a_volume():
 
 def test_a_renewed_anonymous_volume_needs_no_access_to_docker():
     model = model_of({"services": {"db": {"image": "db", "volumes": ["/data"]}}}, name="shop")
-    facts = Survey(docker=Docker(node(), doubt="it is stopped", may_hide_data=True), renewed=["db"])
-    assert of_kind(translate(model, survey=facts), "PersistentVolumeClaim")
+    facts = Facts(docker=Docker(node(), read_problem="it is stopped", may_hide_data=True), renewed=["db"])
+    assert of_kind(translate(model, facts=facts), "PersistentVolumeClaim")
 
 
 def test_only_a_new_volume_needs_access_to_docker():
-    hidden = Docker(node(), doubt="it is stopped", may_hide_data=True)
+    hidden = Docker(node(), read_problem="it is stopped", may_hide_data=True)
     for mount in ("data:/data", "/anonymous"):
         with pytest.raises(TranslationError, match=f"but it is stopped; .*{NEW_VOLUMES}=true"):
             applied(hidden, [mount])
@@ -200,13 +200,13 @@ def test_only_a_new_volume_needs_access_to_docker():
     [
         ([node()], "", False, Docker(), True),
         ([node()], "", True, docker(), False),
-        ([node(runtime="process://1")], "", True, Docker(doubt="denied"), True),
-        ([node(runtime="process://1")], "", False, Docker(doubt="no daemon"), False),
-        ([], "", True, Docker(doubt="denied"), False),
+        ([node(runtime="process://1")], "", True, Docker(read_problem="denied"), True),
+        ([node(runtime="process://1")], "", False, Docker(read_problem="no daemon"), False),
+        ([], "", True, Docker(read_problem="denied"), False),
         ([], "nodes", True, docker("shop_data"), True),
-        ([], "persistentvolumes", True, Docker(doubt="denied"), True),
+        ([], "persistentvolumes", True, Docker(read_problem="denied"), True),
         ([], "persistentvolumes", True, docker(), False),
-        ([], "persistentvolumes", False, Docker(doubt="no daemon"), False),
+        ([], "persistentvolumes", False, Docker(read_problem="no daemon"), False),
     ],
 )
 async def test_who_may_miss_data(monkeypatch, nodes, forbidden, has_docker, local, is_error):
@@ -218,13 +218,13 @@ async def test_who_may_miss_data(monkeypatch, nodes, forbidden, has_docker, loca
     async def local_nodes(_client):
         return nodes
 
-    monkeypatch.setattr(survey, "local_nodes", local_nodes)
-    monkeypatch.setattr(survey, "_may_have", lambda _project: has_docker)
-    monkeypatch.setattr(survey, "read_docker", lambda *_arguments: local)
+    monkeypatch.setattr(local_docker, "local_nodes", local_nodes)
+    monkeypatch.setattr(local_docker, "_may_have", lambda _project: has_docker)
+    monkeypatch.setattr(local_docker, "read_docker", lambda *_arguments: local)
     project = SimpleNamespace(model={"name": "shop"}, directory="/shop")
     for consent in ("", "true"):
         monkeypatch.setenv(NEW_VOLUMES, consent)
-        found = await survey.survey_docker(SimpleNamespace(list=listed, transport=None), project, "")
+        found = await local_docker.gather_docker_facts(SimpleNamespace(list=listed, transport=None), project, "")
         assert found.may_hide_data == (is_error and not consent)
 
 
@@ -243,12 +243,12 @@ def test_the_files_of_a_stopped_daemon_are_searched(monkeypatch, tmp_path, path,
     for folder in (tmp_path / "root/volumes", tmp_path / "root/containers", (tmp_path / path).parent):
         folder.mkdir(parents=True, exist_ok=True)
     (tmp_path / path).write_text(content)
-    monkeypatch.setattr(survey, "DATA_ROOT", str(tmp_path / "root"))
-    monkeypatch.setattr(survey, "DAEMON_SETTINGS", str(tmp_path / "daemon.json"))
+    monkeypatch.setattr(local_docker, "DATA_ROOT", str(tmp_path / "root"))
+    monkeypatch.setattr(local_docker, "DAEMON_SETTINGS", str(tmp_path / "daemon.json"))
     project = SimpleNamespace(model={"name": "shop", "volumes": {"data": {"name": "shop_data"}}})
-    assert survey._may_have(project) == may_have
+    assert local_docker._may_have(project) == may_have
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/other.sock")
-    assert survey._may_have(project)
+    assert local_docker._may_have(project)
 
 
 @pytest.mark.parametrize(("host", "is_elsewhere"), [("127.0.0.1", False), ("203.0.113.9", True)])

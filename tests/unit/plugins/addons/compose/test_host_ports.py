@@ -7,9 +7,9 @@ import pytest
 
 from tests.support.compose import model_of, of_kind
 from windlass import ForbiddenError
-from windlass_compose.survey.ports import read_host_ports
+from windlass_compose.facts.ports import read_host_ports
 from windlass_compose.translation import TranslationError, translate
-from windlass_compose.translation.inputs import Deployed, Survey
+from windlass_compose.translation.inputs import Deployed, Facts
 
 
 class Cluster:
@@ -27,7 +27,7 @@ class Cluster:
         model = model_of({"services": services}, name=name)
         known = await read_host_ports(self, name, model, Deployed(), only=only, prunes=prunes)
         published = []
-        for key, service in of_kind(translate(model, survey=Survey(ports=known)), "Service").items():
+        for key, service in of_kind(translate(model, facts=Facts(ports=known)), "Service").items():
             service["metadata"]["creationTimestamp"] = ""
             self.services[name, key] = service
             published += [port["port"] for port in service["spec"]["ports"]] if key.endswith("published") else []
@@ -36,7 +36,7 @@ class Cluster:
 
 @pytest.fixture
 def cluster(monkeypatch):
-    monkeypatch.setattr("windlass_compose.survey.ports.local_nodes", AsyncMock(return_value=[]))
+    monkeypatch.setattr("windlass_compose.facts.ports.local_nodes", AsyncMock(return_value=[]))
     return Cluster()
 
 
@@ -90,6 +90,6 @@ async def test_a_program_on_a_node_keeps_its_port(cluster, monkeypatch):
         entry = f"{server.getsockname()[1]}:80"
         assert await cluster.apply("laptop", web=[entry])
         cluster.services.clear()
-        monkeypatch.setattr("windlass_compose.survey.ports.local_nodes", AsyncMock(return_value=[{"status": {}}]))
+        monkeypatch.setattr("windlass_compose.facts.ports.local_nodes", AsyncMock(return_value=[{"status": {}}]))
         with pytest.raises(TranslationError, match="in use by a program on this machine"):
             await cluster.apply("shop", web=[entry])

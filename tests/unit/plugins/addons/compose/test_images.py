@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 
 from tests.support.compose import model_of, of_kind
-from windlass_compose.survey.images import resolve_images, services_in
-from windlass_compose.survey.inspection import BUSY_SECONDS, RESPONSE_SECONDS, Inspection, result_of
+from windlass_compose.facts.images import resolve_images, services_in
+from windlass_compose.facts.inspection import BUSY_SECONDS, RESPONSE_SECONDS, Inspection, result_of
 from windlass_compose.translation import TranslationError, translate
-from windlass_compose.translation.inputs import Deployed, Survey
+from windlass_compose.translation.inputs import Deployed, Facts
 
 OLD, NEW = "sha256:" + "a" * 64, "sha256:" + "b" * 64
 DATA = {"Volumes": {"/data": {}}}
@@ -30,12 +30,12 @@ def deploy(db, *inspections, after=None, pods=(), renewed=(), **others):
             for workload in of_kind(after, "Deployment").values()
         ]
         deployed = Deployed(workloads, of_kind(after, "PersistentVolumeClaim"))
-    survey = Survey(deployed=deployed, is_preliminary=True)
-    services = services_in(translate(model, survey=survey).manifests, list(model["services"]), deployed)
+    facts = Facts(deployed=deployed, is_preliminary=True)
+    services = services_in(translate(model, facts=facts).manifests, list(model["services"]), deployed)
     for service in services:
         service.inspections, service.pods = list(inspections), pods
     images, warnings = resolve_images(services, services)
-    translation = translate(model, survey=replace(survey, images=images, renewed=renewed, is_preliminary=False))
+    translation = translate(model, facts=replace(facts, images=images, renewed=renewed, is_preliminary=False))
     return replace(translation, warnings=[*warnings, *translation.warnings])
 
 

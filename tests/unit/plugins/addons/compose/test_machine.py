@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from windlass.errors import ForbiddenError
-from windlass_compose.survey import machine
+from windlass_compose.facts import machine
 
 
 class Api:

@@ -109,13 +109,13 @@ def test_written_files_stay_if_the_release_has_not_changed_them(shop, second):
         assert shop.place("/site") == shop.directory / "site"
 
 
-@pytest.mark.parametrize("doubt", ["written", "nested", "large"])
-def test_new_files_are_neither_skipped_nor_mounted_over_possible_data(shop, second, doubt, monkeypatch):
-    services = WRITABLE | ({"db": ["./site/sub:/data"]} if doubt == "nested" else {})
-    if doubt == "large":
+@pytest.mark.parametrize("case", ["written", "nested", "large"])
+def test_new_files_are_neither_skipped_nor_mounted_over_possible_data(shop, second, case, monkeypatch):
+    services = WRITABLE | ({"db": ["./site/sub:/data"]} if case == "nested" else {})
+    if case == "large":
         monkeypatch.setattr(writable_releases, "MAX_COMPARED_BYTES", 1)
     shop.apply(services, "one")
-    if doubt == "written":
+    if case == "written":
         shop.write("site/upload")
         shop.apply(services, "one")
     (second / "site/page").write_text("new")

@@ -7,7 +7,7 @@ import pytest
 from tests.support.compose import model_of, of_kind
 from windlass_compose.translation import TranslationError, translate
 from windlass_compose.translation.docker_facts import Container, Docker, DockerVolume
-from windlass_compose.translation.inputs import Deployed, Survey
+from windlass_compose.translation.inputs import Deployed, Facts
 
 ANONYMOUS, OTHER = "a" * 64, "b" * 64
 STOPPED = Container("shop-db-1", "shop", "db")
@@ -34,7 +34,7 @@ def applied(facts, mounts=("data:/data",), definition=None, *, after=None, name=
         claims = {key: found for key, found in claims.items() if found["metadata"]["namespace"] == (namespace or name)}
         volumes = {key: {"status": {}} | found for key, found in of_kind(after, "PersistentVolume").items()}
         facts = replace(facts, persistent_volumes=volumes)
-    return translate(model, namespace=namespace, survey=Survey(Deployed(claims=claims), docker=facts))
+    return translate(model, namespace=namespace, facts=Facts(Deployed(claims=claims), docker=facts))
 
 
 def volume_of(translation):
@@ -55,7 +55,12 @@ def test_a_named_volume_is_used_in_place_and_stays_so(definition, name):
     spec = volume_of(first)
     assert (spec["local"]["path"], spec["persistentVolumeReclaimPolicy"]) == (f"/docker/{name}", "Retain")
     assert "'values': ['one']" in str(spec["nodeAffinity"])
-    for facts in (docker(name), docker(node=node("two")), Docker(node(), doubt="stopped"), Docker(doubt="laptop")):
+    for facts in (
+        docker(name),
+        docker(node=node("two")),
+        Docker(node(), read_problem="stopped"),
+        Docker(read_problem="laptop"),
+    ):
         again = applied(facts, definition=definition, after=first)
         assert (again.manifests, again.warnings) == (first.manifests, [])
 
@@ -81,7 +86,7 @@ def test_an_anonymous_volume_is_that_of_the_services_first_container():
 def test_a_renewed_anonymous_volume_starts_empty():
     facts = docker(ANONYMOUS, containers=[replace(STOPPED, volumes={"/data": ANONYMOUS})])
     model = model_of({"services": {"db": {"image": "db", "volumes": ["/data"]}}})
-    assert not of_kind(translate(model, survey=Survey(docker=facts, renewed=["db"])), "PersistentVolume")
+    assert not of_kind(translate(model, facts=Facts(docker=facts, renewed=["db"])), "PersistentVolume")
 
 
 def test_another_project_name_in_this_directory_is_reported():
@@ -118,7 +123,7 @@ def test_a_volume_that_cannot_be_mounted_is_an_error(volume, message):
         applied(docker(volume))
 
 
-@pytest.mark.parametrize("facts", [docker(), Docker(doubt="laptop")])
+@pytest.mark.parametrize("facts", [docker(), Docker(read_problem="laptop")])
 def test_a_missing_external_volume_is_an_error(facts):
     with pytest.raises(TranslationError, match='external volume "data" not found'):
         applied(facts, definition={"external": True})
@@ -187,10 +192,10 @@ def test_other_runtimes_cannot_protect_a_volume():
 
 
 def test_a_silent_docker_is_reported():
-    warnings = "\n".join(applied(Docker(node(), doubt="it is stopped"), ["data:/data", "/srv/a:/a"]).warnings)
+    warnings = "\n".join(applied(Docker(node(), read_problem="it is stopped"), ["data:/data", "/srv/a:/a"]).warnings)
     assert "these claims start empty, because it is stopped: data (for shop_data)" in warnings
     assert "make sure that Docker Compose no longer runs the project: it is stopped" in warnings
-    assert applied(docker("shop_data", doubt="there is a second daemon")).warnings == []
+    assert applied(docker("shop_data", read_problem="there is a second daemon")).warnings == []
 
 
 STOP, UPDATE = "docker compose -p shop stop", "docker update --restart=no shop-db-1"

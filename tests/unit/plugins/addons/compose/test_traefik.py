@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.compose import model_of, of_kind, translated
 from windlass_compose.translation import TranslationError, translate
-from windlass_compose.translation.inputs import Deployed, HostPort, ImageFacts, Survey
+from windlass_compose.translation.inputs import Deployed, Facts, HostPort, ImageFacts
 from windlass_compose.translation.traefik.rules import Match, RouterError, parse_rule
 from windlass_network.ingress.certificates import read_certificate
 from windlass_network.ingress.model import Cluster
@@ -89,7 +89,7 @@ def test_without_a_request_the_warnings_name_the_option():
 def test_the_option_lasts_until_it_is_false():
     model, deployed = model_of({"services": project({})["services"]}), Deployed()
     for option, is_served in ((True, True), (None, True), (None, True), (False, False), (None, False)):
-        translation = translate(model, survey=Survey(deployed, traefik=option))
+        translation = translate(model, facts=Facts(deployed, traefik=option))
         assert bool(of_kind(translation, "Ingress")) is is_served
         deployed = Deployed([*of_kind(translation, "Deployment").values()])
 
@@ -196,10 +196,8 @@ def test_a_convenience_is_left_out_with_a_warning():
 
 def test_the_default_port_may_be_the_images():
     model = model_of(project({}, expose=[]))
-    assert translate(model, survey=Survey(is_preliminary=True))
-    translation = translate(
-        model, survey=Survey(images={"web": ImageFacts(image="web:1", id="web", ports=(3000, 9000))})
-    )
+    assert translate(model, facts=Facts(is_preliminary=True))
+    translation = translate(model, facts=Facts(images={"web": ImageFacts(image="web:1", id="web", ports=(3000, 9000))}))
     (ingress,) = of_kind(translation, "Ingress").values()
     assert ingress["spec"]["rules"][0]["http"]["paths"][0]["backend"]["service"]["port"] == {"number": 3000}
 
@@ -207,7 +205,7 @@ def test_the_default_port_may_be_the_images():
 def test_the_error_for_traefiks_port_names_the_option():
     model = model_of({"services": project({}, proxy={"ports": ["80:80"]})["services"]})
     with pytest.raises(TranslationError, match="-O traefik=true"):
-        translate(model, survey=Survey(ports={(80, "TCP"): [HostPort("0.0.0.0", "the ingress")]}))
+        translate(model, facts=Facts(ports={(80, "TCP"): [HostPort("0.0.0.0", "the ingress")]}))
 
 
 def test_a_service_that_needs_traefiks_volumes_is_rejected():

@@ -11,7 +11,7 @@ from windlass_compose.commands.deployment import claims_of
 from windlass_compose.markers import DOCKER_VOLUME, ENDS_WITH_SERVICE, RETAINED, RETIRED
 from windlass_compose.translation import TranslationError, translate
 from windlass_compose.translation.docker_facts import Docker, DockerVolume, Namesake
-from windlass_compose.translation.inputs import Deployed, Survey
+from windlass_compose.translation.inputs import Deployed, Facts
 from windlass_kinds.objects.docker_volumes import DOCKER_PATH, DockerVolumeRequest
 from windlass_kinds.objects.volumes import MADE_BY_NODE, SELECTED_NODE, STORAGE_PROVISIONER
 
@@ -22,7 +22,7 @@ def deploy(claims, volumes, name="shop"):
     """Apply a project that mounts all its volumes, add its claims to `claims`, and return the mounted ones."""
     service = {"image": "db", "restart": "always", "volumes": [f"{key}:/{key}" for key in volumes]}
     model = model_of({"services": {"db": service}, "volumes": volumes}, name=name)
-    translation = translate(model, namespace="shop", survey=Survey(Deployed(claims=claims), docker=docker()))
+    translation = translate(model, namespace="shop", facts=Facts(Deployed(claims=claims), docker=docker()))
     claims.update(of_kind(translation, CLAIM))
     return set(claims_of(of_kind(translation, "Deployment")["db"]["spec"]["template"]))
 
@@ -67,7 +67,7 @@ def test_a_warning_names_the_volume_that_a_service_no_longer_mounts(key, name, i
             "web": {"image": "web", "restart": "always", "volumes": ["logs:/data"]},
         }
         model = model_of({"services": services, "volumes": {key: {"name": name}, "logs": None}}, name="shop")
-        return translate(model, namespace="shop", survey=Survey(deployed, docker=docker()))
+        return translate(model, namespace="shop", facts=Facts(deployed, docker=docker()))
 
     first = translated("data", "shop_data", Deployed())
     workloads = list(of_kind(first, "Deployment").values())
@@ -85,7 +85,7 @@ def test_declaring_a_volume_external_changes_no_pod():
     pods = []
     for data in (None, {"name": "shop_data", "external": True}):
         model = model_of({"services": services, "volumes": {"data": data, "dumps": None}}, name="shop")
-        translation = translate(model, namespace="shop", survey=Survey(Deployed(claims=claims), docker=docker()))
+        translation = translate(model, namespace="shop", facts=Facts(Deployed(claims=claims), docker=docker()))
         claims.update(of_kind(translation, CLAIM))
         pods.append([one["spec"]["template"] for one in of_kind(translation, "Deployment").values()])
     assert pods[0] == pods[1]
@@ -111,7 +111,9 @@ def test_projects_in_two_namespaces_share_a_name(is_external, annotations, path)
         "metadata": {"annotations": {MADE_BY_NODE: "one", **annotations}},
         "spec": {"local": {"path": "/local/pvc-1"}},
     }
-    facts = Docker(doubt="laptop", namesakes=[Namesake("shop_data", of_kind(applied(None), CLAIM)["data"], volume)])
+    facts = Docker(
+        read_problem="laptop", namesakes=[Namesake("shop_data", of_kind(applied(None), CLAIM)["data"], volume)]
+    )
     definition = {"name": "shop_data", "external": is_external}
     first = applied(facts, definition=definition, name="blog")
     assert volume_of(first)["local"]["path"] == path
@@ -154,7 +156,7 @@ def test_a_removed_volume_starts_empty_only_after_down():
     deployed = Deployed(list(of_kind(first, "Deployment").values()), of_kind(first, CLAIM))
     model = model_of({"services": {"db": {"image": "db", "volumes": ["data:/data"]}}, "volumes": {"data": None}})
     with pytest.raises(TranslationError, match="run `windlass compose down` first"):
-        translate(model, survey=Survey(deployed, docker=docker(persistent_volumes=of_kind(first, "PersistentVolume"))))
+        translate(model, facts=Facts(deployed, docker=docker(persistent_volumes=of_kind(first, "PersistentVolume"))))
 
 
 @pytest.mark.parametrize(("year", "is_inherited"), [(2020, False), (2022, True)])

@@ -121,7 +121,7 @@ def _take_port(draft: Draft, entry: Obj, address: str) -> int:
         return 0
     if len(numbers) > 1 and draft.replicas > 1:
         draft.warn("ports", f"of the range {entry['published']}, all replicas share one port")
-    known = draft.project.survey.ports
+    known = draft.project.facts.ports
     own = (number for (number, _), claims in known.items() if claims[0].service == draft.object_name)
     present = [number for number in own if number in numbers] if len(numbers) > 1 else []
     owner = ""

@@ -44,9 +44,9 @@ def choose_storage(project: Project) -> None:
 
 def _with_local_facts(source: Source, storage: Storage, *, is_written: bool) -> Storage:
     """Return a real path's entry with what only its own machine can see."""
-    survey = source.draft.project.survey
+    facts = source.draft.project.facts
     storage = replace(storage, behind_link=behind_link(source.local, storage.path) or storage.behind_link)
-    earlier = survey.deployed.storage.get(source.key)
+    earlier = facts.deployed.storage.get(source.key)
     if is_written and source.is_in_project and (earlier is None or earlier.path != storage.path):
         storage = replace(storage, deployed_files=storage.deployed_files or digest_of_files(source.local, storage.path))
     if is_written or source.is_host_path:
@@ -54,7 +54,7 @@ def _with_local_facts(source: Source, storage: Storage, *, is_written: bool) -> 
     # A spare changes the template, so only a path that does so anyway can get one.
     is_new = earlier is None or earlier.release != storage.release
     may_copy = not source.requested and source.contents not in NO_FILES
-    gets_spare = survey.wants_spares and is_new and may_copy
+    gets_spare = facts.wants_spares and is_new and may_copy
     keeps_spare = storage.has_spare and source.contents is not Contents.MISSING
     has_spare = gets_spare or keeps_spare
     digest = digest_of_file(source, storage.digest)
@@ -122,9 +122,9 @@ def _switch(project: Project, source: Source, kept: Storage | None) -> Storage:
 
 def _on_node(project: Project, path: str, drafts: Sequence[Draft]) -> Storage:
     """Return a host path: on this machine if it is a node, and otherwise on the node that has the project's others."""
-    node = project.survey.node or next((storage.node for storage in project.storage.values() if storage.node), "")
+    node = project.facts.node or next((storage.node for storage in project.storage.values() if storage.node), "")
     # A service that has been removed may have left data on the node of the anchor.
-    is_anchored = project.survey.deployed.node_of(HOST_CLAIM) not in ("", node)
+    is_anchored = project.facts.deployed.node_of(HOST_CLAIM) not in ("", node)
     is_usable = not is_anchored and any(draft.can_stay_on(node) for draft in drafts)
     return Storage(Kind.NODE, node if is_usable else "", path)
 
@@ -150,7 +150,7 @@ def _below(project: Project, source: Source) -> dict[str, Storage]:
 def _first(project: Project, sources: Sequence[Source], *, is_written: bool) -> Storage | None:
     """Return the storage of a new path, or None if there is nothing to store."""
     source = sources[0]
-    node = project.survey.node
+    node = project.facts.node
     below = _below(project, source)
     has_data_in_claim = any(storage.kind in IN_CLAIM for storage in below.values())
     is_real = bool(node) and not has_data_in_claim and all(source.draft.can_stay_on(node) for source in sources)
@@ -172,16 +172,16 @@ def _first(project: Project, sources: Sequence[Source], *, is_written: bool) -> 
 
 def _follow(project: Project, source: Source, kept: Storage) -> Storage:
     """Return a recorded real path, or the source's own if the user confirms that the data has moved there."""
-    survey = project.survey
+    facts = project.facts
     if source.is_at(kept):
         return kept
-    if survey.is_take_over and survey.node and (source.requested or source.section != "volumes"):
-        return Storage(Kind.NODE, survey.node, str(source.path))
-    if survey.is_on(kept) and _was_moved(source, kept):
-        if survey.is_take_over:
+    if facts.is_take_over and facts.node and (source.requested or source.section != "volumes"):
+        return Storage(Kind.NODE, facts.node, str(source.path))
+    if facts.is_on(kept) and _was_moved(source, kept):
+        if facts.is_take_over:
             return replace(kept, path=str(source.path))
         source.reject(f"was {kept.path}, whose files are gone; if you have moved the project, add --take-over")
-    if not source.is_host_path or kept.path != str(source.path) or (survey.node and kept.node):
+    if not source.is_host_path or kept.path != str(source.path) or (facts.node and kept.node):
         setting = " and `x-windlass: {storage: node}` on the mount" if source.section == "volumes" else ""
         node = f"the node {kept.node}" if kept.node else "its node"
         source.warn(

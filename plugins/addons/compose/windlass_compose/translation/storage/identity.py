@@ -50,7 +50,7 @@ def claim_name(project: Project, key: str) -> str:
 
 
 def _assign_claims(project: Project) -> dict[str, str]:
-    existing = project.survey.deployed.claims
+    existing = project.facts.deployed.claims
     keys = sorted(project.model.get("volumes") or (), key=lambda key: (not _has_default_name(project, key), key))
     by_volume = {recorded_name(claim): name for name, claim in existing.items()}
     assigned: dict[str, str] = {}
@@ -75,7 +75,7 @@ def _assign_claims(project: Project) -> dict[str, str]:
 
 def _choose_claim(project: Project, key: str, taken: dict[str, str]) -> str:
     """Return the claim of a volume that no claim has a record of."""
-    existing = project.survey.deployed.claims
+    existing = project.facts.deployed.claims
     name = volume_name(project, key)
     usual = _usual_claim(project, key)
     if project.definition("volumes", key).get("external") and usual in existing:
@@ -85,7 +85,7 @@ def _choose_claim(project: Project, key: str, taken: dict[str, str]) -> str:
         if claim and earlier not in taken and is_own(project, claim) and _may_stand_for(claim, name):
             return earlier
     is_of_other_project = usual in existing and not is_own(project, existing[usual])
-    if is_of_other_project and project.survey.is_take_over and usual not in taken:
+    if is_of_other_project and project.facts.is_take_over and usual not in taken:
         return usual  # the user has declared that this project replaces that one
     if usual in existing or usual in taken:
         return object_name(f"{name}/")  # no volume has such a name
@@ -117,7 +117,7 @@ def _usual_claim(project: Project, key: str) -> str:
 def anonymous_claim_name(owner: Draft, target: str) -> str:
     """Return the claim of an anonymous volume. A renewal adds a claim with a higher number, and keeps the old one."""
     number = _latest_number(owner, target)
-    if owner.name in owner.project.survey.renewed or retired_at(owner, target):
+    if owner.name in owner.project.facts.renewed or retired_at(owner, target):
         number += 1
     return _numbered(owner, target, number)
 
@@ -125,12 +125,12 @@ def anonymous_claim_name(owner: Draft, target: str) -> str:
 def retired_at(owner: Draft, target: str) -> str:
     """Return when `down` or `rm` took an anonymous volume from its service, or '' if the service still has it."""
     latest = _numbered(owner, target, _latest_number(owner, target))
-    return annotations_of(owner.project.survey.deployed.claims.get(latest, {})).get(RETIRED, "")
+    return annotations_of(owner.project.facts.deployed.claims.get(latest, {})).get(RETIRED, "")
 
 
 def _latest_number(owner: Draft, target: str) -> int:
     pattern = re.compile(rf"{_numbered(owner, target, 0)}(?:-(\d+))?")
-    matches = map(pattern.fullmatch, owner.project.survey.deployed.claims)
+    matches = map(pattern.fullmatch, owner.project.facts.deployed.claims)
     return max((int(match[1] or 0) for match in matches if match), default=0)
 
 

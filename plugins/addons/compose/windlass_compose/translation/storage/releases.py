@@ -24,7 +24,7 @@ def follow_release(project: Project, by_key: Mapping[str, Sequence[Source]]) -> 
     local = project.local
     if local is None:
         return
-    recorded = {key: entry for key, entry in project.storage.items() if entry.path and project.survey.is_on(entry)}
+    recorded = {key: entry for key, entry in project.storage.items() if entry.path and project.facts.is_on(entry)}
     written = set(_written_paths(project, by_key))
     for key, storage in recorded.items():
         if key in by_key:
@@ -78,7 +78,7 @@ def _written_paths(project: Project, by_key: Mapping[str, Sequence[Source]]) -> 
     yield from (
         storage.path for storage in project.storage.values() if storage.kind is Kind.NODE and storage.was_writable
     )
-    for mount, volume in mounts_of(project.survey.deployed.workloads):  # 0.4.0 did not record it
+    for mount, volume in mounts_of(project.facts.deployed.workloads):  # 0.4.0 did not record it
         if "hostPath" in volume and not mount.get("readOnly"):
             yield volume["hostPath"]["path"]
 

@@ -24,7 +24,7 @@ def request_named(project: Project, claim: str, key: str) -> None:
     _annotations(project, claim)[VOLUME_NAME] = name
     if "storageClassName" in project.claims[claim]["spec"]:
         return
-    earlier = DockerVolumeRequest.of(project.survey.deployed.claims.get(claim, {}))
+    earlier = DockerVolumeRequest.of(project.facts.deployed.claims.get(claim, {}))
     # In another namespace, this may be a second instance of a project that has the volume.
     adopts = earlier.adopts if earlier else project.namespace == namespace_of(project.model)
     is_external = bool(project.definition("volumes", key).get("external"))
@@ -37,8 +37,8 @@ def request_anonymous(project: Project, claim: str) -> None:
     """Request a volume with a name like those that Docker generates."""
     name = hashlib.sha256(f"{project.namespace}/{claim}".encode()).hexdigest()
     _annotations(project, claim)[REQUEST] = DockerVolumeRequest(name).to_annotation()
-    existing = project.survey.deployed.claims.get(claim)
-    is_new = existing is None and project.survey.docker is not None  # the API server does not know the claims
+    existing = project.facts.deployed.claims.get(claim)
+    is_new = existing is None and project.facts.docker is not None  # the API server does not know the claims
     if is_new or ENDS_WITH_SERVICE in annotations_of(existing or {}):
         _annotations(project, claim)[ENDS_WITH_SERVICE] = "true"
 

@@ -74,7 +74,7 @@ class Source:
         """
         prefix = "." if self.section == "volumes" else "file:."
         if not self.is_in_project:
-            for key, storage in self.draft.project.survey.deployed.storage.items():
+            for key, storage in self.draft.project.facts.deployed.storage.items():
                 if key.startswith(prefix) and storage.path == str(self.path):
                     return key
         return prefix + self.relative[1:]
@@ -86,7 +86,7 @@ class Source:
 
     def is_at(self, storage: Storage) -> bool:
         """Return whether a real path is this very one, on this machine."""
-        if not self.draft.project.survey.is_on(storage):
+        if not self.draft.project.facts.is_on(storage):
             return False
         return self.local.resolve(storage.path) == self.local.resolve(str(self.path))
 

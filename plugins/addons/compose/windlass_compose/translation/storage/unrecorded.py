@@ -17,7 +17,7 @@ LEGACY_COPY = Storage(Kind.COPY, is_legacy=True)
 
 def record_unrecorded_claim(project: Project) -> None:
     """Record the directories that workloads use in a claim without a record, and that it may have others."""
-    deployed = project.survey.deployed
+    deployed = project.facts.deployed
     claim = deployed.claims.get(PROJECT_CLAIM)
     if deployed.storage or claim is None or not project.labels.items() <= labels_of(claim).items():
         return
@@ -30,7 +30,7 @@ def record_unrecorded_claim(project: Project) -> None:
 def mounted_storage(source: Source) -> Storage | None:
     """Return the copy or host path that a source's service has at its target."""
     draft = source.draft
-    workloads = draft.project.survey.deployed.workloads
+    workloads = draft.project.facts.deployed.workloads
     own = [workload for workload in workloads if labels_of(workload).get(SERVICE_LABEL) == draft.object_name]
     for mount, volume in mounts_of(own):
         if mount["mountPath"] != source.target:
@@ -48,7 +48,7 @@ def mounted_storage(source: Source) -> Storage | None:
 def possible_storage(source: Source, *, is_written: bool) -> Storage | None:
     """Return where a path would be if a removed service, or a deleted project, has left it in an unrecorded claim."""
     project = source.draft.project
-    deployed = project.survey.deployed
+    deployed = project.facts.deployed
     if not (PROJECT_CLAIM in project.storage and PROJECT_CLAIM in deployed.claims and source.is_in_project):
         return None
     contents = source.contents

@@ -66,7 +66,7 @@ def _warn_if_replaced(draft: Draft, key: str, target: str) -> None:
     mounted = set(_deployed_claims(draft, target)) or set(_claims_before_removal(draft, target))
     if claim_name(project, key) in mounted:
         return
-    existing = project.survey.deployed.claims
+    existing = project.facts.deployed.claims
     for name in sorted(mounted & existing.keys()):
         volume = recorded_name(existing[name])
         place = f"the volume {volume}" if volume else f"the claim {name}"
@@ -75,14 +75,14 @@ def _warn_if_replaced(draft: Draft, key: str, target: str) -> None:
 
 def _deployed_claims(draft: Draft, target: str) -> Iterator[str]:
     """Yield the claims that the deployed versions of a service mount at a path."""
-    for mount, volume in mounts_of(draft.project.survey.deployed.workloads, draft.object_name):
+    for mount, volume in mounts_of(draft.project.facts.deployed.workloads, draft.object_name):
         if mount["mountPath"] == target and "persistentVolumeClaim" in volume:
             yield volume["persistentVolumeClaim"]["claimName"]
 
 
 def _claims_before_removal(draft: Draft, target: str) -> Iterator[str]:
     """Yield the claim that a service had at a path before `down` or `rm`."""
-    for name, existing in draft.project.survey.deployed.claims.items():
+    for name, existing in draft.project.facts.deployed.claims.items():
         if f"{draft.object_name}:{target}" in last_mounts(existing) and is_own(draft.project, existing):
             yield name
 
@@ -104,7 +104,7 @@ def _named(draft: Draft, key: str) -> Obj:
     project = draft.project
     definition = project.definition("volumes", key)
     name = claim_name(project, key)
-    existing = project.survey.deployed.claims.get(name)
+    existing = project.facts.deployed.claims.get(name)
     options = definition.get("driver_opts")
     if options:
         if existing is not None:
@@ -124,8 +124,8 @@ def _named(draft: Draft, key: str) -> Obj:
 
 def is_borrowed(project: Project, key: str) -> bool:
     """Return whether another project in the namespace has created the claim of a volume that both declare."""
-    existing = project.survey.deployed.claims.get(claim_name(project, key))
-    if existing is None or is_own(project, existing) or project.survey.is_take_over:
+    existing = project.facts.deployed.claims.get(claim_name(project, key))
+    if existing is None or is_own(project, existing) or project.facts.is_take_over:
         return False
     return recorded_name(existing) == volume_name(project, key)
 

@@ -40,7 +40,7 @@ def choose_release(source: Source, kept: Storage, *, is_nested: bool) -> Storage
     new = digest_of_files(source.local, path)
     if new != UNKNOWN and new in (old, kept.deployed_files):
         return kept
-    if source.draft.project.survey.is_take_over:
+    if source.draft.project.facts.is_take_over:
         return replace(kept, deployed_files=new)
     if old != UNKNOWN and old == kept.deployed_files and not is_nested:
         source.warn(f"is now {path}, because no service has changed {kept.path}")

@@ -8,15 +8,15 @@ from windlass import Obj
 from windlass_compose.host_paths import is_system_path
 from windlass_compose.translation.docker_facts import Container, Docker
 from windlass_compose.translation.drafts import Project
-from windlass_compose.translation.inputs import Survey
+from windlass_compose.translation.inputs import Facts
 
 
 def check_containers(project: Project, docker: Docker, volumes: Collection[str]) -> None:
     """Reject a project that conflicts with Compose's containers. `volumes` are the Docker volumes that it uses."""
     drafts = project.drafts.values()
     pods = [{**draft.pod, "containers": [draft.container]} for draft in drafts]
-    if docker.node and docker.doubt and any(_host_paths(pods)) and not project.survey.deployed.workloads:
-        project.warn("services", f"make sure that Docker Compose no longer runs the project: {docker.doubt}")
+    if docker.node and docker.read_problem and any(_host_paths(pods)) and not project.facts.deployed.workloads:
+        project.warn("services", f"make sure that Docker Compose no longer runs the project: {docker.read_problem}")
     entries = (entry for draft in drafts for entry in draft.source.get("ports") or () if entry.get("published"))
     ports = {f"{entry['published']}/{entry.get('protocol') or 'tcp'}" for entry in entries}
     conflict = describe_conflict(docker.containers, volumes, pods, ports)
@@ -33,11 +33,11 @@ def as_if_stopped(docker: Docker) -> Docker:
     return replace(docker, containers=containers)
 
 
-def way_back(survey: Survey, project_name: str) -> str:
+def way_back(facts: Facts, project_name: str) -> str:
     """Return how to end the outage of a project that was stopped for a takeover. Return '' for any other project."""
-    if survey.docker is None or survey.deployed.workloads:
+    if facts.docker is None or facts.deployed.workloads:
         return ""
-    own = [found for found in survey.docker.containers if found.project == project_name and not found.is_one_off]
+    own = [found for found in facts.docker.containers if found.project == project_name and not found.is_one_off]
     if not own or any(found.is_running or found.starts_at_boot for found in own):
         return ""
     return (

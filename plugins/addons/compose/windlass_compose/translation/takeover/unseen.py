@@ -14,7 +14,7 @@ def reject_unseen(project: Project, docker: Docker, claims: list[str]) -> None:
     if unseen:
         project.reject(
             "volumes",
-            f"Docker may have the data of {', '.join(unseen)}, but {docker.doubt}; run this as root with an "
+            f"Docker may have the data of {', '.join(unseen)}, but {docker.read_problem}; run this as root with an "
             f"administrator's kubeconfig while Docker runs, or set {NEW_VOLUMES}=true if there is no data to keep",
         )
 
@@ -23,5 +23,5 @@ def _would_be_taken_over(project: Project, claim: str) -> bool:
     if not is_anonymous_claim(claim):
         return "storageClassName" not in project.claims[claim]["spec"]
     # Only a service that comes from Docker Compose inherits an anonymous volume.
-    moved = {service for workload in project.survey.deployed.workloads for service in services_of(workload)}
-    return claim.rpartition("--")[0] not in {*moved, *map(object_name, project.survey.renewed)}
+    moved = {service for workload in project.facts.deployed.workloads for service in services_of(workload)}
+    return claim.rpartition("--")[0] not in {*moved, *map(object_name, project.facts.renewed)}

@@ -53,8 +53,8 @@ class _Use:
 
 def take_over(project: Project) -> list[Obj]:
     """Bind claims to Docker volumes, and return their PersistentVolumes. Call it once all mounts are known."""
-    docker = project.survey.docker
-    existing = project.survey.deployed.claims
+    docker = project.facts.docker
+    existing = project.facts.deployed.claims
     if docker is None:
         return []
     # Of two keys for one volume, the one that creates it counts.
@@ -105,7 +105,7 @@ def _uses(project: Project, docker: Docker) -> Iterator[_Use]:
 
 def _inherited(draft: Draft, docker: Docker, target: str) -> str:
     """Return the volume that Compose would pass on from the service's first container."""
-    if draft.name in draft.project.survey.renewed:
+    if draft.name in draft.project.facts.renewed:
         return ""
     owner = (draft.project.model["name"], draft.name)
     own = (found for found in docker.containers if (found.project, found.service) == owner and not found.is_one_off)
@@ -144,7 +144,11 @@ class _Binder:
                 advice = (
                     f"create the claim {use.claim} in namespace {project.namespace}, or the Docker volume on a node"
                 )
-                note = f" (Docker's volumes were not searched: {self.docker.doubt})" if self.docker.doubt else ""
+                note = (
+                    f" (Docker's volumes were not searched: {self.docker.read_problem})"
+                    if self.docker.read_problem
+                    else ""
+                )
                 project.reject(use.key, f'external volume "{use.volume}" not found{note}; {advice}')
             return
         if not use.is_external and self._is_of_deleted_claim(use):
@@ -191,7 +195,7 @@ class _Binder:
     def _warn_of_other_data(self, use: _Use, existing: Obj, stored: Obj, used: str) -> None:
         """Warn if Docker or another project finds other data under the volume's name than the claim has."""
         project = self.project
-        is_on_docker = project.survey.deployed.node_of(use.claim) in self.docker.docker_nodes
+        is_on_docker = project.facts.deployed.node_of(use.claim) in self.docker.docker_nodes
         is_outside = not used and (NOT_IN_DOCKER in annotations_of(stored) or REQUEST not in annotations_of(existing))
         can_move_in = is_on_docker and is_outside and REQUEST in annotations_of(project.claims.get(use.claim, {}))
         command = f"kubectl annotate pvc {use.claim} -n {project.namespace} {MOVE_IN}=true"
@@ -385,7 +389,7 @@ def _has_same_data(other: Obj, stored: Obj, name: str) -> bool:
 
 
 def _is_mounted(project: Project, name: str) -> bool:
-    pods = (workload["spec"]["template"]["spec"] for workload in project.survey.deployed.workloads)
+    pods = (workload["spec"]["template"]["spec"] for workload in project.facts.deployed.workloads)
     sources = (volume.get("persistentVolumeClaim", {}) for pod in pods for volume in pod.get("volumes", ()))
     return any(source.get("claimName") == name for source in sources)
 
@@ -394,7 +398,7 @@ def _warn_of_empty_claims(project: Project, docker: Docker, new: Sequence[_Use])
     """Name the new claims whose Docker volumes may exist unseen."""
     empty = [use for use in new if use.volume not in docker.volumes and not use.is_external]
     reject_unseen(project, docker, [use.claim for use in empty])
-    if docker.doubt and empty:
+    if docker.read_problem and empty:
         claims = ", ".join(f"{use.claim} (for {use.volume or 'an anonymous volume'})" for use in empty)
         advice = "If a node's Docker has their data, delete them, and apply again as root on that node"
         if docker.docker_nodes and project.namespace == namespace_of(project.model):
@@ -403,14 +407,14 @@ def _warn_of_empty_claims(project: Project, docker: Docker, new: Sequence[_Use])
                 "class is local. "
                 "For any other data, delete them, and apply again as root on the node that has it"
             )
-        project.warn("volumes", f"these claims start empty, because {docker.doubt}: {claims}. {advice}")
+        project.warn("volumes", f"these claims start empty, because {docker.read_problem}: {claims}. {advice}")
 
 
 def _warn_of_others(project: Project, docker: Docker, known: Collection[str]) -> None:
     """Name the volumes of Compose's containers that no claim stands for."""
     for container in docker.containers:
         if container.project != project.model["name"]:
-            if container.volumes and not project.survey.deployed.workloads:
+            if container.volumes and not project.facts.deployed.workloads:
                 advice = "its volumes are used only by a project of that name"
                 project.warn("name", f"Docker Compose has run this directory as {container.project}; {advice}")
             continue

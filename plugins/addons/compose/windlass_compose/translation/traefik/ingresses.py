@@ -35,8 +35,8 @@ def record_option(project: Project, workloads: list[Obj]) -> None:
 
 def _option_of(project: Project) -> bool | None:
     """Return the value of the option `traefik`. Once it was true, it is until the user sets it to false."""
-    was_given = any(TRAEFIK in annotations_of(workload) for workload in project.survey.deployed.workloads)
-    return True if project.survey.traefik is None and was_given else project.survey.traefik
+    was_given = any(TRAEFIK in annotations_of(workload) for workload in project.facts.deployed.workloads)
+    return True if project.facts.traefik is None and was_given else project.facts.traefik
 
 
 def add_routers(project: Project) -> None:
@@ -54,7 +54,7 @@ def add_routers(project: Project) -> None:
         elif is_undecided and draft in proxies:
             # An error hides the warnings, and the ingress may have Traefik's port.
             is_taken = any(
-                claims[0].owner for (number, _), claims in project.survey.ports.items() if number == HTTP_PORT
+                claims[0].owner for (number, _), claims in project.facts.ports.items() if number == HTTP_PORT
             )
             report = draft.reject if is_taken else draft.warn
             report("image", f"Traefik cannot see the labels of containers in a cluster; {HOW_TO_ENABLE}")

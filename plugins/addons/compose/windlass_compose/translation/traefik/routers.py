@@ -95,7 +95,7 @@ def _read_service(router: Router, name: str, services: Mapping[str, Options]) ->
 def _default_port(draft: Draft) -> int:
     """Return the lowest port that a container exposes, as Traefik does, or 0."""
     ports = [number for number, protocol in declared_ports(draft) if protocol == "TCP"]
-    survey = draft.project.survey
-    if draft.name in survey.images:
-        ports += survey.images[draft.name].ports
-    return min(ports, default=PLACEHOLDER_PORT if survey.is_preliminary else 0)
+    facts = draft.project.facts
+    if draft.name in facts.images:
+        ports += facts.images[draft.name].ports
+    return min(ports, default=PLACEHOLDER_PORT if facts.is_preliminary else 0)

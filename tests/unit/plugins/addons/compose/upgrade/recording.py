@@ -12,11 +12,11 @@ from windlass import __version__
 from windlass.client.manifests import ApplySet, apply_manifests
 from windlass.store.memory import MemoryStore
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
+from windlass_compose.facts.deployed import read_deployed
 from windlass_compose.loading import load_project, local_source
 from windlass_compose.local_files import LocalFiles
-from windlass_compose.survey.deployed import read_deployed
 from windlass_compose.translation import translate
-from windlass_compose.translation.inputs import ImageFacts, Survey
+from windlass_compose.translation.inputs import Facts, ImageFacts
 
 HERE = Path(__file__).parent
 MANIFESTS = HERE.parents[2] / "controllers/upgrade/manifests.yaml"
@@ -43,13 +43,13 @@ class MovedFiles(LocalFiles):
         return super().read(f"{self._root}{path}", max_bytes)
 
 
-def manifests_of(name, project, root, node, deployed, **facts):
+def manifests_of(name, project, root, node, deployed, **options):
     text = json.dumps(project["compose"]).encode()
     model = load_project({str(DIRECTORY / "compose.yaml"): text}, local_source(), name=name).model
     images = {service: ImageFacts(**image) for service, image in project.get("images", {}).items()}
-    survey = Survey(deployed, images, node=node if project.get("node") else "", **facts)
+    facts = Facts(deployed, images, node=node if project.get("node") else "", **options)
     local = MovedFiles(root / name, project.get("files", {}))
-    return translate(model, images={"built": f"built@sha256:{'0' * 64}"}, local=local, survey=survey).manifests
+    return translate(model, images={"built": f"built@sha256:{'0' * 64}"}, local=local, facts=facts).manifests
 
 
 def apply_all(cluster, recording, root):

@@ -13,11 +13,11 @@ from typing import NamedTuple
 from windlass import Obj
 from windlass.objects import annotations_of
 from windlass.plugin.formats import FormatRequest
+from windlass_compose.facts.inspection import Inspection, inspect_images, inspecting_spec
 from windlass_compose.image_names import canonical
 from windlass_compose.loading import ComposeError
 from windlass_compose.markers import IMAGE_PREFIX, services_of
 from windlass_compose.rollouts.pods import is_live, statuses_of
-from windlass_compose.survey.inspection import Inspection, inspect_images, inspecting_spec
 from windlass_compose.translation.inputs import Deployed, ImageFacts
 from windlass_compose.translation.names import object_name
 

@@ -1,20 +1,20 @@
 """Collects the facts for a translation, except about the images, which are known only after a first translation."""
 
 from windlass.plugin.formats import FormatRequest
+from windlass_compose.facts.deployed import read_deployed
+from windlass_compose.facts.docker import gather_docker_facts
+from windlass_compose.facts.machine import find_node
+from windlass_compose.facts.volumes import with_cluster_volumes
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.markers import services_of
-from windlass_compose.survey.deployed import read_deployed
-from windlass_compose.survey.docker import survey_docker
-from windlass_compose.survey.machine import find_node
-from windlass_compose.survey.volumes import with_cluster_volumes
-from windlass_compose.translation.inputs import Survey
+from windlass_compose.translation.inputs import Facts
 from windlass_compose.translation.names import object_name
 
 BOOLEANS = {"": None, "true": True, "false": False}
 
 
-async def survey_project(project: Project, request: FormatRequest, namespace: str) -> Survey:
-    """Return the preliminary survey. Raises WindlassError."""
+async def gather_facts(project: Project, request: FormatRequest, namespace: str) -> Facts:
+    """Return the preliminary facts. Raises WindlassError."""
     option = request.options.get("traefik", [""])[-1]
     if option not in BOOLEANS:
         raise ComposeError(f"the option traefik must be true or false, not {option!r}")
@@ -30,7 +30,7 @@ async def survey_project(project: Project, request: FormatRequest, namespace: st
         if name not in project.model["services"]:
             raise ComposeError(f"rerun: the project has no service {name}")
     if request.client is None:
-        return Survey(
+        return Facts(
             is_preliminary=True,
             traefik=BOOLEANS[option],
             retranslated=retranslated,
@@ -41,8 +41,8 @@ async def survey_project(project: Project, request: FormatRequest, namespace: st
     node = await find_node(request.client, namespace, used)
     kept = set(map(object_name, (*project.model["services"], *project.disabled_services)))
     orphans = {service for workload in deployed.workloads for service in services_of(workload)} - kept
-    docker = await survey_docker(request.client, project, node)
-    return Survey(
+    docker = await gather_docker_facts(request.client, project, node)
+    return Facts(
         deployed,
         is_preliminary=True,
         pruned=orphans if request.apply_set and request.apply_set.prune else (),

@@ -6,9 +6,9 @@ from dataclasses import dataclass, field, replace
 from windlass import ForbiddenError, Obj
 from windlass.apis.resources import NODES, SERVICES
 from windlass.client import Client
+from windlass_compose.facts.docker import LABEL, run_docker
 from windlass_compose.loading import ComposeError
 from windlass_compose.markers import PROJECT_LABEL
-from windlass_compose.survey.docker import LABEL, run_docker
 from windlass_compose.translation.docker_facts import Docker
 
 _COLUMNS = (".Names", ".State", ".Networks", ".Mounts", f'.Label "{LABEL}project"')
@@ -32,14 +32,14 @@ class Neighbour:
 
 @dataclass(frozen=True, slots=True)
 class Neighbourhood:
-    """`drivers` has Docker's networks by name. `doubt` is why Docker was not read, or ''."""
+    """`drivers` has Docker's networks by name. `read_problem` is why Docker was not read, or ''."""
 
     node: str = ""
     runtime: str = ""
     has_other_nodes: bool = False
     drivers: Mapping[str, str] = field(default_factory=dict)
     containers: Sequence[Neighbour] = ()
-    doubt: str = ""
+    read_problem: str = ""
     services: Sequence[Obj] | None = ()
     """The Services of all projects, or None if the user may not list them."""
 
@@ -50,7 +50,7 @@ async def read_neighbourhood(client: Client, docker: Docker) -> Neighbourhood:
         services = (await client.list(SERVICES, label_selector=PROJECT_LABEL))["items"]
     except ForbiddenError:
         services = None
-    found = Neighbourhood(doubt=docker.doubt, services=services)
+    found = Neighbourhood(read_problem=docker.read_problem, services=services)
     if docker.node is None:
         return found
     runtime = docker.node["status"]["nodeInfo"]["containerRuntimeVersion"].partition(":")[0]
@@ -61,7 +61,7 @@ async def read_neighbourhood(client: Client, docker: Docker) -> Neighbourhood:
         networks = run_docker("network", "ls", "--format={{.Name}}\t{{.Driver}}").splitlines()
         containers = list(_read_containers())
     except ComposeError as error:
-        return replace(found, doubt=str(error))
+        return replace(found, read_problem=str(error))
     rows = (line.partition("\t") for line in networks)
     drivers = {name: driver for name, _, driver in rows}
     nodes = (await client.list(NODES))["items"]

@@ -1,6 +1,6 @@
 """Reads a project's volumes and containers from this machine's Docker, with the `docker` command. Changes nothing.
 
-If Docker cannot be read completely, the result's field `doubt` has the reason, for use in messages.
+If Docker cannot be read completely, the result's field `read_problem` has the reason, for use in messages.
 """
 
 import json
@@ -17,10 +17,10 @@ from windlass.apis.resources import NODES, PERSISTENTVOLUMES
 from windlass.client import Client
 from windlass.errors import ForbiddenError
 from windlass.objects import annotations_of
+from windlass_compose.facts.data_root import lacks_project
+from windlass_compose.facts.machine import is_server_elsewhere, local_nodes
 from windlass_compose.loading import ComposeError, Project
 from windlass_compose.markers import DOCKER_VOLUME, VOLUME_LABEL
-from windlass_compose.survey.data_root import lacks_project
-from windlass_compose.survey.machine import is_server_elsewhere, local_nodes
 from windlass_compose.translation.docker_facts import NEW_VOLUMES, Container, Docker, DockerVolume, runs_docker
 
 DOCKER_SECONDS = 30
@@ -37,7 +37,7 @@ _ORIGIN_FORMAT = (
 """A node's own containers get an empty line. They inherit the project's label from an image that Compose has built."""
 
 
-async def survey_docker(client: Client, project: Project, node_name: str) -> Docker:
+async def gather_docker_facts(client: Client, project: Project, node_name: str) -> Docker:
     """Return what Docker has of a project. `node_name` chooses among this machine's nodes. Raises WindlassError."""
     try:
         stored = (await client.list(PERSISTENTVOLUMES, label_selector=VOLUME_LABEL))["items"]
@@ -48,15 +48,15 @@ async def survey_docker(client: Client, project: Project, node_name: str) -> Doc
         return _without_rights(client, project)
     node = min(nodes, key=lambda node: node["metadata"]["name"] != node_name, default=None)
     if node is None:
-        docker = Docker(doubt="this machine is not a node of the cluster")
+        docker = Docker(read_problem="this machine is not a node of the cluster")
     else:
         names = _volume_names(project)
         names |= {annotations_of(volume).get(DOCKER_VOLUME, "") for volume in stored}
         docker = read_docker(project.model["name"], project.directory, names)
         runs_on_docker = runs_docker(node)
-        if runs_on_docker and not (docker.has_responded or docker.doubt):
-            docker = Docker(doubt=NO_COMMAND)
-        if docker.doubt and (runs_on_docker or docker.has_responded or _may_have(project)):
+        if runs_on_docker and not (docker.has_responded or docker.read_problem):
+            docker = Docker(read_problem=NO_COMMAND)
+        if docker.read_problem and (runs_on_docker or docker.has_responded or _may_have(project)):
             docker = replace(docker, may_hide_data=not _allows_new_volumes())
     return replace(docker, node=node, persistent_volumes={volume["metadata"]["name"]: volume for volume in stored})
 
@@ -65,9 +65,9 @@ def _without_rights(client: Client, project: Project) -> Docker:
     """Return the facts for a user who cannot take a volume over, nor find out whether this machine is a node."""
     reason = "only an administrator of the cluster can use Docker volumes"
     if _allows_new_volumes() or not _may_have(project) or is_server_elsewhere(client):
-        return Docker(doubt=reason)
+        return Docker(read_problem=reason)
     local = read_docker(project.model["name"], project.directory, _volume_names(project))
-    return Docker(doubt=reason, may_hide_data=bool(local.doubt or local.volumes))
+    return Docker(read_problem=reason, may_hide_data=bool(local.read_problem or local.volumes))
 
 
 def _volume_names(project: Project) -> set[str]:
@@ -96,21 +96,21 @@ def _may_have(project: Project) -> bool:
 def read_docker(project: str, directory: str, volume_names: Collection[str] = ()) -> Docker:
     """Return a project's containers, their volumes and the named ones. Raises ComposeError if Docker fails midway."""
     if shutil.which("docker") is None:
-        return Docker(doubt=NO_COMMAND if _has_docker() else "")
+        return Docker(read_problem=NO_COMMAND if _has_docker() else "")
     try:
         endpoint = run_docker("context", "inspect", "--format={{.Endpoints.docker.Host}}").strip()
         if not endpoint.startswith("unix://"):
-            return Docker(doubt=f"`docker` uses the remote daemon {endpoint}")
+            return Docker(read_problem=f"`docker` uses the remote daemon {endpoint}")
         existing = run_docker("volume", "ls", "--quiet").split()
     except ComposeError as error:
-        return Docker(doubt=str(error))
+        return Docker(read_problem=str(error))
     containers = list(_read_containers(project, directory))
     wanted = {*volume_names, *(name for container in containers for name in container.volumes.values())}
     volumes = {volume.name: volume for volume in _read_volumes(wanted.intersection(existing))}
     user = os.environ.get("SUDO_UID")
     has_other_daemon = user and os.path.lexists(f"/run/user/{user}/docker.sock")
-    doubt = "`sudo docker` does not reach your rootless daemon" if has_other_daemon else ""
-    return Docker(volumes=volumes, containers=containers, has_responded=True, doubt=doubt)
+    read_problem = "`sudo docker` does not reach your rootless daemon" if has_other_daemon else ""
+    return Docker(volumes=volumes, containers=containers, has_responded=True, read_problem=read_problem)
 
 
 def _read_containers(project: str, directory: str) -> Iterator[Container]:

@@ -28,7 +28,8 @@ def machines(tmp_path, monkeypatch):
     driver = SimpleNamespace(states=lambda: states, advance=Mock(side_effect=WindlassError(ADVANCED)))
     monkeypatch.setattr(rotate_ca, "Driver", lambda *_: driver)
     monkeypatch.setattr(rotate_ca, "with_admin_client", lambda *_: [machine])
-    for name in ("check_workers", "_refresh_pods", "_report_dependents"):
+    monkeypatch.setattr(rotate_ca, "_refresh_pods", lambda *_: (None, states))
+    for name in ("check_workers", "_report_dependents"):
         monkeypatch.setattr(rotate_ca, name, lambda *_: ())
 
 

@@ -70,6 +70,7 @@ from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.steps.own_runtime import default_runtime
 from windlass_hostagent.pods.volumes.manager import VolumeManager, VolumeNode
 from windlass_hostagent.pods.watching.watchers import RuntimeNode
+from windlass_hostagent.policies.dns import DnsRules
 from windlass_hostagent.policies.enforcer import PolicyEnforcer, PolicySources
 from windlass_hostagent.presence.keeper import PresenceKeeper
 from windlass_hostagent.provisioning.docker_volumes import DockerVolumes
@@ -481,8 +482,12 @@ class HostAgent:
             return
         policies = Informer(self._client, NETWORKPOLICIES, clock=self._clock)
         group.create_task(policies.run(), name="network-policies")
+        dns = None
+        addresses = dns_addresses(self._network) if self.settings.dns else ()
+        if addresses and self.context.services is not None:
+            dns = DnsRules(driver, addresses, self.context.services, self._follow_namespaces(group), self._recorder)
         enforcer = self.context.policies = PolicyEnforcer(
-            driver, PolicySources(policies, slices, pods), self._clock, self.context.degraded
+            driver, PolicySources(policies, slices, pods), self._clock, self.context.degraded, dns
         )
         group.create_task(enforcer.run(), name="policy-enforcer")
 

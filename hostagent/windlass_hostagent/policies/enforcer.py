@@ -18,6 +18,7 @@ from windlass.plugin.interfaces.policy import PolicyDriver, PolicyKey, PolicySta
 from windlass_hostagent.damage import follow_damage
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.pod_fields import is_terminal, pod_ips
+from windlass_hostagent.policies.dns import DnsRules
 from windlass_hostagent.policies.plan import LocalPod, plan_policy
 from windlass_kinds.rules.policy_peers import PEER_LABEL, POLICY_LABEL
 
@@ -57,8 +58,15 @@ class PolicyEnforcer:
     """Applies policies as they change, and to each new pod before it starts."""
 
     def __init__(
-        self, driver: PolicyDriver, sources: PolicySources, clock: Clock, degraded: Degradations | None = None
+        self,
+        driver: PolicyDriver,
+        sources: PolicySources,
+        clock: Clock,
+        degraded: Degradations | None = None,
+        dns: DnsRules | None = None,
     ) -> None:
+        self._dns = dns
+        self._is_report_due = False
         self._degraded = degraded or Degradations()
         self._driver = driver
         self._sources = sources
@@ -78,6 +86,8 @@ class PolicyEnforcer:
         sources.policies.on_event(lambda _, old, new: self._mark(namespaced_name(obj) for obj in (old, new) if obj))
         sources.slices.on_event(self._on_slice)
         sources.pods.on_event(self._on_pod)
+        if dns is not None:
+            dns.on_change(lambda: self._mark(map(namespaced_name, sources.policies.list())))
 
     def _mark(self, keys: Iterable[PolicyKey]) -> None:
         self._dirty.update(keys)
@@ -136,6 +146,8 @@ class PolicyEnforcer:
             await self._sources.policies.wait_synced()
         await self._sources.slices.wait_settled()  # without them, a policy allows fewer peers
         await self._sources.pods.wait_synced()
+        if self._dns is not None:
+            await self._dns.wait_settled()
         await first(self._enforce(), follow_damage(self._driver, self._clock, self._on_damage))
 
     def _on_damage(self) -> None:
@@ -166,6 +178,7 @@ class PolicyEnforcer:
             wanted = {key: state for key, state in states.items() if state is not None}
             await self._driver.sync(wanted)
             self._applied = wanted
+            self._is_report_due = True
             self._failures = 0
             self._degraded.clear(FAILING)
 
@@ -189,12 +202,17 @@ class PolicyEnforcer:
             if self._applied is None:
                 raise NetworkDriverError("NetworkPolicies could not be applied to a new pod")
             await self._driver.check()
+            # Not at each change: that would read all policies, and the one that allows DNS often comes a moment later.
+            if self._dns is not None and self._is_report_due:
+                self._is_report_due = False
+                self._dns.report(self._applied, self._sources.policies)
 
     async def _apply(self, keys: Iterable[PolicyKey]) -> None:
         async with self._lock:
             applied = self._applied
             if applied is None:
                 raise NetworkDriverError("the NetworkPolicy rules of this node are being rebuilt")
+            self._is_report_due = True
             states = {key: self._state(key) for key in keys}
             changes = {key: state for key, state in states.items() if applied.get(key) != state}
             if not changes:
@@ -212,9 +230,12 @@ class PolicyEnforcer:
         for pod in self._sources.pods.list(key[0]):
             local[pod["metadata"]["uid"]] = LocalPod(pod, self._addresses(pod))
         uid = policy["metadata"]["uid"]
-        return plan_policy(
+        state = plan_policy(
             policy, local.values(), lambda peer: self._sources.slices.by_index(PEER_INDEX, f"{key[0]}/{uid}/{peer}")
         )
+        if state is None or self._dns is None:
+            return state
+        return self._dns.add_to(state, policy)
 
     def _addresses(self, pod: Mapping[str, Any]) -> tuple[str, ...]:
         """Return a pod's own addresses. It has none on the host network, or after it has terminated.

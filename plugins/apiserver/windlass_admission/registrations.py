@@ -9,6 +9,7 @@ from windlass_admission.namespace_lifecycle import NamespaceLifecycle
 from windlass_admission.node_restriction import NodeRestriction
 from windlass_admission.node_taints import TaintNodesByCondition
 from windlass_admission.pod_defaults import DefaultTolerations, Priority
+from windlass_admission.policy_dns import PolicyDnsWarning
 from windlass_admission.resource_claims import ResourceClaimAdminAccess
 from windlass_admission.runtime_class import RuntimeClass
 from windlass_admission.service_account import ServiceAccount
@@ -58,6 +59,7 @@ PLUGINS = (
         lambda _: ResourceClaimAdminAccess(),
         "limits admin access to devices to labelled namespaces",
     ),
+    DriverRegistration(PolicyDnsWarning.name, lambda _: PolicyDnsWarning(), "warns if a policy does not block DNS"),
     DriverRegistration(TopologyLabels.name, lambda _: TopologyLabels(), "labels pods with their zone and region"),
     DriverRegistration(
         StrictValidation.name,

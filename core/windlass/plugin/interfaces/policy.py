@@ -5,7 +5,7 @@ traffic must not be affected. A pod is open in a direction unless a policy isola
 union of their rules. A driver never blocks:
 
 - established connections and their replies;
-- traffic between a pod and its own node (probes, logs, the node's DNS), or from a pod to itself;
+- traffic between a pod and its own node (probes, logs), except for `denied_dns`, or from a pod to itself;
 - the hosts' own traffic.
 
 The agent calls `setup` once, then `sync` with every policy that selects a pod on the node. After that it calls `apply`
@@ -54,11 +54,16 @@ class PolicyRule:
 
 @dataclass(frozen=True, slots=True)
 class PolicyState:
-    """One policy on this node. For each direction, None means no isolation, and an empty list of rules denies all traffic."""
+    """One policy on this node. For each direction, None means no isolation, and no rules deny all traffic.
+
+    `denied_dns` are the ports of the node's DNS server that this policy does not allow. A pod cannot reach one that all
+    its egress policies deny. A driver that enforces this sets `blocks_dns = True`; otherwise the policy gets an Event.
+    """
 
     pods: frozenset[str]
     ingress: Sequence[PolicyRule] | None = None
     egress: Sequence[PolicyRule] | None = None
+    denied_dns: frozenset[Place] = frozenset()
 
 
 class PolicyDriver(Protocol):

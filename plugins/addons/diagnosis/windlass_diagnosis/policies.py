@@ -8,6 +8,7 @@ from windlass.apis.resources import NAMESPACES, NETWORKPOLICIES
 from windlass.objects import from_label_selector, labels_of
 from windlass_diagnosis.ports import named_ports
 from windlass_diagnosis.reader import ClusterReader
+from windlass_kinds.objects.access import DnsPeer
 
 PEERS = {"ingress": "from", "egress": "to"}
 
@@ -38,6 +39,19 @@ async def blocking(
             peers = rule.get(PEERS[direction]) or ()
             if not peers or any([await _is_peer(peer, pod, other, cluster) for peer in peers]):
                 return []
+    return [policy["metadata"]["name"] for policy in policies]
+
+
+async def blocking_node_dns(pod: ObjView, service: ObjView, cluster: ClusterReader) -> list[str]:
+    """Return the names of a pod's policies if they block its node's DNS server. Raises UnreadableError."""
+    policies = await isolating("egress", pod, cluster)
+    namespace = await cluster.get(NAMESPACES, service["metadata"]["namespace"]) if policies else None
+    if namespace is None:
+        return []
+    # The server's address is not in the API. It is in the node's pod range, so the pod's address represents it.
+    dns = DnsPeer(service, namespace, [entry["ip"] for entry in pod["status"].get("podIPs") or ()])
+    if not dns.is_enforced or any(map(dns.is_allowed_by, policies)):
+        return []
     return [policy["metadata"]["name"] for policy in policies]
 
 

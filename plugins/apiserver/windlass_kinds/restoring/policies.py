@@ -7,9 +7,9 @@ from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import ObjView
 from windlass.apis import resources
 from windlass.plugin.interfaces.restore import Restore
+from windlass_kinds.rules.policy_peers import COMPOSE_PROJECT
 
 SEE = "(see --allow-revoked-access)"
-COMPOSE_PROJECT = "compose.windlass.dev/project"
 POLICIES_AND_BINDINGS = (
     (resources.VALIDATINGADMISSIONPOLICIES, resources.VALIDATINGADMISSIONPOLICYBINDINGS),
     (resources.MUTATINGADMISSIONPOLICIES, resources.MUTATINGADMISSIONPOLICYBINDINGS),

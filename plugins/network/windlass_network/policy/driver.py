@@ -33,6 +33,8 @@ log = get_logger(__name__)
 class NftablesPolicies:
     """The driver."""
 
+    blocks_dns = True
+
     def __init__(self, node_name: str, nft: Nft | None = None) -> None:
         self._table = table_of(node_name)
         self._nft = nft or Nft(table=self._table)

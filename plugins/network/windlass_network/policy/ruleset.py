@@ -4,19 +4,22 @@ Two base chains see forwarded packets: one for egress and one for ingress. A pac
 which leads to a *gate*: one chain for all pods that the same policies select. A gate jumps to the chains of those policies, and drops
 what none accepts. Peers are members of named sets. So pod changes only update elements, and rules are written only when a policy
 changes. A packet costs two lookups and the rules of its own pods' policies.
+
+Queries to the node's DNS server are not forwarded, so a third base chain looks them up in a set of denied ones.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 
-from windlass.plugin.interfaces.policy import LAST_PORT, PolicyKey, PolicyRule, PolicyState, PortRange
+from windlass.plugin.interfaces.policy import LAST_PORT, Place, PolicyKey, PolicyRule, PolicyState, PortRange
 from windlass_network.host_routes import NFT_FAMILIES
 from windlass_network.nftables.syntax import short_name
 from windlass_network.services.frontends import family_of
 
 FAMILIES = (4, 6)
 ADDRESS = {4: "ipv4_addr", 6: "ipv6_addr"}
+DNS_KEY = {family: f"{kind} . {kind} . inet_proto . inet_service" for family, kind in ADDRESS.items()}
 DIRECTIONS = {"ingress": "daddr", "egress": "saddr"}
 """The address field of a packet that identifies the policy's pod."""
 NEIGHBOURS = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert } accept"
@@ -136,7 +139,36 @@ def render_gates(policies: Mapping[PolicyKey, PolicyState]) -> Content:
     for family in FAMILIES:
         pods = {pod for state in policies.values() for pod in state.pods if family_of(pod) == family}
         content.sets[f"self{family}"] = f"{ADDRESS[family]} . {ADDRESS[family]}", frozenset(f"{p} . {p}" for p in pods)
+    denied = _denied_dns(policies.values())
+    for family in FAMILIES:
+        members = frozenset(
+            f"{pod} . {place.address} . {place.protocol.lower()} . {place.port}"
+            for pod, places in denied.items()
+            for place in places
+            if family_of(pod) == family_of(place.address) == family
+        )
+        content.sets[f"dns{family}"] = DNS_KEY[family], members
     return content
+
+
+def _denied_dns(states: Iterable[PolicyState]) -> dict[str, frozenset[Place]]:
+    """Return for each pod what all its egress policies deny."""
+    denied: dict[str, frozenset[Place]] = {}
+    for state in states:
+        if state.egress is not None:
+            for pod in state.pods:
+                denied[pod] = denied.get(pod, state.denied_dns) & state.denied_dns
+    return denied
+
+
+def _dns_chain(table: str) -> list[str]:
+    """Return the commands for DNS. A query is rejected, because a resolver would wait long for a dropped one."""
+    lines = [f"add chain {table} input-dns {{ type filter hook input priority -20; policy accept; }}"]
+    for family in FAMILIES:
+        key = f"{NFT_FAMILIES[family]} saddr . {NFT_FAMILIES[family]} daddr . meta l4proto . th dport"
+        lines.append(f"add set {table} dns{family} {{ type {DNS_KEY[family]}; }}")
+        lines.append(f"add rule {table} input-dns ct state != established {key} @dns{family} reject")
+    return lines
 
 
 def skeleton(table: str) -> list[str]:
@@ -154,12 +186,13 @@ def skeleton(table: str) -> list[str]:
         ]
         hook = f"type filter hook forward priority {position - 20}; policy accept;"
         lines.append(f"add chain {table} forward-{direction} {{ {hook} {'; '.join(rules)}; }}")
-    return lines
+    return lines + _dns_chain(table)
 
 
 def rules_of_skeleton() -> dict[str, int]:
     """Return how many rules each base chain has."""
-    return {f"forward-{direction}": 2 + 2 * len(FAMILIES) for direction in DIRECTIONS}
+    forward = {f"forward-{direction}": 2 + 2 * len(FAMILIES) for direction in DIRECTIONS}
+    return {**forward, "input-dns": len(FAMILIES)}
 
 
 def union(contents: Iterable[Content]) -> Content:
@@ -173,7 +206,8 @@ def union(contents: Iterable[Content]) -> Content:
 
 
 EMPTY = Content(
-    sets={f"self{f}": (f"{ADDRESS[f]} . {ADDRESS[f]}", frozenset()) for f in FAMILIES},
+    sets={f"self{f}": (f"{ADDRESS[f]} . {ADDRESS[f]}", frozenset()) for f in FAMILIES}
+    | {f"dns{f}": (DNS_KEY[f], frozenset()) for f in FAMILIES},
     maps={f"{direction}{f}": {} for direction in DIRECTIONS for f in FAMILIES},
 )
 """The content of a new skeleton."""

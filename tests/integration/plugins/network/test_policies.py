@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from windlass.errors import NetworkDriverError
-from windlass.plugin.interfaces.policy import PolicyRule, PolicyState, PortRange
+from windlass.plugin.interfaces.policy import Place, PolicyRule, PolicyState, PortRange
 from windlass.testing.conformance.policy import AWAY, KEY, LATE, ONE, SOON, TWO, PolicyConformance, closed, taking
 from windlass_network.nftables.nft import Nft
 from windlass_network.policy.driver import NftablesPolicies
@@ -142,10 +142,23 @@ class TestNftables(PolicyConformance):
     """The suite, and what only a real network shows."""
 
     async def test_a_node_reaches_its_own_pods_and_they_reach_it(self, policies, network):
-        """Probes, logs and the node's DNS work whatever a policy says."""
+        """Probes and logs work whatever a policy says."""
         await policies.sync({KEY: closed(ONE, egress=True)})
         assert network.node.ask(ONE, 8080, "TCP", LATE)
         assert network.pods[ONE].ask("10.201.7.1", 8080, "TCP", LATE)
+
+    @pytest.mark.parametrize(
+        "dns", [Place("10.201.7.1", "UDP", 8082), Place("10.201.7.1", "TCP", 8081), Place("fd00:201:7::1", "UDP", 8082)]
+    )
+    async def test_the_nodes_dns_is_blocked_if_all_egress_policies_deny_it(self, policies, network, dns):
+        query = dns.address, dns.port, dns.protocol
+        denying = PolicyState(frozenset({ONE, ONE6}), egress=(), denied_dns=frozenset({dns}))
+        await policies.sync({KEY: denying, ("default", "ingress"): closed(ONE, ONE6)})
+        assert not network.pods[ONE].ask(*query, SOON)
+        assert network.pods[ONE].ask(dns.address, 8080, "TCP", LATE)
+        assert network.pods[TWO].ask(*query, LATE)
+        await policies.apply({("default", "dns"): PolicyState(denying.pods, egress=())})
+        assert network.pods[ONE].ask(*query, LATE)
 
     async def test_established_connections_continue(self, policies, network):
         await policies.sync({})

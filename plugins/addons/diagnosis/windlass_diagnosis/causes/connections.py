@@ -187,15 +187,21 @@ async def _outgoing(address: Address, settings: Settings) -> Cause | None:
 
 
 async def _dns_blocked(settings: Settings) -> Cause | None:
-    """Find a policy that blocks DNS. None can block the server on the pod's own node, which is the default."""
+    """Find a policy that blocks DNS."""
     spec, cluster = settings.pod["spec"], settings.cluster
     servers = (spec.get("dnsConfig") or {}).get("nameservers") if spec.get("dnsPolicy") == "None" else None
     with cluster.optional():
         service = None if servers else await cluster.get(SERVICES, "kube-dns", "kube-system")
-        for server in (servers or (await pods_of(service, cluster) if service else ()))[:1]:
-            if names := await policies.blocking("egress", settings.pod, server, DNS_PORT, cluster, protocol="UDP"):
-                fix = "Add an `egress` rule for port 53, with both UDP and TCP."
-                return Cause(f"NetworkPolicy {listed(names)} blocks its DNS queries", fix)
+        names: list[str] = []
+        if service:
+            servers = await pods_of(service, cluster)
+        if servers:
+            names = await policies.blocking("egress", settings.pod, servers[0], DNS_PORT, cluster, protocol="UDP")
+        elif service and spec.get("dnsPolicy") != "Default":
+            names = await policies.blocking_node_dns(settings.pod, service, cluster)
+        if names:
+            fix = "Add an `egress` rule for port 53, with both UDP and TCP."
+            return Cause(f"NetworkPolicy {listed(names)} blocks its DNS queries", fix)
     return None
 
 

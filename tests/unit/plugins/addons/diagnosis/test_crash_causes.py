@@ -142,6 +142,16 @@ def test_a_policy_blocks_dns_only_if_the_server_is_not_the_node(crash):
     assert "NetworkPolicy deny blocks its DNS queries" in crash(log, deny, kube_dns, server).cause
 
 
+@pytest.mark.parametrize("value", ["true", "false"])
+def test_a_policy_blocks_the_nodes_dns_if_the_cluster_enforces_that(crash, value):
+    log = "dial tcp: lookup db on 10.244.0.1:53: read: connection refused"
+    metadata = {"namespace": "kube-system", "annotations": {"windlass.dev/enforce-policies": value}}
+    kube_dns = core("Service", "kube-dns", metadata, spec={})
+    system = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-system", "namespace": ""}}
+    cause = crash(log, policy("deny", "web", "egress"), kube_dns, system).cause
+    assert ("NetworkPolicy deny blocks its DNS queries" in cause) is (value == "true")
+
+
 def test_an_error_above_a_stack_trace_is_found_and_shown(crash):
     problem = crash("java.net.UnknownHostException: dbs\n" + "\tat a.B.c(B.java:1)\n" * 40)
     assert ", because there is no Service" in problem.cause

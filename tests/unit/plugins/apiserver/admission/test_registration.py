@@ -14,6 +14,7 @@ ADD_ONS = [
     "VolumeMove",
     "ComposeImageVolumes",
     "ComposeVolumeNames",
+    "WindlassClaimStatusAuthorization",
     "DeviceShares",
 ]
 DEFAULT_ORDER = [
@@ -22,7 +23,7 @@ DEFAULT_ORDER = [
     "CertificateSubjectRestriction", "NodeDeclaredFeatureValidator",
     "LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize",
     "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ResourceClaimAdminAccess",
-    "windlass-topology-labels", "windlass-strict-validation",
+    "windlass-policy-dns", "windlass-topology-labels", "windlass-strict-validation",
     *ADD_ONS, "MutatingAdmissionPolicy", "ValidatingAdmissionPolicy", "NodeEncryption", "PodSecurity",
 ]  # fmt: skip
 LAST = ["QueueAdmission", "WindlassMembers", "RunOutput", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]

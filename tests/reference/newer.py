@@ -18,7 +18,9 @@ from tests.reference.seeds import ABSENT, kinds
 from tests.reference.session import Session, resource_of
 
 GATES = Path(__file__).with_name("gates.txt")
-"""The feature gates that are on by default and that someone has gone through."""
+"""The feature gates that are on by default and that someone has gone through, some with a note after `#`."""
+GATED_VALUES = {"core.v1.Toleration.operator: Gt", "core.v1.Toleration.operator: Lt"}
+"""Published, but rejected while their gate is off."""
 ENABLED_GATE = re.compile(r'^kubernetes_feature_enabled\{name="(\w+)".*\} 1$', re.MULTILINE)
 
 
@@ -80,14 +82,19 @@ async def enabled_gates(session):
     return set(ENABLED_GATE.findall((await _get(session, "/metrics"))["message"]))
 
 
+def accepted_gates():
+    """Return the line of each gate, by name."""
+    return {line.split()[0]: line for line in GATES.read_text().splitlines()}
+
+
 async def lacking(reference, windlass):
     """Return {heading: what Windlass lacks}."""
     documents = [await _get(session, "/openapi/v2") for session in (reference, windlass)]
     return {
         "Resources": await resources(reference) - await resources(windlass),
-        "Fields and enum values": missing_fields(*documents),
+        "Fields and enum values": missing_fields(*documents) - GATED_VALUES,
         "Defaults, and fields that are no longer dropped": await defaults(reference, windlass),
-        "Feature gates that are now on": await enabled_gates(reference) - set(GATES.read_text().split()),
+        "Feature gates that are now on": await enabled_gates(reference) - accepted_gates().keys(),
     }
 
 
@@ -95,7 +102,8 @@ async def main(options):
     async with servers.reference(options.kubeconfig) as theirs, servers.windlass() as ours:
         reference = await Session(theirs, is_reference=True).prepare()
         if options.record:
-            GATES.write_text("".join(f"{name}\n" for name in sorted(await enabled_gates(reference))))
+            lines = accepted_gates()
+            GATES.write_text("".join(f"{lines.get(name, name)}\n" for name in sorted(await enabled_gates(reference))))
         found = await lacking(reference, await Session(ours).prepare())
         print("Kubernetes", (await _get(reference, "/version"))["gitVersion"])
     for heading, entries in found.items():

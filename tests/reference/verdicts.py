@@ -4,6 +4,7 @@ import re
 
 import orjson
 
+from tests.reference import openshift
 from tests.reference.seeds import ABSENT, dotted
 from tests.reference.session import NOT_STORED
 
@@ -47,6 +48,8 @@ def verdict(case, answer):
     if case.method == "LIST":
         obj["items"] = [item["metadata"]["name"] for item in obj["items"]]
         obj.pop("metadata", None)
+    if obj.get("kind") == "Pod":
+        openshift.remove_service_ca(obj)
     if obj.get("kind") == "TokenRequest":
         obj["status"] = sorted(obj["status"])
     if case.category == "apply":

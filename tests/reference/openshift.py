@@ -1,0 +1,10 @@
+"""What OpenShift's patches add to a kube-apiserver. It is not Kubernetes' behaviour, so the comparisons leave it out."""
+
+SERVICE_CA = "openshift-service-ca.crt"
+
+
+def remove_service_ca(pod):
+    """Remove the additional source from a pod's token volume."""
+    for volume in (pod.get("spec") or {}).get("volumes") or ():
+        sources = (volume.get("projected") or {}).get("sources") or []
+        sources[:] = [one for one in sources if (one.get("configMap") or {}).get("name") != SERVICE_CA]

@@ -25,9 +25,15 @@ from windlass_hostagent.pod_fields import declared_containers, log_name, restart
 from windlass_hostagent.pods.config.start_order import WAITING_FOR_CONTAINER, awaited_by
 from windlass_hostagent.pods.observation import LABEL_HASH, LOST, NOTHING, PodObservation, Waiting, has_started
 from windlass_hostagent.pods.restart import SETTLE_SECONDS, BackOff, remaining_seconds, should_restart
+from windlass_kinds.core.v1.containers.restart_rules import (
+    RESTART_ALL,
+    action_for,
+    can_restart_all,
+    policy_after,
+    policy_of,
+)
 from windlass_kinds.objects.pods import restart_limits
 from windlass_kinds.rules.restart_limits import runs_once, single_runs
-from windlass_kinds.rules.restart_rules import RESTART_ALL, action_for, can_restart_all, policy_after, policy_of
 
 
 @dataclass(frozen=True, slots=True)

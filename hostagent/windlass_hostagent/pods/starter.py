@@ -19,9 +19,9 @@ from windlass_hostagent.pods.steps.image_volumes import VolumePullError
 from windlass_hostagent.pods.steps.pending_hooks import PendingHook
 from windlass_hostagent.pods.steps.start_checks import check_start
 from windlass_hostagent.pods.steps.termination import Terminator, pod_grace
+from windlass_kinds.core.v1.containers.restart_rules import policy_of
 from windlass_kinds.objects.pods import restart_limits
 from windlass_kinds.rules.restart_limits import single_runs
-from windlass_kinds.rules.restart_rules import policy_of
 
 
 class Starter:

@@ -17,7 +17,7 @@ from windlass_hostagent.pods.observation import (
     Waiting,
 )
 from windlass_hostagent.pods.restart import should_restart
-from windlass_kinds.rules.restart_rules import action_for
+from windlass_kinds.core.v1.containers.restart_rules import action_for
 
 RESTARTING_ALL = "RestartingAllContainers"
 EPOCH = "1970-01-01T00:00:00Z"

@@ -13,7 +13,7 @@ from windlass_hostagent.pods.plan import spec_of
 from windlass_hostagent.pods.volumes.remounting import remount
 from windlass_hostagent.pods.volumes.spares import Spare
 from windlass_hostagent.processes import pids_of
-from windlass_kinds.rules.restart_rules import policy_of
+from windlass_kinds.core.v1.containers.restart_rules import policy_of
 
 POLL_SECONDS = 0.5
 RESTART_LIMITS = "windlass.dev/restart-limits"

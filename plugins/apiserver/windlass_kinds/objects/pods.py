@@ -1,6 +1,7 @@
 """Public rules of pods: resource requests, users, restart limits, node selection and the downward API."""
 
 from windlass.apimachinery.meta import is_sidecar
+from windlass_kinds.core.v1.containers.restart_rules import policy_after
 from windlass_kinds.core.v1.containers.security_validation import validate_user
 from windlass_kinds.rules.declared_features import (
     ignores_extended_claims,
@@ -22,4 +23,3 @@ from windlass_kinds.rules.restart_limits import (
     restart_limits,
     runs_once,
 )
-from windlass_kinds.rules.restart_rules import policy_after

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 from windlass.apimachinery.meta import is_sidecar
 from windlass.apimachinery.types import ObjView
-from windlass_kinds.rules.restart_rules import can_restart_all, has_own_policies
+from windlass_kinds.core.v1.containers.restart_rules import can_restart_all, has_own_policies
 
 ENV_FILES = "EnvFiles"
 HOSTNAME_OVERRIDE = "HostnameOverride"

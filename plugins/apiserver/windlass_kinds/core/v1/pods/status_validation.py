@@ -7,10 +7,10 @@ from windlass.apimachinery import checks, names
 from windlass.apimachinery.field_errors import duplicates, forbidden, invalid, invalid_each
 from windlass.apimachinery.types import Obj
 from windlass.errors import FieldError
+from windlass_kinds.core.v1.containers.restart_rules import can_restart_all, policy_after
 from windlass_kinds.core.v1.containers.security_validation import MAX_ID
 from windlass_kinds.core.v1.pods.defaults import all_containers
 from windlass_kinds.core.v1.pods.device_status_validation import validate_device_health, validate_extended_claim
-from windlass_kinds.rules.restart_rules import can_restart_all, policy_after
 
 Pod = Mapping[str, Any]
 STATUS_FIELDS = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")

@@ -28,7 +28,6 @@ class Known(NamedTuple):
 
 CUSTOM = "Widget|Gadget"
 KNOWN = (
-    Known("Ambiguous addresses", "EndpointSlice|NetworkPolicy", r'"010\.|"::ffff:', verdicts.WRONGLY_REJECTED),
     Known("Required lists", "EndpointSlice|CSINode", field=r"^endpoints$|^spec(\.drivers)?$"),
     Known("Empty values", "CustomResourceDefinition", r"^status-empty", field=r"^status\.conditions$"),
     Known("Empty values", "Pod", r"^update-(empty|absent) spec\.ephemeralContainers\.0\.(ports|resources|resizePolicy)"),

@@ -3,8 +3,10 @@
 SERVICE_CA = "openshift-service-ca.crt"
 
 
-def remove_service_ca(pod):
+def remove_service_ca(obj):
     """Remove the additional source from a pod's token volume."""
-    for volume in (pod.get("spec") or {}).get("volumes") or ():
+    if obj.get("kind") != "Pod":
+        return
+    for volume in (obj.get("spec") or {}).get("volumes") or ():
         sources = (volume.get("projected") or {}).get("sources") or []
         sources[:] = [one for one in sources if (one.get("configMap") or {}).get("name") != SERVICE_CA]

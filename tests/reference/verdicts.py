@@ -48,8 +48,7 @@ def verdict(case, answer):
     if case.method == "LIST":
         obj["items"] = [item["metadata"]["name"] for item in obj["items"]]
         obj.pop("metadata", None)
-    if obj.get("kind") == "Pod":
-        openshift.remove_service_ca(obj)
+    openshift.remove_service_ca(obj)
     if obj.get("kind") == "TokenRequest":
         obj["status"] = sorted(obj["status"])
     if case.category == "apply":

@@ -4,11 +4,11 @@ import re
 from collections.abc import Iterator
 
 from windlass import AdmissionRequest
-from windlass.apimachinery.field_errors import forbidden
 from windlass.errors import ErrorDetails, FieldError, ForbiddenError, InvalidError
+from windlass.kinds import forbidden
 from windlass_kinds.address_warnings import address_warnings
 from windlass_kinds.core.v1.pods.feature_gates import is_from_template
-from windlass_kinds.rules.pod_resources import pod_requests, resource_amount
+from windlass_kinds.objects.pods import pod_requests, resource_amount
 from windlass_kinds.tolerated import Tolerated, values_at
 
 SETTING = "strict_validation"

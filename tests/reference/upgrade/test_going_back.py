@@ -1,5 +1,6 @@
 """The way back in docs/operate/upgrading.md, for a cluster with an ingress, a volume and running pods."""
 
+import json
 import shlex
 from pathlib import Path
 
@@ -61,6 +62,9 @@ def test_the_previous_release_runs_on_the_same_data(cluster, outside, release, t
         assert cluster.program_of("apiserver").parent == previous.parent
         assert page(cluster) == ["started", "started"]
         assert cluster.objects()["PersistentVolumeClaim/data-db-0"] == claim
+        for kind, name in (("Node", "node1"), ("Pod", "db-0")):  # their statuses had fields that this release lacks
+            labelled = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "labels": {"back": "yes"}}}
+            cluster.kubectl("apply", "--validate=strict", "-f", "-", input=json.dumps(labelled))
         cluster.check_a_pods_life()
         cluster.kubectl("run", "imported", f"--image={IMAGE}", "--image-pull-policy=Never", "--", "sleep", "3600")
         cluster.wait_ready("imported")

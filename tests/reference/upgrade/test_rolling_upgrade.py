@@ -19,6 +19,7 @@ WORKLOADS = Path(__file__).with_name("workloads.yaml")
 CURRENT = (sys.executable, "-m", "windlass.cli")
 KINDS = "pods,deployments,replicasets,statefulsets,daemonsets,controllerrevisions,jobs,services,configmaps,pvc,pv"
 PODS = 5
+NAMED = ("--namespace=kube-public", "pod/named")
 SECONDS = 180
 
 
@@ -143,11 +144,24 @@ def test_the_previous_agent_works_under_the_new_manager(cluster, previous):
     assert "forbidden" not in (cluster.data_dir / "logs/hostagent.log").read_text().lower()
 
 
+def test_a_pod_with_a_new_field_waits_for_the_new_agent(cluster):
+    pod = pod_manifest("named", image="host", container={"command": ["busybox", "hostname"]}, restartPolicy="Never")
+    pod["metadata"]["namespace"] = "kube-public"
+    pod["spec"]["hostnameOverride"] = "other"
+    cluster.kubectl("create", "-f", "-", input=json.dumps(pod))
+    cluster.kubectl("wait", "--for=condition=PodScheduled=False", f"--timeout={SECONDS}s", *NAMED)
+
+
 def test_the_new_agent_adopts_every_container(cluster, previous):
     cluster.run(*CURRENT, "restart", "hostagent")
     assert cluster.program_of("hostagent").parent != previous.parent
     cluster.check_a_pods_life()
     cluster.check_workloads_are_undisturbed()
+
+
+def test_the_new_agent_obeys_the_new_field(cluster):
+    cluster.kubectl("wait", "--for=jsonpath={.status.phase}=Succeeded", f"--timeout={SECONDS}s", *NAMED)
+    assert cluster.kubectl("logs", *NAMED) == "other\n"
 
 
 def test_the_same_manifests_start_no_rollout(cluster):

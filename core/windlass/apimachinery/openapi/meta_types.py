@@ -46,7 +46,7 @@ def _with_type_meta(description: str, properties: Json, *kind_names: str, **extr
     return definition
 
 
-def _list_meta() -> Json:
+def _list_meta(ref: str) -> Json:
     return {
         "type": "object",
         "description": "List metadata: the resource version and pagination state.",
@@ -55,6 +55,7 @@ def _list_meta() -> Json:
             "remainingItemCount": _number("Number of objects after this page, if known.", 64),
             "resourceVersion": _text("Resource version at which the list was read."),
             "selfLink": _text("Deprecated and never set."),
+            "shardInfo": {"$ref": f"{ref}{META}ShardInfo"},
         },
     }
 
@@ -143,7 +144,13 @@ def meta_definitions(ref: str, *, v3: bool) -> dict[str, Json]:
         INT_OR_STRING: int_or_string,
         TIME: {"type": "string", "format": "date-time", "description": "An RFC 3339 time in whole seconds."},
         MICRO_TIME: {"type": "string", "format": "date-time", "description": "An RFC 3339 time with microseconds."},
-        LIST_META: _list_meta(),
+        LIST_META: _list_meta(ref),
+        META + "ShardInfo": {
+            "type": "object",
+            "description": "Never set, because lists are not sharded.",
+            "required": ["selector"],
+            "properties": {"selector": _text("Selector of the shard.")},
+        },
         DELETE_OPTIONS: _delete_options(ref),
         META + "Preconditions": {
             "type": "object",

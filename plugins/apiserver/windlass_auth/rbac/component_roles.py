@@ -60,6 +60,8 @@ CLUSTER_ROLES: Mapping[str, Sequence[Obj]] = {
         rule(READ, "storage.k8s.io", "csinodes volumeattachments csidrivers csistoragecapacities"),
         rule(READ, "resource.k8s.io", "deviceclasses resourceslices"),
         rule("get list patch update watch", "resource.k8s.io", "resourceclaims resourceclaims/status"),
+        rule("create delete", "resource.k8s.io", "resourceclaims"),
+        rule("patch update", "resource.k8s.io", "resourceclaims/binding"),
         rule("update", "", "pods/finalizers"),
     ),
     "system:kubelet-api-admin": (

@@ -162,7 +162,7 @@ CONTROLLER_ROLES: Mapping[str, Sequence[Obj]] = {
         rule(READ, "", "pods"),
         rule("update", "", "pods/finalizers"),
         rule("create delete get list watch", "resource.k8s.io", "resourceclaims"),
-        rule("patch update", "resource.k8s.io", "resourceclaims resourceclaims/status"),
+        rule("patch update", "resource.k8s.io", "resourceclaims resourceclaims/binding resourceclaims/status"),
         rule("patch update", "", "pods/status"),
         EVENTS,
     ),

@@ -89,7 +89,7 @@ class CSINodeStrategy(Strategy):
         ]
 
 
-def _without_limit(driver: Obj) -> Obj:
+def _without_limit(driver: Mapping[str, Any]) -> Obj:
     return {field: value for field, value in driver.items() if field != "allocatable"}
 
 

@@ -3,5 +3,5 @@
 The manager's controllers decide what is backed up or restored, and where. They write that into the status of a
 VolumeBackup or VolumeRestore, which makes it a task of one node. That node's agent runs restic and reports the result.
 
-The repository is the truth about finished backups: the tags of a snapshot are enough to create its VolumeBackup again.
+Finished backups are defined by the repository: the tags of a snapshot are enough to create its VolumeBackup again.
 """

@@ -32,6 +32,7 @@ class BackupAdmission:
         if source.get("namespace") not in (None, "", request.namespace):
             raise _deny(request, "a claim can restore only a backup of its own namespace")
         spec["dataSourceRef"] = {key: value for key, value in source.items() if key != "namespace"}
+        # The selector is immutable, so an update may repeat this term, but must not add it.
         if request.old is None or names.excludes_free_volumes(request.old["spec"]):
             names.exclude_free_volumes(spec)
 
@@ -52,6 +53,7 @@ def _deny(request: AdmissionRequest, problem: str) -> ForbiddenError:
 
 
 def _may(request: AdmissionRequest, verb: str, subresource: str) -> bool:
+    """Return whether the requesting user has a permission on a subresource of the same object."""
     where = (request.group, request.version, request.resource, subresource, request.namespace, request.name)
     return request.authorize is None or bool(request.authorize(Attributes(request.user, verb, *where)).allowed)
 
@@ -62,18 +64,22 @@ def _check_claims(request: AdmissionRequest, pod: ObjView) -> None:
     if not claims or is_holder_pod(pod):
         return
     for restore in request.reader.list(names.RESTORES.qualified, request.namespace):
-        if (name := names.temporary_name(restore)) in claims:
+        name = names.temporary_name(restore)
+        if name in claims:
             raise _deny(request, f"claim {name} is being filled from a backup; use {restore['spec']['claimName']}")
 
 
 def _check_commands(request: AdmissionRequest, pod: ObjView, old: ObjView) -> None:
-    new_annotations, old_annotations = annotations_of(pod), annotations_of(old)
+    """Reject a change of the backup commands, which run in the container, by a user who may not use `exec`."""
+    new_annotations = annotations_of(pod)
+    old_annotations = annotations_of(old)
     for key in COMMAND_ANNOTATIONS:
         if new_annotations.get(key) != old_annotations.get(key) and not _may(request, "create", "exec"):
             raise _deny(request, f"changing the annotation {key} needs the permission to create pods/exec")
 
 
 def _system_marks(backup: ObjView | None) -> tuple[str | None, str | None]:
+    """Return the label of a scheduled backup and the annotation of an imported one. Both exempt it from limits."""
     if backup is None:
         return None, None
     return labels_of(backup).get(names.SCHEDULED), annotations_of(backup).get(names.IMPORTED)
@@ -96,4 +102,5 @@ def _check_backup(request: AdmissionRequest, backup: ObjView) -> None:
 
 def _count_open_requests(request: AdmissionRequest) -> int:
     backups = request.reader.list(names.BACKUPS.qualified, request.namespace)
-    return sum(names.phase_of(backup) != names.Phase.SUCCEEDED and not any(_system_marks(backup)) for backup in backups)
+    requested = [backup for backup in backups if not any(_system_marks(backup))]
+    return len([backup for backup in requested if names.phase_of(backup) != names.Phase.SUCCEEDED])

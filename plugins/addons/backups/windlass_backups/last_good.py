@@ -25,10 +25,14 @@ class LastGood:
 
 
 def last_good(backups: Iterable[Obj], claim: ObjView | None, now: datetime) -> LastGood | None:
-    """Choose among the VolumeBackups of one claim name. `claim` has that name now. Return None if none has succeeded."""
+    """Choose among the VolumeBackups of one claim name, or return None if none has succeeded.
+
+    `claim` is the claim that has that name now, if there is one.
+    """
     good = sorted((backup for backup in backups if phase_of(backup) == Phase.SUCCEEDED), key=order_of, reverse=True)
     if not good:
         return None
+    # Prefer this cluster's backups, and then those with a reliable order. Among equals, the latest stays first.
     chosen, *others = sorted(good, key=lambda backup: (_other_writer(backup) != "", _is_unordered(backup, now)))
     warnings = [*_origin_warnings(chosen, now), *_lineage_warnings(chosen, others, claim, now)]
     if good[0] is not chosen:
@@ -47,24 +51,29 @@ def _is_unordered(backup: ObjView, now: datetime) -> bool:
 
 
 def _origin_warnings(backup: ObjView, now: datetime) -> Iterator[str]:
-    if writer := _other_writer(backup):
+    writer = _other_writer(backup)
+    if writer:
         yield f"{describe_backup(backup, now)} was written by another cluster, {writer}"
     if is_future(time_of(backup), now):
         yield f"{describe_backup(backup, now)} has an unknown age: a clock was fast, or this machine's is slow"
 
 
 def _lineage_warnings(backup: ObjView, others: Sequence[Obj], claim: ObjView | None, now: datetime) -> Iterator[str]:
-    """Notice a claim that was created again. A StatefulSet replaces a deleted one with an empty one of the same name."""
-    name, uid = backup["spec"]["claimName"], _claim_uid(backup)
+    """Notice a claim that was created again, as when a StatefulSet replaces a deleted one with an empty one."""
+    name = backup["spec"]["claimName"]
+    uid = _claim_uid(backup)
     if claim is not None and _continues_predecessor(claim):
         return
     if claim is not None and claim["metadata"]["uid"] != uid:
         yield f"claim {name} was deleted and created again; the backup is of the deleted claim"
-    elif former := next((other for other in others if _claim_uid(other) != uid), None):
+        return
+    former = next((other for other in others if _claim_uid(other) != uid), None)
+    if former:
         yield f"claim {name} was created again; its predecessor has {describe_backup(former, now)}"
 
 
 def _continues_predecessor(claim: ObjView) -> bool:
+    """Return whether a restore or a move has created the claim, which therefore did not start empty."""
     return (claim["spec"].get("dataSourceRef") or {}).get("apiGroup") == GROUP or MOVED_FROM in annotations_of(claim)
 
 

@@ -58,7 +58,7 @@ class Method(StrEnum):
     COPY = "Copy"
     """The node reads the volume itself, and pauses the containers that mount it, if there are any."""
     LIVE = "Live"
-    """The node reads each file once while pods on any node write. It is not one point in time, so a claim must opt in."""
+    """The node reads each file once while pods on any node write. That is inconsistent, so a claim must opt in."""
 
 
 ON_NODE = frozenset({Phase.ASSIGNED, Phase.RUNNING})

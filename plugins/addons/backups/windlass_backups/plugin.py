@@ -1,4 +1,4 @@
-"""The built-in plugin `windlass-backups`. Every process loads this module, so it imports the others when they are used."""
+"""The built-in plugin `windlass-backups`. Every process loads this module, so it imports the others on demand."""
 
 from collections.abc import Callable, Sequence
 from pathlib import Path

@@ -67,7 +67,7 @@ def choose_repository(backup: ObjView, namespace: ObjView, repositories: Iterabl
 
 
 def is_scheduled(claim: ObjView, namespace: ObjView, repository: ObjView) -> bool:
-    """Return whether a repository's schedule covers a claim, even if it is suspended. Short-lived claims are left out."""
+    """Return whether a repository's schedule, even a suspended one, covers a claim. None covers a short-lived one."""
     if not repository["spec"].get("schedule") or is_short_lived(claim):
         return False
     if not claim["spec"].get("volumeName") or is_being_deleted(claim):

@@ -8,6 +8,7 @@ from windlass_backups.names import Phase, phase_of
 from windlass_backups.ordering import time_of
 
 UNITS = ((2 * 86400, 86400, "days"), (7200, 3600, "h"), (120, 60, "min"))
+"""For each unit: the age in seconds from which it is used, its length in seconds, and its name."""
 DISCARD_ADVICE = "`windlass why -A` lists the old copies of moved claims, which `windlass volumes discard` deletes"
 FREE_SPACE_ADVICE = f"Free some space: {DISCARD_ADVICE}"
 

@@ -2,6 +2,6 @@
 
 The backup is the file that `windlass backup --include-keys` writes, encrypted with the user's password, which nodes do
 not have. A restore edits its objects before any process sees them: the lost machines are removed, and each claim that
-was on one names its last good backup as its `dataSourceRef`. Such a claim stays Pending until it is filled, so no pod can
-start on an empty volume, and the controllers finish the work even if the command does not.
+was on one names its last good backup as its `dataSourceRef`. Such a claim stays Pending until it is filled, so no pod
+can start on an empty volume, and the controllers finish the work even if the command does not.
 """

@@ -40,8 +40,13 @@ def choose(snapshots: Sequence[Snapshot], wanted_id: str, standby: str, now: dat
 
 
 def _choose_among(related: Sequence[Snapshot], snapshots: Sequence[Snapshot], standby: str, now: datetime) -> Choice:
+    """Choose among `related`, the backups of one cluster and of its restored copies, oldest first.
+
+    A writer is one such copy, and its line is the snapshots that it has written or inherited.
+    """
     writer = current_writer(related[0].tags[CLUSTER], snapshots)
     if not any(map(line_of(writer, snapshots).has, related)):
+        # The current writer has none of these backups, as when --snapshot names one of a replaced writer.
         writer = recorded_writer(related[-1].tags[CLUSTER], snapshots)
     line = line_of(writer, snapshots)
     candidates = {snapshot.id: snapshot for snapshot in reversed(related) if line.has(snapshot)}

@@ -39,22 +39,26 @@ from windlass_kinds.objects.volumes import (
 )
 
 LOST = f"{GROUP}/lost-with"
-"""Annotation of a volume whose data is in no backup: its node. No node has it as a label, so no pod can use the volume."""
+"""Annotation of a volume whose data is in no backup: its node.
+
+The volume's node affinity requires the same key as a label. No node has that, so no pod can use the volume.
+"""
 SHARED = "(in use by the original)"
 """The value of `LOST` for a volume that a drill must not touch."""
 RESTORED = f"{GROUP}/restored-from"
 """Annotation of a claim that the restore of the cluster fills: the backup's point in time."""
 BINDING_ANNOTATIONS = (BIND_COMPLETED, BOUND_BY_CONTROLLER, SELECTED_NODE)
 Key = tuple[str, str]
+"""The namespace and the name of a claim."""
 
 
 def replace_volumes(
-    objects: StoredObjects, stored: Iterable[Obj], now: datetime, stand_ins: Collection[str] = ()
+    objects: StoredObjects, stored: Iterable[Obj], now: datetime, drill_classes: Collection[str] = ()
 ) -> list[str]:
     """Replace the volumes that were on a node, and return warnings. `stored` are the backups in the repository.
 
     A remote volume is kept, because its data is newer than any backup. The exceptions are the volumes of the classes
-    `stand_ins`, which a drill has made local.
+    `drill_classes`, which a drill has made local.
 
     Call it while the backup still has its Nodes and pods.
     """
@@ -70,25 +74,26 @@ def replace_volumes(
         volume = objects.get(PERSISTENTVOLUMES, claim["spec"].get("volumeName", ""))
         backup = latest.get(key)
         if volume is None:
+            # The node that was chosen for this pending claim is lost.
             annotations = claim["metadata"].get("annotations", {})
             annotations.pop(SELECTED_NODE, None)
         if _is_disposable(claim):
             objects.remove(PERSISTENTVOLUMECLAIMS, claim)
-        elif volume is not None and not is_on_node(volume, nodes) and _is_kept(objects, claim, backup, stand_ins):
+        elif volume is not None and not is_on_node(volume, nodes) and _is_kept(objects, claim, backup, drill_classes):
             warnings.append(f"claim {'/'.join(key)} keeps its volume, which was not on a node")
             continue
         elif backup is not None and (claim["spec"].get("volumeName") or _is_newer(backup, objects)):
             warnings += _warn_of_newer_data(objects, claim, backup)
             _restore_from(objects, claim, backup, is_used=key in used)
-            doubts = filter(None, [chosen[key].objection, *chosen[key].warnings])
-            warnings += [f"claim {'/'.join(key)}: {doubt}" for doubt in doubts]
+            concerns = filter(None, [chosen[key].objection, *chosen[key].warnings])
+            warnings += [f"claim {'/'.join(key)}: {concern}" for concern in concerns]
         elif volume is not None:
             continue  # its volume is marked as lost
         replaced.add(claim["metadata"]["uid"])
-    return warnings + _settle_volumes(objects, replaced, stand_ins)
+    return warnings + _update_volumes(objects, replaced, drill_classes)
 
 
-def _settle_volumes(objects: StoredObjects, replaced: Collection[str], stand_ins: Collection[str]) -> list[str]:
+def _update_volumes(objects: StoredObjects, replaced: Collection[str], drill_classes: Collection[str]) -> list[str]:
     """Edit the volumes, and return warnings. `replaced` has the UIDs of the claims that no longer use theirs."""
     nodes = objects.of(NODES)
     kept = {claim["metadata"]["uid"] for claim in objects.of(PERSISTENTVOLUMECLAIMS)}.difference(replaced)
@@ -96,7 +101,7 @@ def _settle_volumes(objects: StoredObjects, replaced: Collection[str], stand_ins
     for volume in filter(claim_ref, objects.of(PERSISTENTVOLUMES)):
         uid = claim_ref(volume).get("uid")
         is_local = is_on_node(volume, nodes)
-        if uid in replaced and (is_local or storage_class_of(volume) in stand_ins):
+        if uid in replaced and (is_local or storage_class_of(volume) in drill_classes):
             objects.remove(PERSISTENTVOLUMES, volume)
         elif is_local:
             mark_lost(volume, nodes)
@@ -116,7 +121,7 @@ def _set_aside(objects: StoredObjects, volume: Obj) -> str:
     return f"volume {name} of claim {claim} is not used, and its data stays. Check that before you discard it"
 
 
-def _is_kept(objects: StoredObjects, claim: ObjView, backup: ObjView | None, stand_ins: Collection[str]) -> bool:
+def _is_kept(objects: StoredObjects, claim: ObjView, backup: ObjView | None, drill_classes: Collection[str]) -> bool:
     """Return whether a claim keeps its remote volume. A later backup may show that it was given another one."""
     if backup is None:
         return True
@@ -124,7 +129,7 @@ def _is_kept(objects: StoredObjects, claim: ObjView, backup: ObjView | None, sta
     if PROVISIONED_BY not in annotations_of(volume):
         return True  # nothing would provide another
     is_outdated = _is_newer(backup, objects) and backup["status"]["claim"]["uid"] != claim["metadata"]["uid"]
-    return not is_outdated and storage_class_of(claim) not in stand_ins
+    return not is_outdated and storage_class_of(claim) not in drill_classes
 
 
 def _warn_of_newer_data(objects: StoredObjects, claim: ObjView, backup: ObjView) -> Iterator[str]:
@@ -152,7 +157,8 @@ def _last_good_backups(
     by_claim: defaultdict[Key, list[Obj]] = defaultdict(list)
     warnings = set()
     for backup in reversed(candidates):  # of two in the same second, the first is chosen
-        metadata, claim_name = backup["metadata"], backup["spec"]["claimName"]
+        metadata = backup["metadata"]
+        claim_name = backup["spec"]["claimName"]
         if namespaces.get(backup["status"]["namespaceUID"]) == metadata["namespace"]:
             by_claim[metadata["namespace"], claim_name].append(backup)
         elif _is_newer(backup, objects):
@@ -167,7 +173,10 @@ def _last_good_backups(
 
 
 def _is_newer(backup: ObjView, objects: StoredObjects) -> bool:
-    """Return whether a backup was taken after the cluster's. One that had succeeded by then was not, whatever its date."""
+    """Return whether a backup was taken after the cluster's.
+
+    One that the cluster's backup lists as Succeeded is older, even if a wrong clock has dated it later.
+    """
     known = objects.get(BACKUPS, backup["metadata"]["name"], backup["metadata"]["namespace"]) or {}
     return phase_of(known) != Phase.SUCCEEDED and backup["status"]["pointInTime"] >= objects.made
 
@@ -216,6 +225,7 @@ def _add_missing_claims(objects: StoredObjects, latest: dict[Key, Obj]) -> None:
 
 
 def _restore_from(objects: StoredObjects, claim: Obj, backup: Obj, *, is_used: bool) -> None:
+    """Unbind a claim, and make a backup its data source. `is_used` is whether a pod mounts the claim."""
     objects.put(BACKUPS, {**backup, "metadata": {**objects.new_identity(), **backup["metadata"]}})
     annotations = {key: value for key, value in annotations_of(claim).items() if key not in BINDING_ANNOTATIONS}
     annotations[RESTORED] = backup["status"]["pointInTime"]
@@ -227,11 +237,13 @@ def _restore_from(objects: StoredObjects, claim: Obj, backup: Obj, *, is_used: b
     spec = claim["spec"]
     spec.pop("volumeName", None)
     exclude_free_volumes(spec)
-    spec["dataSource"] = spec["dataSourceRef"] = {
+    source = {
         "apiGroup": GROUP,
         "kind": "VolumeBackup",
         "name": backup["metadata"]["name"],
     }
+    spec["dataSource"] = source
+    spec["dataSourceRef"] = source
     capacity = backup["status"]["claim"].get("storage", "0")
     if int_value(capacity) > requested(claim):
         spec["resources"]["requests"]["storage"] = capacity

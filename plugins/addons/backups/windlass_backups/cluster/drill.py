@@ -1,4 +1,8 @@
-"""Gives a drill volumes and a network of its own. Each plugin's restore rules silence the rest."""
+"""Gives a drill volumes and a network of its own.
+
+A drill is a trial restore while the original cluster still runs. Each plugin's restore rules turn off whatever else
+could affect the original.
+"""
 
 import ipaddress
 import socket
@@ -55,6 +59,7 @@ def localize_classes(objects: StoredObjects) -> list[str]:
             for volume in objects.of(PERSISTENTVOLUMES)
             if storage_class_of(volume) == name and PROVISIONED_BY in annotations_of(volume)
         ]
+        # The class's volumes show that its provisioner is local, although it is no built-in one.
         if volumes and all(is_on_node(volume, nodes) for volume in volumes):
             continue
         for field in ("parameters", "mountOptions", "allowedTopologies"):
@@ -66,7 +71,7 @@ def localize_classes(objects: StoredObjects) -> list[str]:
 
 
 def is_job_running(pod: ObjView) -> bool:
-    """Return whether a pod is an unfinished one of a Job. A drill suspends the Job, so no claim may wait for that pod."""
+    """Return whether a pod of a Job is unfinished. A drill suspends the Job, so no claim may wait for that pod."""
     return (get_controller_of(pod) or {}).get("kind") == "Job" and not has_ended(pod)
 
 
@@ -100,7 +105,7 @@ def _fit_class(claim: Obj, storage_class: Obj | None) -> None:
 
 
 def _disown(obj: Obj) -> None:
-    """Keep every provisioner from expanding, copying or deleting a volume or a snapshot, even after `volumes discard`."""
+    """Keep provisioners from expanding, copying or deleting a volume or snapshot, even after `volumes discard`."""
     metadata = obj["metadata"]
     for key in (MADE_BY_NODE, PROVISIONED_BY):
         metadata.get("annotations", {}).pop(key, None)
@@ -115,7 +120,8 @@ def avoid_original(options: Obj) -> Iterator[str]:
     """
     routes = list(_routed_addresses())
     ranges = [ipaddress.ip_network(text) for text in options.get("cluster_cidrs") or [DEFAULT_POD_RANGE]]
-    if not options.get("nodes") and not any(route in pods for route in routes for pods in ranges):
+    has_pod_routes = any(route in pod_range for route in routes for pod_range in ranges)
+    if not options.get("nodes") and not has_pod_routes:
         return
     underlay = next(
         subnet for subnet in UNDERLAYS.subnets(new_prefix=24) if not any(route in subnet for route in routes)
@@ -123,9 +129,12 @@ def avoid_original(options: Obj) -> Iterator[str]:
     with socket.create_server(("127.0.0.1", 0)) as probe:
         port = probe.getsockname()[1]
     options |= {"nodes": 1, "underlay": str(underlay), "port": port, "ingress": "", "store": "sqlite"}
-    yield "this machine may run the original, so the drill's node is a network namespace, which reaches no other machine"
+    yield (
+        "this machine may run the original, so the drill's node is a network namespace, which reaches no other machine"
+    )
 
 
 def _routed_addresses() -> Iterator[ipaddress.IPv4Address]:
+    """Yield the destination of each IPv4 route. The kernel prints them in hexadecimal, in the host's byte order."""
     for line in read_or_empty(ROUTES).splitlines()[1:]:
         yield ipaddress.IPv4Address(int(line.split()[1], 16).to_bytes(4, sys.byteorder))

@@ -1,8 +1,8 @@
 """Copies the images of the cluster's registry to a repository and back, through the registry's HTTP API.
 
 Each image is a snapshot of its blobs, which is written once and kept while a backup of the cluster names it. Nodes can
-open the repository, but may read only the images of their pods. So the blobs are encrypted with the user's password. A blob
-always gives the same bytes, so restic stores a shared layer once, and its digest proves that it is intact.
+open the repository, but may read only the images of their pods. So the blobs are encrypted with the user's password. A
+blob always gives the same bytes, so restic stores a shared layer once, and its digest proves that it is intact.
 """
 
 import asyncio
@@ -101,11 +101,14 @@ class Images:
         if not records:
             return
         namespaces = by_name(await items(self._client, NAMESPACES))
-        password, salt = self._repository.secret[PASSWORD].strip(), namespaces[SECRET_NAMESPACE]["metadata"]["uid"]
+        password = self._repository.secret[PASSWORD].strip()
+        salt = namespaces[SECRET_NAMESPACE]["metadata"]["uid"]
         self._key = await asyncio.to_thread(_derive_key, password, salt)
         found: dict[str, Image] = {}
+        # Tagged records come first, so that messages name an image by a tag if it has one.
         for record in sorted(records, key=lambda record: not record["spec"].get("tag")):
-            namespace, spec = record["metadata"]["namespace"], record["spec"]
+            namespace = record["metadata"]["namespace"]
+            spec = record["spec"]
             name = f"{namespace}/{spec['repository']}"
             version = f":{spec['tag']}" if spec.get("tag") else f"@{spec['digest']}"
             # With the namespace's UID, knowing a digest does not give a tenant the image of another.
@@ -125,7 +128,7 @@ class Images:
 
     async def restore(self, image: Image, snapshot: Snapshot | None) -> None:
         """Give the registry the blobs of an image that it lacks."""
-        with _naming(image):
+        with _as_image_error(image):
             missing = [digest for digest in image.blobs if not await self._has_blob(image, digest)]
         if not missing:
             return
@@ -138,8 +141,9 @@ class Images:
 
     @asynccontextmanager
     async def _staged(self, image: Image, copies: int = 1) -> AsyncIterator[None]:
+        """Provide an empty staging directory, if the disk can spare `copies` times the image's size."""
         try:
-            with _naming(image):
+            with _as_image_error(image):
                 await asyncio.to_thread(_prepare_staging, self._staging, copies * image.size_bytes)
                 yield
         finally:
@@ -160,7 +164,9 @@ class Images:
     # -- the registry
 
     async def _download(self, image: Image, digest: str, limit_bytes: int) -> int:
-        cipher, checksum, size_bytes = self._cipher(digest), hashlib.sha256(), 0
+        cipher = self._cipher(digest)
+        checksum = hashlib.sha256()
+        size_bytes = 0
         with await asyncio.to_thread(self._file_of(digest).open, "wb") as file:
 
             def write(chunk: bytes) -> None:
@@ -208,7 +214,7 @@ class Images:
 
 
 @contextmanager
-def _naming(image: Image) -> Iterator[None]:
+def _as_image_error(image: Image) -> Iterator[None]:
     try:
         yield
     except (ApiError, OSError, ValueError) as error:

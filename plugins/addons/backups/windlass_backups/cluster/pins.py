@@ -2,6 +2,9 @@
 
 A workload's ReplicaSets and revisions get the same edits, so no rollout begins, and an undo does not return to the lost
 machine. A node would create a missing host path, so a pod whose files are in no backup waits for them instead.
+
+A kept node is one that will join again, so its workloads wait for it. A drill is a trial restore, possibly on a machine
+of the original cluster.
 """
 
 import json
@@ -45,9 +48,10 @@ def keep_nodes_apart(restore: Restore) -> None:
         names = template.node_names() & nodes.keys() if template.is_active else set()
         if len(names) == 1:
             paths[nodes[names.pop()]].update(path for path in template.paths() if path.has_data)
+    # Of two nodes that collide, the second is kept. The one with this machine's name must therefore come first.
     ordered = sorted(paths, key=lambda name: (name != restore.node_name, name))
     for first, second in combinations(ordered, 2):
-        shared = [one.path for one, other in product(paths[first], paths[second]) if _collide(one, other)]
+        shared = [path.path for path, other in product(paths[first], paths[second]) if _collide(path, other)]
         if shared and restore.kept_nodes.isdisjoint({first, second}):
             restore.kept_nodes.add(second)
             restore.warnings.append(f"nodes {first} and {second} both had data in {min(shared)}, so they stay apart")
@@ -79,17 +83,22 @@ def _nodes_by_alias(restore: Restore) -> dict[str, str]:
     return names
 
 
-def _collide(one: HostPath, other: HostPath) -> bool:
-    is_nested = PurePosixPath(one.path).is_relative_to(other.path) or PurePosixPath(other.path).is_relative_to(one.path)
-    return is_nested and (one.is_writable or other.is_writable)
+def _collide(first: HostPath, second: HostPath) -> bool:
+    """Return whether a pod could write to the other's files if both paths were on one machine."""
+    first_path = PurePosixPath(first.path)
+    second_path = PurePosixPath(second.path)
+    is_nested = first_path.is_relative_to(second_path) or second_path.is_relative_to(first_path)
+    return is_nested and (first.is_writable or second.is_writable)
 
 
 def _report(lines: list[str], template: Template, text: str) -> None:
+    """Add a line to the plan, once for each workload and not for each of its revisions."""
     if template.is_active:
         lines.append(f"{template.workload['kind'].lower()} {Restore.name_of(template.workload)} {text}")
 
 
 def _move(restore: Restore, template: Template, lost: dict[str, str]) -> None:
+    """Point a template at the new node. `lost` maps each name or host name in it to the lost node's name."""
     moving = {alias for alias, name in lost.items() if name not in restore.kept_nodes}
     former = ", ".join(sorted(set(lost.values())))
     if lost and not moving:
@@ -126,11 +135,15 @@ def _claims(restore: Restore, template: Template) -> Iterator[Obj]:
 
 
 def _fill_claims_now(restore: Restore, template: Template) -> None:
-    for claim in filter(awaits_backup, _claims(restore, template)) if template.is_active else ():
+    """Let a template's claims be restored without waiting for a pod to be scheduled."""
+    if not template.is_active:
+        return
+    for claim in filter(awaits_backup, _claims(restore, template)):
         claim["metadata"].setdefault("annotations", {})[RESTORE_NOW] = "true"
 
 
 def _provide_files(restore: Restore, template: Template, *, is_pinned: bool) -> None:
+    """Decide for each host path whether the pod gets a saved copy, starts with an empty one, or waits for it."""
     paths = [path for path in template.paths() if path.has_data]
     if not paths or (template.workload["kind"] == "DaemonSet" and not is_pinned):
         return  # it runs on any new node

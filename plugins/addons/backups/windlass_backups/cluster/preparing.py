@@ -55,7 +55,12 @@ class Target:
 
     def option(self, name: str) -> str:
         """Return the last value of an option of `up`, or ''."""
-        words = [part for word in self.up_options for part in (word.split("=", 1) if word.startswith("--") else [word])]
+        words = []
+        for word in self.up_options:
+            if word.startswith("--"):
+                words += word.split("=", 1)
+            else:
+                words.append(word)
         return dict(pairwise(words)).get(name, "")
 
     def node_name(self, options: Obj) -> str:
@@ -103,13 +108,16 @@ def prepare(content: bytes, repository: Repository, choice: Choice, target: Targ
 
 
 def _plan_volumes(restore: Restore, stored: Iterable[Obj], now: datetime) -> None:
-    """Give the claims their backups. This is no rule, so that no configuration lets a drill reach the original's data."""
+    """Give the claims their backups.
+
+    This is no restore rule, because those can be turned off, and a drill must never reach the original's data.
+    """
     objects = restore.objects
     if restore.is_drill:
         restore.remove_all(PODS, is_job_running)
-    stand_ins = localize_classes(objects) if restore.is_drill else []
-    restore.warnings += [f"in a drill, StorageClass {name} keeps its volumes on this machine" for name in stand_ins]
-    restore.warnings += replace_volumes(objects, stored, now, stand_ins)
+    drill_classes = localize_classes(objects) if restore.is_drill else []
+    restore.warnings += [f"in a drill, StorageClass {name} keeps its volumes on this machine" for name in drill_classes]
+    restore.warnings += replace_volumes(objects, stored, now, drill_classes)
     for claim in objects.of(PERSISTENTVOLUMECLAIMS):
         volume = objects.get(PERSISTENTVOLUMES, claim["spec"].get("volumeName", ""))
         if awaits_backup(claim) and RESTORED in annotations_of(claim):

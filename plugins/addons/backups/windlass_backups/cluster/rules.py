@@ -24,7 +24,11 @@ POLICY = "persistentVolumeReclaimPolicy"
 
 
 def keep(restore: Restore) -> None:
-    """Keep what describes the repositories and the volumes, neither of which goes back in time."""
+    """Keep what describes the repositories and the volumes, because a restore does not roll back their data.
+
+    `restore.present` has the cluster's objects before the restore, if it still exists. `restore.backup` has the
+    unedited backup, and `restore.objects` the result. An old copy is the volume that a claim had before a move.
+    """
     present = restore.present
     if present is None:
         return
@@ -73,7 +77,8 @@ def _keep_repositories(restore: Restore, present: StoredObjects) -> None:
     secrets = set()
     for repository in present.of(REPOSITORIES):
         name = repository["metadata"]["name"]
-        secrets |= {f"{SECRET_NAMESPACE}/{one}" for one in (repository["spec"]["secretName"], node_secret_name(name))}
+        secrets.add(f"{SECRET_NAMESPACE}/{repository['spec']['secretName']}")
+        secrets.add(f"{SECRET_NAMESPACE}/{node_secret_name(name)}")
         if repository["spec"] != (restore.backup.get(REPOSITORIES, name) or {}).get("spec"):
             changed.append(name)
     restore.keep_existing(REPOSITORIES)
@@ -101,6 +106,7 @@ def _keep_tasks(restore: Restore) -> None:
 
 
 def _remove_gates(objects: StoredObjects, locked: set[str]) -> None:
+    """Remove a move's scheduling gate from the pods that use none of the `locked` claims."""
     for pod in objects.of(PODS):
         if moves.is_gated(pod) and not _uses(pod, locked):
             gates = [gate for gate in pod["spec"].pop("schedulingGates") if gate["name"] != moves.GATE]

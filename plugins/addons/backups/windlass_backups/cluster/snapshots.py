@@ -1,4 +1,4 @@
-"""What the manager and the restore share: the snapshots of the cluster's backup, and the command that writes and reads it."""
+"""The snapshots of the cluster's backup, and the command that writes and reads it."""
 
 import sys
 from collections.abc import Iterable

@@ -64,7 +64,11 @@ class Template:
 
     def label_keys(self) -> set[str]:
         """Return the labels that a node may need."""
-        required = {one["key"] for one in self._requirements() if one["operator"] not in ("NotIn", "DoesNotExist")}
+        required = {
+            requirement["key"]
+            for requirement in self._requirements()
+            if requirement["operator"] not in ("NotIn", "DoesNotExist")
+        }
         return required.union(self.spec.get("nodeSelector") or ())
 
     def move(self, old: Collection[str], new: str) -> None:
@@ -89,7 +93,11 @@ class Template:
                     fields = fields.setdefault(key, {})
 
     def _name_lists(self) -> list[list[str]]:
-        return [one["values"] for one in self._requirements() if one["key"] in NAME_KEYS and one["operator"] == "In"]
+        return [
+            requirement["values"]
+            for requirement in self._requirements()
+            if requirement["key"] in NAME_KEYS and requirement["operator"] == "In"
+        ]
 
     def _requirements(self) -> Iterator[Obj]:
         affinity = (self.spec.get("affinity") or {}).get("nodeAffinity") or {}

@@ -15,12 +15,17 @@ MAX_LAG = timedelta(minutes=1)
 def is_due(repository: ObjView, backups: Iterable[ObjView], now: datetime) -> bool:
     """Return whether the cluster has no backup yet, or none since the schedule has run, or none for a volume's backup.
 
-    A claim is bound when its first backup starts, so any later backup of the cluster has it. `now` is the manager's time.
-    A last backup after it has an unknown age. Any other time after it is ignored, because no backup could satisfy it.
+    A claim is bound when its first backup starts, so any later backup of the cluster has it.
+
+    `now` is the manager's time. A last backup after it has an unknown age. Any other time after it is ignored, because
+    no backup could satisfy it.
     """
-    status, present = repository.get("status") or {}, rfc3339(now)
+    status = repository.get("status") or {}
+    present = rfc3339(now)
     last = status.get("lastClusterBackupTime")
-    if not last or last > present or last < status.get("lastScheduleTime", "") <= present:
+    if not last or last > present:
+        return True
+    if last < status.get("lastScheduleTime", "") <= present:
         return True
     outdated = rfc3339(parse_rfc3339(last) + MAX_LAG)
     first_starts: dict[str, str] = {}

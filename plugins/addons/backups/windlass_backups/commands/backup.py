@@ -63,7 +63,8 @@ async def _wait_for_cluster_backup(client: Client, finished: Obj, timeout_second
 
     async def is_settled(current: Obj) -> bool:
         # The manager has written both times. Its clock may differ from this machine's, or have been set back since.
-        now, last = datetime.now(UTC), current["status"].get("lastClusterBackupTime")
+        now = datetime.now(UTC)
+        last = current["status"].get("lastClusterBackupTime")
         written = map(parse_rfc3339, filter(None, (finished["status"]["startTime"], last)))
         now = max((time for time in written if not is_future(time, now)), default=now)
         if not current["spec"].get("includeCluster", True):

@@ -45,4 +45,5 @@ async def _moves_with(client: Client, namespace: str, options: Obj) -> list[Obj]
 
 
 def _given(spec: Obj) -> Obj:
+    """Return the options that are set in a move's spec."""
     return {field: value for field, value in spec.items() if value and field != "claimName"}

@@ -31,17 +31,20 @@ async def list_(*, client: Client, connection: Connection, claim: str, all_names
     backups = sorted(await items(client, BACKUPS, namespace), key=order_of)
     rows = [_row(backup, now) for backup in backups]
     backed_up = {row[:2] for row in rows}
-    for found in await items(
-        client, PERSISTENTVOLUMECLAIMS, namespace, label_selector=f"!{TEMPORARY}", metadata_only=True
-    ):
+    claims = await items(client, PERSISTENTVOLUMECLAIMS, namespace, label_selector=f"!{TEMPORARY}", metadata_only=True)
+    for found in claims:
         key = (found["metadata"]["namespace"], found["metadata"]["name"])
         if key not in backed_up:
             rows.append((*key, "<none>", "", "", "", ""))
-    rows = sorted((row for row in rows if claim in ("", row[1])), key=lambda row: row[:2])
+    if claim:
+        rows = [row for row in rows if row[1] == claim]
+    rows.sort(key=lambda row: row[:2])
     if rows:
-        _print_table([row[0 if all_namespaces else 1 :] for row in (HEADER, *rows)])
+        first_column = 0 if all_namespaces else 1
+        _print_table([row[first_column:] for row in (HEADER, *rows)])
     else:
-        click.echo(f"No claims or backups found{f' in namespace {namespace}' if namespace else ''}.", err=True)
+        where = f" in namespace {namespace}" if namespace else ""
+        click.echo(f"No claims or backups found{where}.", err=True)
 
 
 def _row(backup: Obj, now: datetime) -> tuple[str, ...]:

@@ -85,6 +85,7 @@ async def _moves_of_claim(client: Client, namespace: str, claim: str, options: O
     if resumed:
         return resumed[:1]
     storage_class = options["storageClassName"]
+    # Repeating a command whose move has finished succeeds, and moves nothing.
     if (options["nodeName"] or storage_class) and not options["fromBackup"]:
         completed = await completed_move(client, namespace, claim, options)
         if completed:
@@ -110,7 +111,7 @@ async def _moves_of_node(client: Client, node: str, options: Obj) -> list[Obj]:
     if groups:
         return resumed + await _requests(client, groups, options)
     if not resumed:
-        await client.get(NODES, node)
+        await client.get(NODES, node)  # a misspelled name must be an error
         click.echo(f"node/{node} has no volume of a claim")
     return resumed
 
@@ -150,7 +151,7 @@ async def _check_not_running(client: Client, group: Group) -> None:
         async with asyncio.timeout(PROBE_SECONDS):
             await client.raw("GET", f"/api/v1/nodes/{group.node}/proxy/healthz")
     except ForbiddenError:
-        pass
+        pass  # without the probe, the Ready condition decides
     except (ApiError, TimeoutError):
         return
     advice = "Without --from-backup nothing is lost. If its disk has failed, add --force"

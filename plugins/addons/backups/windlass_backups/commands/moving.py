@@ -91,7 +91,8 @@ async def run_moves(client: Client, requests: Sequence[Obj], timeout_seconds: fl
     """
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(_failure_of(client, request, timeout_seconds)) for request in requests]
-    if failures := [task.result() for task in tasks if task.result()]:
+    failures = [task.result() for task in tasks if task.result()]
+    if failures:
         raise WindlassError("\n".join(failures))
 
 
@@ -99,7 +100,8 @@ async def _failure_of(client: Client, request: Obj, timeout_seconds: float | Non
     """Run a move, and return why it failed, or ''."""
     subject = f"claim {request['metadata']['namespace']}/{request['spec']['claimName']}"
     try:
-        move = await session.follow_task(client, MOVES, await _start(client, request), timeout_seconds)
+        started = await _start(client, request)
+        move = await session.follow_task(client, MOVES, started, timeout_seconds)
         if phase_of(move) == MovePhase.FAILED:
             return f"{subject} did not get a new volume: {move['status'].get('message')}"
         for entry in volumes_of(move):
@@ -124,6 +126,7 @@ async def _start(client: Client, request: Obj) -> Obj:
         if running["spec"]["claimName"] == request["spec"]["claimName"]:
             return running
     move = await client.create(MOVES, request)
+    # An API server of an earlier release drops the field, and would move the claim within its class.
     if move["spec"].get("storageClassName") != request["spec"].get("storageClassName"):
         await client.delete(MOVES, move["metadata"]["name"], move["metadata"]["namespace"])
         raise WindlassError(NO_CLASS_CHANGE)

@@ -23,13 +23,15 @@ RETENTION_RULES = ("last", "hourly", "daily", "weekly", "monthly", "manual")
 def repository() -> None:
     """Add the repositories that store backups.
 
-    `windlass get backuprepositories` lists them. `windlass delete backuprepository NAME` removes one and keeps its data.
+    `windlass get backuprepositories` lists them. `windlass delete backuprepository NAME` removes one and keeps its
+    data.
     """
 
 
 def _pairs(_context: click.Context, _option: click.Parameter, texts: Sequence[str]) -> dict[str, str]:
     pairs = [pair.partition("=") for text in texts for pair in text.split(",")]
     for key, equals, value in pairs:
+        # The selectors `a!=b` and `a==b` would otherwise be read as the key `a!` and the value `=b`.
         if not key or not equals or key.endswith("!") or "=" in value:
             raise click.BadParameter(f"{key + equals + value!r} is not KEY=VALUE")
     return {key: value for key, _, value in pairs}
@@ -123,7 +125,8 @@ async def _wait_until_ready(client: Client, created: Obj, timeout_seconds: float
         return _readiness(current).get("status") in ("True", "False")
 
     decided = await follower.until(is_decided)
-    ready, writable = _readiness(decided), find_condition(decided["status"]["conditions"], WRITABLE) or {}
+    ready = _readiness(decided)
+    writable = find_condition(decided["status"]["conditions"], WRITABLE) or {}
     if writable.get("status") == "False":
         click.echo(f"warning: {writable['message']}", err=True)
     if ready["status"] != "True":

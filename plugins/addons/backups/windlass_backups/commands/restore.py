@@ -125,7 +125,8 @@ def _new_claim(backup: Obj, name: str, storage_class: str, size: str, *, lazy: b
         "resources": {"requests": {"storage": size or former["storage"]}},
         "dataSourceRef": {"apiGroup": GROUP, "kind": "VolumeBackup", "name": backup["metadata"]["name"]},
     }
-    if class_name := storage_class or former.get("storageClassName"):
+    class_name = storage_class or former.get("storageClassName")
+    if class_name:
         spec["storageClassName"] = class_name
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}
 
@@ -142,7 +143,8 @@ def _is_being_restored(claim: Obj, wanted: Obj) -> bool:
 
 async def _wait_until_restored(client: Client, claim: Obj, timeout_seconds: float | None) -> None:
     follower = session.Follower(client, PERSISTENTVOLUMECLAIMS, claim, timeout_seconds)
-    name, namespace = claim["metadata"]["name"], claim["metadata"]["namespace"]
+    name = claim["metadata"]["name"]
+    namespace = claim["metadata"]["namespace"]
 
     async def is_restored(current: Obj) -> bool:
         if is_bound(current):

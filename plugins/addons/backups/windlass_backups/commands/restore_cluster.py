@@ -29,9 +29,10 @@ if TYPE_CHECKING:
 
 STEP_SECONDS = 3600
 INCOMPLETE = "the cluster runs, but not everything came back"
-# Files in the data directory. The first allows --force. The second prevents another restore of the store, and has its kind.
 BEGUN = "restore-cluster.begun"
+"""A file in the data directory. It shows that the cluster there is a partial restore, which may be overwritten."""
 STORE_RESTORED = "restore-cluster.stored"
+"""A file in the data directory. It keeps a repeated command from restoring the store again, and marks a drill."""
 
 
 @click.command("restore-cluster")
@@ -79,13 +80,17 @@ def restore_cluster(  # noqa: PLR0913 - one per option
     """
     if drill and take_over:
         raise click.UsageError("--drill cannot be combined with --take-over")
-    repository, standby = Repository(url, credentials), DRILL if drill else STANDBY
+    repository = Repository(url, credentials)
+    standby = DRILL if drill else STANDBY
     has_cluster = any(path.exists() for path in (data_dir.cluster_file, data_dir.database, data_dir.pki / "ca.key"))
     if (data_dir.root / STORE_RESTORED).exists():
-        if drill != (read_or_empty(data_dir.root / STORE_RESTORED) == DRILL):
+        has_drill = read_or_empty(data_dir.root / STORE_RESTORED) == DRILL
+        if drill != has_drill:
             kind = "a cluster that is no drill" if drill else "a drill"
             raise BackupError(f"{data_dir.root} has {kind}, which was not changed. Use a new machine or --data-dir")
-        click.echo(f"the cluster's objects are restored already; to start over, run {_purge(data_dir)}", err=True)
+        click.echo(
+            f"the cluster's objects are restored already; to start over, run {_purge_command(data_dir)}", err=True
+        )
     elif has_cluster and not (data_dir.root / BEGUN).exists():
         raise BackupError(f"{data_dir.root} has a cluster, which was not changed. Use a new machine or --data-dir")
     else:
@@ -99,7 +104,8 @@ def restore_cluster(  # noqa: PLR0913 - one per option
     if dry_run:
         click.echo("nothing was changed")
         return
-    _windlass(data_dir, "up", *(["--store", store] if store else []), *up_options)
+    store_option = ["--store", store] if store else []
+    _windlass(data_dir, "up", *store_option, *up_options)
     is_complete = asyncio.run(_complete(repository, data_dir, timeout_seconds, is_drill=drill, takes_over=take_over))
     if is_complete:
         return
@@ -108,8 +114,8 @@ def restore_cluster(  # noqa: PLR0913 - one per option
     click.echo(f"warning: {INCOMPLETE}; with --strict, that is an error", err=True)
 
 
-def _purge(data_dir: DataDir) -> str:
-    """Name the directory, because the default one may be the original's."""
+def _purge_command(data_dir: DataDir) -> str:
+    """Return the command that removes the cluster. It names the directory, since the default may be the original's."""
     return f"`windlass down --purge --data-dir {shlex.quote(str(data_dir.root))}`"
 
 
@@ -126,7 +132,8 @@ async def _complete(
     repository: Repository, data_dir: DataDir, idle_seconds: float, *, is_drill: bool, takes_over: bool
 ) -> bool:
     """Restore the images of the running cluster, report what has come back, and return whether that is everything."""
-    from windlass_backups.commands.restored_claims import follow_claims  # noqa: PLC0415 - the other commands start faster
+    # Imported here, so that the other commands start faster.
+    from windlass_backups.commands.restored_claims import follow_claims  # noqa: PLC0415
     from windlass_backups.commands.restored_workloads import follow_workloads, restore_images  # noqa: PLC0415
 
     client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
@@ -137,7 +144,7 @@ async def _complete(
         if takes_over:
             await take_over_repositories(client, STEP_SECONDS)
         elif is_drill:
-            click.echo(f"the drill keeps running. To remove it, run {_purge(data_dir)}")
+            click.echo(f"the drill keeps running. To remove it, run {_purge_command(data_dir)}")
         elif (await read_writer(client)).standby:
             click.echo(f"warning: {EXPLANATIONS[STANDBY]}, or restore with --take-over", err=True)
     finally:

@@ -36,6 +36,7 @@ async def follow_claims(client: Client, idle_seconds: float) -> tuple[list[str],
 
 
 async def _wait(client: Client, idle_seconds: float) -> list[str]:
+    """Print each claim's progress. Return the unbound claims once no restore has been active for `idle_seconds`."""
     shown: dict[str, str] = {}
     active_at = time.monotonic()
     while True:

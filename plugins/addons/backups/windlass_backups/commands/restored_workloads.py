@@ -61,30 +61,37 @@ async def restore_images(client: Client, repository: Repository, data_dir: Path)
 async def _retry_pulls(client: Client) -> None:
     """Replace the pods that have tried to pull meanwhile, and would wait for up to five minutes."""
     for pod in await items(client, PODS):
-        status, metadata = pod.get("status") or {}, pod["metadata"]
+        status = pod.get("status") or {}
+        metadata = pod["metadata"]
         containers = (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ()))
-        waits = any(
-            one["image"].startswith(f"{REGISTRY}/") and "waiting" in one["state"] and _is_pull(one["state"]["waiting"])
-            for one in containers
-        )
+        waits = any(_has_failed_pull(container) for container in containers)
         if waits and (get_controller_of(pod) or {}).get("kind") in KINDS:
             with suppress(NotFoundError):
                 await client.delete(PODS, metadata["name"], metadata["namespace"], uid=metadata["uid"])
 
 
-def _is_pull(waiting: Obj) -> bool:
+def _has_failed_pull(container_status: Obj) -> bool:
+    if not container_status["image"].startswith(f"{REGISTRY}/"):
+        return False
+    waiting = container_status["state"].get("waiting", {})
     return waiting.get("reason") in ("ErrImagePull", "ImagePullBackOff")
 
 
 async def follow_workloads(client: Client, idle_seconds: float) -> bool:
-    """Wait until all workloads run, or no pod has become ready for `idle_seconds`. List them, and return which it was."""
-    most_ready, active_at = -1, time.monotonic()
+    """Wait until all workloads run, or no pod has become ready for `idle_seconds`.
+
+    Print the state of each, and return whether all run.
+    """
+    most_ready = -1
+    active_at = time.monotonic()
     while True:
         counts = await _count_pods(client)
         down = [key for key, count in counts.items() if count.ready < count.wanted]
         causes, failed = await _diagnose(client) if down else ({}, set())
-        if (ready := sum(count.ready for count in counts.values())) > most_ready:
-            most_ready, active_at = ready, time.monotonic()
+        ready = sum(count.ready for count in counts.values())
+        if ready > most_ready:
+            most_ready = ready
+            active_at = time.monotonic()
         limit_seconds = min(idle_seconds, RETRY_SECONDS) if failed.issuperset(down) else idle_seconds
         if not down or time.monotonic() - active_at >= limit_seconds:
             break
@@ -105,18 +112,23 @@ async def _count_pods(client: Client) -> dict[Key, Count]:
     workloads: dict[Key, Key] = {}
     for kind, resource in {**KINDS, "Job": JOBS}.items():
         for workload in await items(client, resource):
-            key, owner = _key(workload, kind), _owner_key(workload)
+            key = _key(workload, kind)
+            owner = _owner_key(workload)
             if owner in counts:
-                workloads[key] = owner
-            elif wanted := _wanted_pods(workload, kind):
-                workloads[key], counts[key] = key, Count(0, wanted)
+                workloads[key] = owner  # a ReplicaSet's pods count for its Deployment
+                continue
+            wanted = _wanted_pods(workload, kind)
+            if wanted:
+                workloads[key] = key
+                counts[key] = Count(0, wanted)
     for pod in await items(client, PODS, label_selector=f"!{TEMPORARY}"):
         if has_ended(pod):
             continue
         owner = _owner_key(pod)
         key = workloads[owner] if owner in workloads else _key(pod, "Pod")  # a bare pod, or one of an operator
         count = counts.get(key, Count(0, 1))
-        counts[key] = Count(count.ready + is_ready(pod), count.wanted)
+        ready = count.ready + 1 if is_ready(pod) else count.ready
+        counts[key] = Count(ready, count.wanted)
     return counts
 
 
@@ -145,7 +157,8 @@ async def _diagnose(client: Client) -> tuple[Mapping[Key, list[str]], set[Key]]:
         diagnosis = orjson.loads((await client.raw("GET", DIAGNOSIS)).body)
     except ApiError:  # it is an optional plugin
         return {}, set()
-    causes, failed = defaultdict(list), set()
+    causes = defaultdict(list)
+    failed = set()
     for entry in (*diagnosis["problems"], *diagnosis["pending"]):
         key = (entry["object"]["namespace"], entry["object"]["kind"], entry["object"]["name"])
         causes[key].append(entry.get("cause") or entry["message"])

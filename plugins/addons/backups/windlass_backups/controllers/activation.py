@@ -10,7 +10,10 @@ from windlass_backups.names import REPOSITORIES, awaits_backup
 
 
 class WhenUsed:
-    """Waits for a BackupRepository, or for a claim that has to be told that there is none. Then runs `target`."""
+    """Waits for a BackupRepository, or for a claim that names a backup. Then imports and runs `target`.
+
+    Such a claim needs the controller even without a repository, to report why it stays Pending.
+    """
 
     def __init__(self, context: ControllerContext, target: str) -> None:
         self._target = target

@@ -1,4 +1,8 @@
-"""Takes each VolumeBackup to a node: one per claim at a time, through a snapshot if the volume's driver has them."""
+"""Assigns each VolumeBackup to a node: one per claim at a time, through a snapshot if the driver has them.
+
+The node reaches the volume through a holder, a pod that mounts the claim and runs no process. A step raises NotYetError
+to keep the backup Pending, or FailedError to fail it.
+"""
 
 from collections import defaultdict, deque
 from datetime import timedelta
@@ -61,7 +65,7 @@ class Backups(TaskLoop):
             stop()
 
     def _report_failure(self, _type: str, old: Obj | None, new: Obj | None) -> None:
-        if old and new and phase_of(old) != phase_of(new) == Phase.FAILED:
+        if old and new and phase_of(old) != Phase.FAILED and phase_of(new) == Phase.FAILED:
             self.warn(self._claim_of(new), "BackupFailed", new)
 
     async def reconcile(self, key: str) -> float | None:
@@ -83,14 +87,14 @@ class Backups(TaskLoop):
         return RECHECK_SECONDS
 
     async def _release_pods(self, key: str, backups: list[Obj]) -> None:
-        """Remove the wake-up from an application's pod that stood in for a holder."""
+        """Remove the task's annotation from an application's pod that was used instead of a holder."""
         finished = {backup["metadata"]["uid"] for backup in backups if phase_of(backup) in FINISHED}
         for pod in self._users(key):
             if annotations_of(pod).get(TASK) in finished:
                 await self.cluster.annotate(PODS, pod, TASK, None)
 
     async def _trim_failures(self, key: str, backups: list[Obj]) -> float | None:
-        """Delete old failures, and return when to look again."""
+        """Delete old failures. Return the seconds until the others expire, or None if they do not."""
         failures = sorted((backup for backup in backups if phase_of(backup) == Phase.FAILED), key=order_of)
         now = self.cluster.clock.now()
         surplus = failures[:-KEPT_FAILURES]
@@ -103,7 +107,8 @@ class Backups(TaskLoop):
         if failures and self.cluster.claims.get(*split_key(key)) is None:
             lifetime_seconds = (FAILURE_LIFETIME - distance(time_of(failures[-1]), now)).total_seconds()
             if lifetime_seconds <= 0:
-                expired, lifetime_seconds = failures, None
+                expired = failures
+                lifetime_seconds = None
         for backup in expired:
             await self.cluster.delete(BACKUPS, backup)
         return lifetime_seconds
@@ -165,7 +170,9 @@ class Backups(TaskLoop):
         return next_sequence(finished, self.cluster.clock.now())
 
     def _check_limits(self, backup: Obj, repository: Obj) -> None:
-        name, namespace, spec = repository["metadata"]["name"], backup["metadata"]["namespace"], repository["spec"]
+        name = repository["metadata"]["name"]
+        namespace = backup["metadata"]["namespace"]
+        spec = repository["spec"]
         stored = {
             other["spec"]["claimName"]
             for other in self.tasks.list(namespace)
@@ -200,6 +207,7 @@ class Backups(TaskLoop):
             placement.check_one_writing_node(writing_nodes)
         has_holder = self.cluster.pods.get(claim["metadata"]["namespace"], temporary_name(backup))
         if users and not has_holder and READ_WRITE_ONCE_POD in claim["spec"]["accessModes"]:
+            # Only one pod may mount the claim, so a holder could not.
             pod = self._mounted_user(users[0])
         else:
             nodes = [*writing_nodes, *(pod["spec"]["nodeName"] for pod in users)]
@@ -214,7 +222,8 @@ class Backups(TaskLoop):
         return pod
 
     async def _prepare_clone(self, backup: Obj, claim: Obj, volume: Obj) -> None:
-        cluster, name = self.cluster, temporary_name(backup)
+        cluster = self.cluster
+        name = temporary_name(backup)
         users = self._users(*claim_key(backup))
         if "pointInTime" not in backup["status"]:
             await self._take_snapshot(backup, claim, volume, users)
@@ -231,7 +240,8 @@ class Backups(TaskLoop):
             "resources": {"requests": {"storage": from_bytes(size_bytes)}},
         }
         clone = await temporaries.temporary_claim(cluster, backup, claim, spec, node)
-        await self.assign(backup, await temporaries.hold(cluster, backup, clone, [node]), clone, {})
+        holder = await temporaries.hold(cluster, backup, clone, [node])
+        await self.assign(backup, holder, clone, {})
 
     async def _take_snapshot(self, backup: Obj, claim: Obj, volume: Obj, users: list[Obj]) -> None:
         cluster = self.cluster
@@ -241,8 +251,9 @@ class Backups(TaskLoop):
             await cluster.client.update(BACKUPS, backup, subresource="status")
             await snapshots.run_after(cluster, commands)
             raise FailedError("Interrupted", "the manager was interrupted while it took the snapshot")
-        placement.node_for(volume, (), cluster.nodes.list())
+        placement.node_for(volume, (), cluster.nodes.list())  # raises if the volume's node is lost
         class_name = placement.snapshot_class_for(claim, volume, cluster.snapshot_classes.list())
+        # Recorded first, so that the next manager runs the `after` commands if this one dies.
         backup = await self.write(backup, {"reason": TAKING_SNAPSHOT})
         try:
             result = {"reason": None, "pointInTime": await snapshots.take(cluster, backup, class_name, commands)}
@@ -258,7 +269,8 @@ class Backups(TaskLoop):
 
     def _source(self, backup: Obj) -> tuple[Obj, Obj]:
         """Return the claim and its volume. Raises FailedError."""
-        claim, name = self._claim_of(backup), backup["spec"]["claimName"]
+        claim = self._claim_of(backup)
+        name = backup["spec"]["claimName"]
         if claim is None or is_being_deleted(claim):
             raise FailedError("ClaimNotFound", f"claim {name} does not exist, or is being deleted")
         if status_of(backup).get("claim", {}).get("uid") not in (None, claim["metadata"]["uid"]):

@@ -105,12 +105,14 @@ def _apply_retention(
     kept: list[Obj] = []
     dropped: list[Obj] = []
     for backup in observed.stored:
+        # A snapshot that no object represents may be the upload of an unfinished or failed task of the same name.
         task = None if snapshot_id(backup) in represented else by_name.get(_key(backup))
-        if (
+        is_inconsistent = (
             task is not None
             and had_concurrent_writer(task)
             and backup["status"]["pointInTime"] >= task["status"]["startTime"]
-        ):
+        )
+        if is_inconsistent:
             dropped.append(backup)
         elif task is None or phase_of(task) in FINISHED:
             series[backup["status"]["namespaceUID"], backup["spec"]["claimName"], _other_writer(backup)].append(backup)
@@ -120,8 +122,10 @@ def _apply_retention(
         is_expired = is_deleted and has_expired(backups, retention, observed.steady_now)
         ids = set() if is_expired else kept_ids(backups, retention, observed.now)
         for backup in backups:
-            is_kept = snapshot_id(backup) in ids or snapshot_id(backup) in observed.pinned
-            (kept if is_kept else dropped).append(backup)
+            if snapshot_id(backup) in ids or snapshot_id(backup) in observed.pinned:
+                kept.append(backup)
+            else:
+                dropped.append(backup)
     return kept, dropped
 
 

@@ -1,4 +1,8 @@
-"""What the loops share: the caches, the API and the repositories' locks."""
+"""What the loops share: the caches, the API and the repositories' locks.
+
+A task is a VolumeBackup or VolumeRestore. A writer is one copy of a cluster, the original or a restored one. Its line
+in a repository is the snapshots that it has written or inherited; see `writers`.
+"""
 
 from contextlib import suppress
 from datetime import datetime, timedelta
@@ -50,7 +54,9 @@ class Cluster:
     """The caches are current enough to plan from. Every write that depends on one has a precondition."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self.client, self.clock, self.recorder = context.client, context.clock, context.recorder
+        self.client = context.client
+        self.clock = context.clock
+        self.recorder = context.recorder
         self.informers = context.informers
         self._required: list[Informer] = []
         self.repositories = self._require(REPOSITORIES)
@@ -106,12 +112,15 @@ class Cluster:
     def write_ban(self, repository: ObjView) -> FailedError | None:
         """Return why the cluster must not change a repository, as far as that is known."""
         line = self.line_in(repository)
-        reason = self.writer().standby or (REPLACED if line and line.is_replaced else "")
+        reason = self.writer().standby
+        if not reason and line and line.is_replaced:
+            reason = REPLACED
         return FailedError(reason, EXPLANATIONS[reason]) if reason else None
 
     def check_writable(self, repository: ObjView) -> Line:
         """Return the cluster's line in a repository that it may change. Raises ObstacleError."""
-        if ban := self.write_ban(repository):
+        ban = self.write_ban(repository)
+        if ban:
             raise ban
         line = self.line_in(repository)
         if line is None:

@@ -54,7 +54,7 @@ def expired_ids(own: Iterable[Snapshot], retention: ObjView, now: datetime) -> s
 
 
 class ClusterBackups:
-    """A key is a BackupRepository."""
+    """The loop that backs up the cluster when that is due. Its keys are names of BackupRepositories."""
 
     def __init__(self, cluster: Cluster, root_ca: str) -> None:
         self._cluster = cluster
@@ -79,7 +79,8 @@ class ClusterBackups:
             conditions = remove_condition(conditions, COMPLETE_CONDITION)
             await cluster.write_status(REPOSITORIES, repository, {"conditions": conditions})
             return None
-        if (remaining := self._retry_at.get(name, 0) - cluster.clock.monotonic()) > 0:
+        remaining = self._retry_at.get(name, 0) - cluster.clock.monotonic()
+        if remaining > 0:
             return remaining
         if cluster.write_ban(repository) or not is_due(repository, cluster.backups.list(), cluster.clock.now()):
             return None
@@ -91,7 +92,8 @@ class ClusterBackups:
         return await self._attempt(repository)
 
     async def _attempt(self, repository: Obj) -> float | None:
-        cluster, name = self._cluster, repository["metadata"]["name"]
+        cluster = self._cluster
+        name = repository["metadata"]["name"]
         began = cluster.now()
         try:
             with cluster.locks.starting(repository, name):
@@ -119,8 +121,11 @@ class ClusterBackups:
             raise ResticError("NoDataDirectory", f"the cluster's store and keys cannot be backed up. {advice}")
         restic = replace(await open_repository(cluster, repository), lock_wait_seconds=LOCK_WAIT_SECONDS)
         snapshots = await restic.snapshots()
-        line = cluster.lines[repository["metadata"]["uid"]] = line_of(cluster.writer(), snapshots)
-        if ban := cluster.write_ban(repository):
+        # A restored cluster may have taken over since the repository was last listed.
+        line = line_of(cluster.writer(), snapshots)
+        cluster.lines[repository["metadata"]["uid"]] = line
+        ban = cluster.write_ban(repository)
+        if ban:
             raise ban
         own = list(filter(line.has, snapshots))
         sequence = next_sequence(map(as_scheduled_backup, cluster_backups(own)), cluster.clock.now())
@@ -139,7 +144,10 @@ class ClusterBackups:
 
 
 async def _back_up_images(images: Images, new: Iterable[Image], writer_id: str) -> ResticError | None:
-    """One tenant's damaged image must not keep the others from being stored. The next round tries it again."""
+    """Store images, and return the failure, if any.
+
+    One tenant's damaged image must not keep the others from being stored. The next backup tries it again.
+    """
     failures = []
     for image in new:
         try:

@@ -13,7 +13,10 @@ from windlass_backups.restic.errors import ResticError
 async def report(
     cluster: Cluster, repository: Obj, condition_type: str, failure: ResticError | ObstacleError | None
 ) -> Obj:
-    """Set a condition, and return the repository. Others write its status too, and restic must not run again."""
+    """Set a condition, and return the repository.
+
+    Other loops write its status too. A conflict is retried here, because another reconciliation would run restic again.
+    """
     condition = {"type": condition_type, "status": "True", "reason": condition_type, "message": ""}
     if failure is not None:
         condition |= {"status": "False", "reason": failure.reason, "message": str(failure)}

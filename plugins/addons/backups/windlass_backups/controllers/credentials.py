@@ -36,9 +36,9 @@ async def admit_nodes(cluster: Cluster, repository: Obj, restic: Repository) -> 
     """Ensure that the nodes' Secret opens the repository. Raises ResticError."""
     name = node_secret_name(repository["metadata"]["name"])
     secret = await find(cluster.client, SECRETS, name, SECRET_NAMESPACE)
-    password = secret_data(secret).get(PASSWORD) or await asyncio.to_thread(
-        _derive, restic.secret[PASSWORD], origin_of(cluster.id())
-    )
+    password = secret_data(secret).get(PASSWORD)
+    if not password:
+        password = await asyncio.to_thread(_derive, restic.secret[PASSWORD], origin_of(cluster.id()))
     credentials = {**restic.secret, PASSWORD: password}
     try:
         await replace(restic, secret=credentials).exists()
@@ -56,5 +56,9 @@ async def admit_nodes(cluster: Cluster, repository: Obj, restic: Repository) -> 
 
 
 def _derive(password: str, cluster_id: str) -> str:
-    """Return the same password each time, because restic tries only 20 keys. Guessing is as slow as with its own keys."""
+    """Derive the nodes' password from the user's.
+
+    The result is the same each time, because restic tries only 20 keys. With scrypt, guessing the user's password from
+    it is as slow as from restic's own keys.
+    """
     return hashlib.scrypt(password.encode(), salt=cluster_id.encode(), n=SCRYPT_COST, r=8, p=4, maxmem=2**26).hex()

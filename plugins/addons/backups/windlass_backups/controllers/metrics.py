@@ -67,7 +67,8 @@ class BackupMetrics(Collector):
             labels=("repository", "condition"),
         )
         for repository in self._cluster.repositories.list():
-            name, status = repository["metadata"]["name"], status_of(repository)
+            name = repository["metadata"]["name"]
+            status = status_of(repository)
             last_check = status.get("lastCheckTime")
             checked.add_metric((name,), parse_rfc3339(last_check).timestamp() if last_check else 0)
             for condition in status.get("conditions") or ():

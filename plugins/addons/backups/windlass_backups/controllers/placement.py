@@ -47,7 +47,8 @@ def check_one_writing_node(nodes: set[str]) -> None:
     if len(nodes) > 1:
         raise FailedError(
             "SharedVolume",
-            f"the volume is in use on several nodes ({', '.join(sorted(nodes)[:3])}), so a copy would not be consistent. "
+            f"the volume is in use on several nodes ({', '.join(sorted(nodes)[:3])}), "
+            "so a copy would not be consistent. "
             "Use a driver with snapshots, or run all pods that write to it on one node. "
             f"If its files do not depend on each other, annotate the claim with {METHOD}={Method.LIVE}",
         )

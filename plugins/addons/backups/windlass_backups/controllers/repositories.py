@@ -1,4 +1,8 @@
-"""Opens each repository, keeps its VolumeBackups in step with it, and checks and prunes it."""
+"""Opens each repository, synchronizes its VolumeBackups with its snapshots, and checks and prunes it.
+
+A cluster deletes only the snapshots of its line: those that it has written, or inherited through a restore. It changes
+nothing while it has a write ban, because it is on standby or a restored cluster has replaced it.
+"""
 
 from collections.abc import Awaitable, Collection, Sequence
 from contextlib import suppress
@@ -84,7 +88,8 @@ class Repositories:
                 self._queue.add(name)
 
     def _note_backup(self, _type: str, old: Obj | None, new: Obj | None) -> None:
-        if name := status_of(new or old or {}).get("repository"):
+        name = status_of(new or old or {}).get("repository")
+        if name:
             self._queue.add_after(name, SYNC_SECONDS)
 
     async def _reconcile(self, name: str) -> float | None:
@@ -93,6 +98,7 @@ class Repositories:
         if repository is None:
             self._postponed_since.pop(name, None)
             return None
+        # Read before the listing. A backup that finishes later is not in the listing, and must not be deleted for that.
         settled = {backup["metadata"]["uid"] for backup in cluster.backups.list() if represented_id(backup)}
         try:
             restic, listing, line = await self._open(repository)
@@ -102,6 +108,7 @@ class Repositories:
             return REOPEN_SECONDS
         plan = await self._plan(repository, listing.snapshots, line, settled)
         await self._apply(plan)
+        # An unreadable snapshot would look like a deleted one.
         if not listing.failure:
             await self._delete_objects(plan)
         await report(cluster, repository, "Listed", listing.failure)
@@ -123,6 +130,7 @@ class Repositories:
     async def _open(self, repository: Obj) -> tuple[Repository, Listing, Line]:
         cluster = self._cluster
         restic = await open_repository(cluster, repository)
+        # A repository is created only once. If it is missing later, a new one would hide the loss of the backups.
         if not status_of(repository).get("initialized") and not cluster.write_ban(repository):
             await restic.initialize()
             await cluster.patch(REPOSITORIES, repository, {"status": {"initialized": True}}, "status")
@@ -161,7 +169,8 @@ class Repositories:
         claims = [claim for claim in cluster.claims.list() if awaits_backup(claim)]
         names = [(restore["metadata"]["namespace"], restore["spec"]["backupName"]) for restore in restores]
         names += [(claim["metadata"]["namespace"], claim["spec"]["dataSourceRef"]["name"]) for claim in claims]
-        named = {represented_id(backup) for key in names if (backup := cluster.backups.get(*key))}
+        backups = [cluster.backups.get(namespace, name) for namespace, name in names]
+        named = {represented_id(backup) for backup in backups if backup}
         return named | {status_of(restore).get("snapshotID", "") for restore in restores}
 
     async def _apply(self, plan: CatalogPlan) -> None:
@@ -181,6 +190,7 @@ class Repositories:
 
     async def _delete_objects(self, plan: CatalogPlan) -> None:
         cluster = self._cluster
+        # A restore may have been requested since the plan was made.
         newly_pinned = plan.forget & self._pinned()
         for backup in plan.delete:
             if represented_id(backup) not in newly_pinned:
@@ -190,7 +200,8 @@ class Repositories:
 
     async def _maintain(self, repository: Obj, restic: Repository, line: Line, expired: Collection[str]) -> Obj:
         """Forget, and check and prune if that is due. Raises ResticError only if the repository is busy."""
-        locks, name = self._cluster.locks, repository["metadata"]["name"]
+        locks = self._cluster.locks
+        name = repository["metadata"]["name"]
         without_timeout = self._is_overdue(name)
         # In a damaged repository, an old backup may be the only one that can be restored.
         if expired and not _is_damaged(repository):
@@ -201,7 +212,8 @@ class Repositories:
         if self._seconds_until_check(repository) > 0:
             return repository
         async with locks.exclusive(name, without_timeout=without_timeout):
-            repository = await report(self._cluster, repository, "Checked", await _failure_of(restic.check()))
+            failure = await _failure_of(restic.check())
+            repository = await report(self._cluster, repository, "Checked", failure)
         if not _is_damaged(repository):
             async with locks.exclusive(name, prunes=True, without_timeout=without_timeout):
                 failure = await _failure_of(restic.prune(line.has))

@@ -81,6 +81,7 @@ class Restores(TaskLoop):
         is_waiting = claim is not None and awaits_backup(claim) and not is_being_deleted(claim)
         own = next((restore for restore in restores if _populates(restore, claim)), None)
         if is_waiting and own and phase_of(own) == Phase.SUCCEEDED:
+            # The temporary claim has the restored data until its volume is reserved for the real claim.
             needed.add((PERSISTENTVOLUMECLAIMS, own["metadata"]["uid"]))
         await temporaries.remove(self.cluster, key, "VolumeRestore", needed)
         for restore in unfinished:
@@ -104,12 +105,14 @@ class Restores(TaskLoop):
         elif phase_of(restore) in ON_NODE:
             text = f"node {restore['status']['node']} is restoring VolumeBackup {restore['spec']['backupName']}"
             self.cluster.recorder.event(claim, "Normal", "Restoring", text)
-        elif reason := status_of(restore).get("reason"):
+        elif status_of(restore).get("reason"):
+            reason = restore["status"]["reason"]
             event_type = "Normal" if reason in ROUTINE_REASONS else "Warning"
             self.cluster.recorder.event(claim, event_type, reason, restore["status"]["message"])
 
     async def _create_restore(self, claim: Obj) -> None:
-        metadata, source = claim["metadata"], claim["spec"]["dataSourceRef"]
+        metadata = claim["metadata"]
+        source = claim["spec"]["dataSourceRef"]
         if source["kind"] != "VolumeBackup":
             self.cluster.recorder.event(claim, "Warning", "RestoreFailed", "dataSourceRef must name a VolumeBackup")
             return
@@ -127,6 +130,7 @@ class Restores(TaskLoop):
             self.cluster.recorder.event(claim, "Warning", "RestoreFailed", str(error))
 
     async def _retry(self, claim: Obj, restore: Obj) -> None:
+        """Delete a failed restore once another attempt is due. The next reconciliation creates a new one."""
         status = restore["status"]
         failed_at = parse_rfc3339(status.get("completionTime") or restore["metadata"]["creationTimestamp"])
         if status.get("reason") in FINAL_REASONS or distance(failed_at, self.cluster.clock.now()) < RETRY_AFTER:
@@ -138,10 +142,12 @@ class Restores(TaskLoop):
 
     async def _hand_over(self, claim: Obj, restore: Obj) -> None:
         """Reserve the filled volume for the claim. The binder does the rest."""
-        cluster, namespace, name = self.cluster, claim["metadata"]["namespace"], temporary_name(restore)
+        cluster = self.cluster
+        namespace = claim["metadata"]["namespace"]
+        name = temporary_name(restore)
         volume = cluster.volumes.get("", restore["status"]["volumeName"])
         if cluster.pods.get(namespace, name) is not None or (volume and is_claimed_by(volume, claim)):
-            return
+            return  # the restore's pod still mounts the volume, or it is reserved already
         filled = cluster.claims.get(namespace, name)
         if volume is None or filled is None or not is_claimed_by(volume, filled):
             await cluster.delete(RESTORES, restore)  # the volume was deleted, so start again
@@ -151,6 +157,7 @@ class Restores(TaskLoop):
             await cluster.annotate(PERSISTENTVOLUMECLAIMS, claim, SELECTED_NODE, annotations_of(filled)[SELECTED_NODE])
         reserved = keep_for(volume, claim)
         if temporaries.is_provisioned_for(volume, filled):
+            # While it was temporary, the volume had the policy Delete.
             storage_class = cluster.classes.get("", storage_class_of(claim)) or {}
             reserved["spec"]["persistentVolumeReclaimPolicy"] = storage_class.get("reclaimPolicy", "Retain")
         await cluster.client.update(PERSISTENTVOLUMES, reserved)
@@ -205,10 +212,12 @@ class Restores(TaskLoop):
         if not node and not exists and self._needs_consumer(claim):
             raise NotYetError("WaitingForConsumer", "the restore starts when a pod uses the claim")
         spec = {field: claim["spec"][field] for field in INHERITED_FIELDS if field in claim["spec"]}
-        if selector := own_selector(claim):
+        selector = own_selector(claim)
+        if selector:
             spec["selector"] = selector
         temporary = await temporaries.temporary_claim(cluster, restore, claim, spec, node)
-        if selected := annotations_of(temporary).get(SELECTED_NODE):
+        selected = annotations_of(temporary).get(SELECTED_NODE)
+        if selected:
             placement.check_node(selected, cluster.nodes.get("", selected))
         elif self._needs_consumer(claim) and not is_bound(temporary):
             raise FailedError("ProvisioningFailed", f"node {node} cannot provision the volume. {FREE_SPACE_ADVICE}")
@@ -222,4 +231,5 @@ class Restores(TaskLoop):
 
 
 def _populates(restore: Obj, claim: Obj | None) -> bool:
+    """Return whether a claim owns a restore. An earlier claim of the same name has another UID."""
     return claim is not None and (get_controller_of(restore) or {}).get("uid") == claim["metadata"]["uid"]

@@ -36,7 +36,7 @@ def backup_name(claim_name: str, repository_name: str, moment: datetime) -> str:
 
 
 class Schedules:
-    """A key is a BackupRepository."""
+    """The loop of schedules. Its keys are names of BackupRepositories."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster

@@ -23,10 +23,15 @@ Commands = Sequence[tuple[Obj, PodCommands]]
 
 def commands_among(pods: Sequence[Obj], claim_name: str) -> Commands:
     """Return the pods that have commands, with those. Raises FailedError."""
-    try:
-        return [(pod, commands) for pod in pods if (commands := commands_of(pod, claim_name))]
-    except ValueError as error:
-        raise FailedError("CommandFailed", str(error)) from error
+    found = []
+    for pod in pods:
+        try:
+            commands = commands_of(pod, claim_name)
+        except ValueError as error:
+            raise FailedError("CommandFailed", str(error)) from error
+        if commands:
+            found.append((pod, commands))
+    return found
 
 
 async def take(cluster: Cluster, backup: Obj, class_name: str, commands: Commands) -> str:

@@ -1,7 +1,12 @@
-"""What the loops of backups and restores share. A key is a claim, so the tasks of one claim are never handled at once."""
+"""What the loops of backups and restores share.
+
+A task is a VolumeBackup or VolumeRestore. The loop's keys are claims, so two tasks of one claim are never handled at
+once.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
+from typing import NamedTuple
 
 from windlass import NotFoundError, Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PODS, VOLUMESNAPSHOTS
@@ -30,6 +35,13 @@ WORKERS = 32
 """A worker waits for the commands in a pod, which may be slow."""
 
 
+class _Heartbeat(NamedTuple):
+    """A task's `heartbeatTime`, and the monotonic time when this manager saw it. The node's clock may be wrong."""
+
+    reported: str
+    seen_at: float
+
+
 class TaskLoop(ABC):
     """Takes tasks from Pending to a node, and watches them there."""
 
@@ -37,8 +49,8 @@ class TaskLoop(ABC):
         self.cluster = cluster
         self.tasks = tasks
         self.loop = KeyedLoop(name, cluster.clock, workers=WORKERS)
-        self._heard: dict[str, tuple[str, float]] = {}
-        """By task UID, its last heartbeat and when this manager saw it. The node's clock may be wrong."""
+        self._heartbeats: dict[str, _Heartbeat] = {}
+        """The last one of each task, by its UID."""
         self.loop.feed(tasks, claim_key)
         self.loop.feed(cluster.pods, lambda pod: served_claim_key(pod) or self._with_tasks(used_claim_keys(pod)))
         self.loop.feed(cluster.claims, lambda claim: served_claim_key(claim) or self._with_tasks(own_key(claim)))
@@ -67,7 +79,7 @@ class TaskLoop(ABC):
         if is_over or is_active(task):
             self.cluster.locks.forget(task)
         if is_over:
-            self._heard.pop(task["metadata"]["uid"], None)
+            self._heartbeats.pop(task["metadata"]["uid"], None)
 
     async def _reconcile_existing(self, key: str) -> float | None:
         try:
@@ -115,17 +127,20 @@ class TaskLoop(ABC):
     async def supervise(self, task: Obj) -> None:
         """Wake the node of an assigned task. Raises FailedError if it is not going to finish."""
         assert phase_of(task) in ON_NODE
-        status, uid = task["status"], task["metadata"]["uid"]
+        status = task["status"]
+        uid = task["metadata"]["uid"]
         check_node(status["node"], self.cluster.nodes.get("", status["node"]))
         pod = self.pod_of(task)
         if pod is None or is_being_deleted(pod) or has_ended(pod):
             raise FailedError("PodDeleted", f"pod {status['pod']['name']}, which held the volume, has stopped")
-        if uid not in self._heard:
+        if uid not in self._heartbeats:
+            # The node watches no tasks. It lists them when one of its pods gets this annotation.
             await self.cluster.annotate(PODS, pod, TASK, uid)
-        heartbeat, now = status.get("heartbeatTime", ""), self.cluster.clock.monotonic()
-        if uid not in self._heard or self._heard[uid][0] != heartbeat:
-            self._heard[uid] = (heartbeat, now)
-        if now - self._heard[uid][1] < SILENCE_SECONDS:
+        heartbeat = status.get("heartbeatTime", "")
+        now = self.cluster.clock.monotonic()
+        if uid not in self._heartbeats or self._heartbeats[uid].reported != heartbeat:
+            self._heartbeats[uid] = _Heartbeat(heartbeat, now)
+        if now - self._heartbeats[uid].seen_at < SILENCE_SECONDS:
             return
         if heartbeat:
             raise FailedError("NodeSilent", f"node {status['node']} has not reported since {heartbeat}. See its log")

@@ -1,4 +1,7 @@
-"""The holder pods, claims and snapshots that exist for one task."""
+"""The holder pods, claims and snapshots that exist for one VolumeBackup or VolumeRestore.
+
+A holder is a pod without a process. It makes a node mount a claim, so that the agent can read or fill the volume.
+"""
 
 from collections.abc import Container
 from contextlib import suppress
@@ -50,6 +53,7 @@ async def temporary_claim(cluster: Cluster, task: Obj, model: Obj, spec: Obj, no
         await create(cluster, task, PERSISTENTVOLUMECLAIMS, body)
         raise _not_bound(temporary_name(task))
     volume = cluster.volumes.get("", claim["spec"].get("volumeName", ""))
+    # With Retain, every task would leave a volume behind.
     if volume and is_provisioned_for(volume, claim) and volume["spec"]["persistentVolumeReclaimPolicy"] != "Delete":
         await cluster.patch(PERSISTENTVOLUMES, volume, {"spec": {"persistentVolumeReclaimPolicy": "Delete"}})
     return claim
@@ -73,6 +77,7 @@ async def hold(cluster: Cluster, task: Obj, claim: Obj, preferred_nodes: list[st
 
 
 def _holder_node(cluster: Cluster, claim: Obj, preferred_nodes: list[str]) -> str:
+    """Return the node for a claim's holder, or '' if the scheduler chooses. Raises NotYetError and FailedError."""
     volume = cluster.volumes.get("", claim["spec"].get("volumeName", ""))
     if volume is not None and is_bound(claim):
         return node_for(volume, preferred_nodes, cluster.nodes.list())
@@ -91,7 +96,8 @@ async def _create_holder(cluster: Cluster, task: Obj, claim: Obj, node: str) -> 
     spec = holder_pod_spec(claim["metadata"]["name"])
     if node:
         spec |= {"nodeName": node, "tolerations": [{"operator": "Exists"}]}
-    # A LimitRange's defaults would need capacity on the node and in the quota. Its minimum leaves no choice.
+    # Request nothing, because a LimitRange's defaults would need capacity on the node and in the quota.
+    # If its minimum rejects that, accept the defaults.
     without_resources = {**spec["containers"][0], "resources": {"requests": NOTHING, "limits": NOTHING}}
     try:
         await create(cluster, task, PODS, {"spec": {**spec, "containers": [without_resources]}})
@@ -101,11 +107,14 @@ async def _create_holder(cluster: Cluster, task: Obj, claim: Obj, node: str) -> 
 
 def _check_holder(cluster: Cluster, pod: Obj) -> None:
     """Raise what keeps a holder from becoming Ready, if that is known."""
-    name, node, status = pod["metadata"]["name"], pod["spec"].get("nodeName"), status_of(pod)
+    name = pod["metadata"]["name"]
+    node = pod["spec"].get("nodeName")
+    status = status_of(pod)
     if has_ended(pod):
         raise FailedError("PodFailed", f"pod {name} failed on node {node}: {status.get('message', 'see its events')}")
     if node and not is_ready(cluster.nodes.get("", node)):
         raise FailedError("NodeLost", f"node {node} is not Ready")
+    # Only an agent that does not know holders tries to pull their image.
     for container in status.get("containerStatuses") or ():
         if (container.get("state", {}).get("waiting") or {}).get("reason") in PULL_FAILURES:
             raise FailedError("NodeUnsupported", f"node {node} runs a release without volume backups. Upgrade it")

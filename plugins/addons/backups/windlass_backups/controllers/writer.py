@@ -27,7 +27,8 @@ def own_data_dir(root_ca: str) -> Path | None:
 
 async def establish_writer(cluster: Cluster, root_ca: str) -> None:
     """Notice a copy, and wait until the cache has the cluster's identity. Call it before the loops start."""
-    if data_dir := await asyncio.to_thread(own_data_dir, root_ca):
+    data_dir = await asyncio.to_thread(own_data_dir, root_ca)
+    if data_dir:
         await notice_copy(cluster.client, data_dir, cluster.repositories.list())
     while cluster.writer() != await read_writer(cluster.client):
         await cluster.clock.sleep(POLL_SECONDS)
@@ -38,10 +39,11 @@ async def enter(cluster: Cluster, repository: Obj, restic: Repository, snapshots
     writer = cluster.writer()
     line = line_of(writer, snapshots)
     if line.needs_record and not writer.standby:
+        # This makes a backup of the cluster due. The recorded one is the predecessor's.
         await cluster.patch(REPOSITORIES, repository, {"status": {"lastClusterBackupTime": None}}, "status")
         with tempfile.TemporaryDirectory(prefix="windlass-backup-") as empty:
-            patient = replace(restic, lock_wait_seconds=LOCK_WAIT_SECONDS)
-            record = await patient.backup(Path(empty), series=writer.id, tags=line.record_tags())
+            waiting = replace(restic, lock_wait_seconds=LOCK_WAIT_SECONDS)
+            record = await waiting.backup(Path(empty), series=writer.id, tags=line.record_tags())
         line = line_of(writer, [*snapshots, record])
     cluster.lines[repository["metadata"]["uid"]] = line
     return line

@@ -36,6 +36,7 @@ def update(source: int, copy: int, size: int, threads: Executor | None) -> None:
 
 
 def _data_in_either(source: int, copy: int, size: int) -> Iterator[range]:
+    """Yield the source's data, and the ranges in which the copy has outdated data where the source has a hole."""
     hole_start = 0
     for extent in data_extents(source, 0, size):
         yield from data_extents(copy, hole_start, extent.start)
@@ -52,7 +53,7 @@ def data_extents(file: int, position: int, end: int) -> Iterator[range]:
             position = os.lseek(file, start, os.SEEK_HOLE)
         except OSError as error:
             if error.errno == errno.ENXIO:
-                return
+                return  # only a hole follows
             raise
         if start < end:
             yield range(start, min(position, end))

@@ -58,7 +58,7 @@ async def _create(source: str, mirror: Path, pause: Pause, spare_bytes: int, mod
             *PROGRAM, source, store, mirror, str(spare_bytes), mode, stdin=pipe, stdout=pipe, stderr=pipe
         )
         try:
-            return await _direct(copier, pause)
+            return await _pause_for_last_pass(copier, pause)
         finally:
             with suppress(ProcessLookupError):
                 copier.kill()
@@ -68,7 +68,8 @@ async def _create(source: str, mirror: Path, pause: Pause, spare_bytes: int, mod
         await remove_mirrors(Path(store))
 
 
-async def _direct(copier: asyncio.subprocess.Process, pause: Pause) -> Mirrored:
+async def _pause_for_last_pass(copier: asyncio.subprocess.Process, pause: Pause) -> Mirrored:
+    """Pause the application between the copier's two lines of output, and wait for its exit. Raises OSError."""
     assert copier.stdin is not None
     assert copier.stdout is not None
     assert copier.stderr is not None
@@ -80,6 +81,7 @@ async def _direct(copier: asyncio.subprocess.Process, pause: Pause) -> Mirrored:
             await copier.stdout.readline()
             seconds = time.monotonic() - started
     errors = (await copier.stderr.read()).decode(errors="replace").splitlines()
-    if exit_code := await copier.wait():
+    exit_code = await copier.wait()
+    if exit_code:
         raise OSError(errors[-1] if errors else f"the copying process exited with {exit_code}")
     return Mirrored(seconds)

@@ -1,4 +1,9 @@
-"""Reads a volume whose pod may be hostile. Symlinks are never followed, and only regular files are opened."""
+"""Reads a volume whose pod may be hostile. Symlinks are never followed, and only regular files are opened.
+
+A pass walks the whole volume. It copies the content of changed files into the store, a flat directory with one file per
+inode, and records names and metadata in a listing. Live passes run beside the application, so that the last one, for
+which it is paused, has little to copy.
+"""
 
 import errno
 import os
@@ -118,7 +123,8 @@ class Passes:
         for parent, name, found in trees.walk(self._source):
             key = key_of(found)
             if key not in listing.inodes:
-                if inode := self._unchanged(key, found) or self._read(parent, name, key):
+                inode = self._unchanged(key, found) or self._read(parent, name, key)
+                if inode:
                     listing.inodes[key] = inode
             elif self._is_paused and found.st_nlink == 1:
                 raise OSError(f"{name!r} has the inode number of another file, or was moved during the pause")

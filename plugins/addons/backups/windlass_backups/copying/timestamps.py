@@ -29,5 +29,5 @@ def is_old(found: os.stat_result, read_after_ns: int) -> bool:
 
 def protect_mapped_pages(file: int) -> bool:
     """Make the next write through any mapping of a file change its ctime. Return whether that succeeded."""
-    whole = ctypes.c_int64(0)
-    return bool(_libc.sync_file_range(file, whole, whole, WRITE_AND_WAIT) == 0)
+    zero = ctypes.c_int64(0)  # as the offset and the length, it selects the whole file
+    return bool(_libc.sync_file_range(file, zero, zero, WRITE_AND_WAIT) == 0)

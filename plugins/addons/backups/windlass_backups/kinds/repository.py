@@ -154,6 +154,7 @@ class RepositoryStrategy(Strategy):
             errors.append(invalid("spec.url", "(not shown)", str(error)))
         if spec["secretName"].startswith(node_secret_name("")):
             errors.append(invalid("spec.secretName", spec["secretName"], "is reserved for the Secrets that nodes read"))
+        # Each field is checked with a valid value for the other, so that an error names the right one.
         schedules = {
             "schedule": (spec.get("schedule") or "@daily", ""),
             "checkSchedule": (spec.get("checkSchedule") or "@daily", ""),

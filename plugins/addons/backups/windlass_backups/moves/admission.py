@@ -27,12 +27,14 @@ class MoveAdmission:
             metadata["finalizers"] = sorted({*(metadata.get("finalizers") or ()), FINALIZER})
 
     def _gate(self, request: AdmissionRequest, pod: Obj) -> None:
-        if not (claims := claim_names(pod)):
+        claims = claim_names(pod)
+        if not claims:
             return
         locked = claims.intersection(locked_claims(request.reader.list(MOVES.qualified, request.namespace)))
         if not locked or is_holder_pod(pod) or is_gated(pod):
             return
         if pod["spec"].get("nodeName"):
+            # A scheduling gate cannot stop a pod that bypasses the scheduler.
             raise _deny(request, min(locked))
         pod["spec"]["schedulingGates"] = [*(pod["spec"].get("schedulingGates") or ()), {"name": GATE}]
 

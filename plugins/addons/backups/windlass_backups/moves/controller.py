@@ -42,14 +42,17 @@ class MoveController:
         self._moves = informer(MOVES)
         self._moves.add_index(ACTIVE, lambda move: [move["metadata"]["namespace"]] if _is_active(move) else [])
         self._loop.feed(self._moves, lambda move: [move["metadata"]["namespace"]])
-        self._backups, self._restores = informer(BACKUPS), informer(RESTORES)
-        self._nodes, self._volumes = informer(NODES), informer(PERSISTENTVOLUMES)
+        self._backups = informer(BACKUPS)
+        self._restores = informer(RESTORES)
+        self._nodes = informer(NODES)
+        self._volumes = informer(PERSISTENTVOLUMES)
         self._classes = informer(STORAGECLASSES)
         self._workloads = [informer(STATEFULSETS), informer(DEPLOYMENTS)]
         for watched in (self._backups, self._restores, informer(PERSISTENTVOLUMECLAIMS)):
             self._loop.feed(watched, lambda obj: self._if_active(obj["metadata"]), among=self._moves)
         self._loop.feed(informer(PODS), self._keys_of_pod, among=self._moves)
         self._loop.feed(self._volumes, lambda volume: self._if_active(claim_ref(volume)), among=self._moves)
+        # These caches are only read. Their changes trigger no reconciliation.
         for consulted in (self._nodes, self._classes, *self._workloads):
             self._loop.feed(consulted, lambda _obj: (), among=(), optional=True)
 
@@ -85,20 +88,23 @@ class MoveController:
 
     async def _observe(self, move: Obj) -> View:
         """Read the state. A cache could hide a pod that still writes, or show a claim that is already deleted."""
-        client, namespace = self._client, move["metadata"]["namespace"]
+        client = self._client
+        namespace = move["metadata"]["namespace"]
         moves = await items(client, MOVES, namespace)
         claims = by_name(await items(client, PERSISTENTVOLUMECLAIMS, namespace))
         volumes = by_name(self._volumes.list())
         for name in _volume_names(move):
             volumes.pop(name, None)
-            if volume := await find(client, PERSISTENTVOLUMES, name):
+            volume = await find(client, PERSISTENTVOLUMES, name)
+            if volume:
                 volumes[name] = volume
         workloads = [workload for informer in self._workloads for workload in informer.list(namespace)]
         pods = await items(client, PODS, namespace)
         inventory = Inventory(
             claims, pods, workloads, volumes, by_name(self._nodes.list()), by_name(self._classes.list())
         )
-        backups, restores = by_name(self._backups.list(namespace)), by_name(self._restores.list(namespace))
+        backups = by_name(self._backups.list(namespace))
+        restores = by_name(self._restores.list(namespace))
         typed = {"apiVersion": MOVES.api_version, "kind": "VolumeMove", **move}
         return View(typed, moves, inventory, backups, restores, self._clock.now())
 
@@ -109,7 +115,8 @@ class MoveController:
 
     async def _write(self, write: Write) -> None:
         verb, resource, obj = write
-        name, namespace = obj["metadata"]["name"], obj["metadata"].get("namespace", "")
+        name = obj["metadata"]["name"]
+        namespace = obj["metadata"].get("namespace", "")
         if verb == "create":
             await self._client.create(resource, obj)
             return
@@ -132,7 +139,9 @@ def _volume_names(move: Obj) -> Iterable[str]:
 def _after_rejection(view: View, error: ApiError) -> Plan:
     """Wait for a PodDisruptionBudget, and in the last phase for anything. Fail after any other rejection."""
     phase = phase_of(view.move)
-    message = " ".join([error.message, *(cause.message for cause in error.details.causes if error.code == 429)])
+    message = error.message
+    if error.code == 429:  # the causes name the PodDisruptionBudget
+        message = " ".join([message, *(cause.message for cause in error.details.causes)])
     if phase in FINISHED:
         raise error
     if error.code == 429 or (phase == MovePhase.SWITCHING and not error.namespace_is_going):

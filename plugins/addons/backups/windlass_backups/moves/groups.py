@@ -72,7 +72,7 @@ class Inventory:
         """Return a claim, followed by those on its node that share a pod with it, directly or through each other."""
         node = self.node_of(claim_name)
         group = [claim_name]
-        for member in group:
+        for member in group:  # also visits the members that it appends
             for pod in (*self.pods_of([member]), *self.templates_of([member])):
                 others = sorted(claim_names(pod).difference(group))
                 group += [name for name in others if node and self.node_of(name) == node and self.is_movable(name)]
@@ -93,7 +93,9 @@ class Inventory:
 
 
 def _pods_from_template(workload: ObjView, claims: Collection[str]) -> Iterator[Obj]:
-    template, name = workload["spec"]["template"], workload["metadata"]["name"]
+    """Yield a pod for each StatefulSet ordinal among the claims, or else one pod with the template's own volumes."""
+    template = workload["spec"]["template"]
+    name = workload["metadata"]["name"]
     metadata = {**template.get("metadata", {}), "name": name}
     prefixes = [
         f"{claim['metadata'].get('name')}-{name}-" for claim in workload["spec"].get("volumeClaimTemplates") or ()

@@ -16,7 +16,7 @@ OLD_COPY = f"{GROUP}/old-copy-on"
 
 
 class MovePhase(StrEnum):
-    """See the package's docstring."""
+    """The steps of a move. Pods are stopped from Stopping on, and the claim is replaced only in Switching."""
 
     PENDING = "Pending"
     PREPARING = "Preparing"

@@ -41,7 +41,9 @@ def placement_name(move: ObjView) -> str:
 
 def required_node(move: ObjView, source: str) -> str:
     """Return the target that the spec implies, or '' if the scheduler chooses."""
-    return str(move["spec"].get("nodeName") or (source if move["spec"].get("backupName") else ""))
+    if move["spec"].get("nodeName"):
+        return str(move["spec"]["nodeName"])
+    return source if move["spec"].get("backupName") else ""
 
 
 def name_for(move: ObjView, claim_name: str, role: str) -> str:
@@ -133,7 +135,9 @@ def placement_pod(move: ObjView, inventory: Inventory) -> Obj:
     """
     claims = [entry["claimName"] for entry in volumes_of(move)]
     present = inventory.pods_of(claims)
-    pods = [pod for pod in present if not is_being_deleted(pod)] or [*present, *inventory.templates_of(claims)][:1]
+    pods = [pod for pod in present if not is_being_deleted(pod)]
+    if not pods:
+        pods = [*present, *inventory.templates_of(claims)][:1]
     model = pods[0] if pods else {"metadata": {}, "spec": {}}
     metadata = _temporary(move, placement_name(move))
     spec = holder_pod_spec("")

@@ -1,4 +1,12 @@
-"""Plans the next writes of a move, up to the switch. Pure."""
+"""Plans the next writes of a move, up to the switch. Pure.
+
+Preparing finds the target node and gives a temporary claim an empty volume there. Stopping removes the pods, whose
+replacements get a scheduling gate. Copying restores the last backup into the new volume. See `switch` for the rest.
+
+A live move backs up the current data; any other restores an existing backup. The placement pod has the scheduling rules
+of the application's pods, so the node that it gets is the target. A step that returns `Plan | None` returns None once
+it is complete, and an empty plan while it waits.
+"""
 
 import json
 from collections import Counter
@@ -53,7 +61,8 @@ def _advance(view: View, phase: MovePhase) -> Plan:
     if phase == MovePhase.PENDING:
         return _begin(view)
     _check_unchanged(view)
-    return {MovePhase.PREPARING: _prepare, MovePhase.STOPPING: _stop, MovePhase.COPYING: _copy}[phase](view)
+    steps = {MovePhase.PREPARING: _prepare, MovePhase.STOPPING: _stop, MovePhase.COPYING: _copy}
+    return steps[phase](view)
 
 
 def plan_gates(moves: Sequence[Obj], pods: Sequence[Obj]) -> Plan:
@@ -68,7 +77,9 @@ def plan_gates(moves: Sequence[Obj], pods: Sequence[Obj]) -> Plan:
 
 
 def _begin(view: View) -> Plan:
-    inventory, spec = view.inventory, view.move["spec"]
+    inventory = view.inventory
+    spec = view.move["spec"]
+    # Admission adds the finalizer. Without admission, nothing would keep new pods from the claim.
     if FINALIZER not in finalizers_of(view.move):
         raise MoveFailedError("NoAdmission", "a move needs the admission plugin VolumeMove, which is disabled")
     name = spec["claimName"]
@@ -103,7 +114,10 @@ def _check_pods(view: View, group: Sequence[str], target: str) -> None:
     spec = view.move["spec"]
     bare = [pod["metadata"]["name"] for pod in view.inventory.pods_of(group) if get_controller_of(pod) is None]
     if bare and not spec.get("force"):
-        text = f"no controller would replace pod {', '.join(bare)}; use --force to delete it, and create it again afterwards"
+        text = (
+            f"no controller would replace pod {', '.join(bare)}; "
+            "use --force to delete it, and create it again afterwards"
+        )
         raise MoveFailedError("UnmanagedPod", text)
     for template in view.inventory.templates_of(group):
         node = template["spec"].get("nodeName")
@@ -113,11 +127,13 @@ def _check_pods(view: View, group: Sequence[str], target: str) -> None:
 
 
 def _entry(view: View, claim_name: str) -> Obj:
+    """Return a claim's entry of `status.volumes`, which names the backup to restore. Raises MoveFailedError."""
     claim = view.inventory.claims[claim_name]
     entry = {"claimName": claim_name, "claimUID": claim["metadata"]["uid"], "oldVolume": claim["spec"]["volumeName"]}
     if is_live(view.move):
         return entry | {"backupName": objects.name_for(view.move, claim_name, "last")}
-    if name := view.move["spec"].get("backupName"):
+    name = view.move["spec"].get("backupName")
+    if name:
         if names.phase_of(view.backups.get(name, {})) != Phase.SUCCEEDED:
             raise MoveFailedError("NoBackup", f"VolumeBackup {name} does not exist or has not succeeded")
         return entry | {"backupName": name}
@@ -132,7 +148,8 @@ def _entry(view: View, claim_name: str) -> Obj:
 
 
 def _check_unchanged(view: View) -> None:
-    inventory, status = view.inventory, view.move["status"]
+    inventory = view.inventory
+    status = view.move["status"]
     for entry in volumes_of(view.move):
         claim = inventory.claims.get(entry["claimName"])
         is_same = claim and claim["metadata"]["uid"] == entry["claimUID"] and not is_being_deleted(claim)
@@ -156,15 +173,18 @@ def _prepare(view: View) -> Plan:
 
 
 def _prepare_live(view: View) -> Plan | None:
+    """Provide the new volumes, take a first backup that shortens the last one, and check that the data fits."""
     move = view.move
-    if (plan := _provide(view)) is not None:
+    plan = _provide(view)
+    if plan is not None:
         return plan
     if not move["status"].get("sourceNode"):
-        return None
+        return None  # a remote volume gets no first backup, because its writers may be on several nodes
     first = [objects.backup(move, name, objects.name_for(move, name, "first")) for name in view.claim_names]
     checks = [objects.space_check(move, name) for name in view.claim_names]
     for tasks in (first, checks):
-        if (plan := _run_tasks(view, tasks)) is not None:
+        plan = _run_tasks(view, tasks)
+        if plan is not None:
             return plan
     _check_total_space(move["status"]["node"], [view.restores[check["metadata"]["name"]] for check in checks])
     return None
@@ -191,7 +211,8 @@ def _prepare_from_backup(view: View) -> Plan | None:
         return _place(view)
     if not view.move["status"].get("node") and _why_unschedulable(view.placement):
         return None  # the pods themselves may be in the way
-    if (plan := _provide(view)) is not None:
+    plan = _provide(view)
+    if plan is not None:
         return plan
     return _run_tasks(view, [objects.restore(view.move, entry) for entry in volumes_of(view.move)])
 
@@ -202,10 +223,14 @@ def _stop(view: View) -> Plan:
 
 
 def _copy(view: View) -> Plan:
-    move, entries = view.move, volumes_of(view.move)
-    if not is_live(move) and _required_node(view) and not (view.placement and view.placement["spec"].get("nodeName")):
+    move = view.move
+    entries = volumes_of(view.move)
+    # A required target was filled without the scheduler, which must still confirm that the pods fit there.
+    is_placed = view.placement and view.placement["spec"].get("nodeName")
+    if not is_live(move) and _required_node(view) and not is_placed:
         return _place(view)
-    if (plan := _provide(view)) is not None:
+    plan = _provide(view)
+    if plan is not None:
         return plan
     if is_live(move):
         for pod in view.inventory.pods_of(view.claim_names):
@@ -213,9 +238,11 @@ def _copy(view: View) -> Plan:
                 text = f"pod {pod['metadata']['name']} started during the move, and could write after the last backup"
                 raise MoveFailedError("PodStarted", text)
         last = [objects.backup(move, entry["claimName"], entry["backupName"]) for entry in entries]
-        if (plan := _run_tasks(view, last)) is not None:
+        plan = _run_tasks(view, last)
+        if plan is not None:
             return plan
-    if (plan := _run_tasks(view, [objects.restore(move, entry) for entry in entries])) is not None:
+    plan = _run_tasks(view, [objects.restore(move, entry) for entry in entries])
+    if plan is not None:
         return plan
     holder = _remote_holder(view)
     if holder:
@@ -234,7 +261,8 @@ def _place(view: View) -> Plan:
     pod = view.placement
     if pod is None:
         return [Write("create", PODS, objects.placement_pod(view.move, view.inventory))]
-    if node := pod["spec"].get("nodeName"):
+    node = pod["spec"].get("nodeName")
+    if node:
         return view.set_status(node=node, reason="", message="")
     message = _why_unschedulable(pod) or "choosing a node"
     if view.phase_seconds > PLACEMENT_SECONDS:
@@ -267,6 +295,7 @@ def _provide(view: View) -> Plan | None:
         if requested(claim) != requested(wanted):
             raise MoveFailedError("ClaimResized", f"claim {entry['claimName']} was resized during the move")
         if not is_bound(claim):
+            # A provisioner that gives up removes the selected node.
             if annotations_of(claim).get(SELECTED_NODE) != node or view.phase_seconds > PROVISIONING_SECONDS:
                 text = f"node {node} did not provision a volume for claim {entry['claimName']}"
                 advice = f"See the namespace's events. Use --to-node, or free space: {DISCARD_ADVICE}"
@@ -281,8 +310,10 @@ def _provide(view: View) -> Plan | None:
 def _run_tasks(view: View, wanted: Sequence[Obj]) -> Plan | None:
     """Plan backups or restores. Return None once all have succeeded."""
     kind = wanted[0]["kind"]
-    resource, existing = (BACKUPS, view.backups) if kind == "VolumeBackup" else (RESTORES, view.restores)
-    if missing := [task for task in wanted if task["metadata"]["name"] not in existing]:
+    resource = BACKUPS if kind == "VolumeBackup" else RESTORES
+    existing = view.backups if kind == "VolumeBackup" else view.restores
+    missing = [task for task in wanted if task["metadata"]["name"] not in existing]
+    if missing:
         return [Write("create", resource, task) for task in missing]
     tasks = [existing[task["metadata"]["name"]] for task in wanted]
     unfinished = [task for task in tasks if names.phase_of(task) != Phase.SUCCEEDED]
@@ -310,7 +341,8 @@ def _clean_up(view: View) -> Plan:
         name = objects.name_for(view.move, entry["claimName"], "new")
         tasks = (name, objects.name_for(view.move, entry["claimName"], "check"))
         writes += [Write("delete", RESTORES, view.restores[task]) for task in tasks if task in view.restores]
-        if claim := view.inventory.claims.get(name):
+        claim = view.inventory.claims.get(name)
+        if claim:
             writes.append(Write("delete", PERSISTENTVOLUMECLAIMS, claim))
         volume = view.inventory.volumes.get(entry.get("newVolume", ""))
         if volume and phase_of(view.move) == MovePhase.FAILED and not claim_ref(volume).get("uid"):

@@ -17,7 +17,8 @@ CLAIM_PROTECTION = "kubernetes.io/pvc-protection"
 def plan_switch(view: View) -> Plan:
     """Return the next writes. Raises MoveFailedError."""
     entries = volumes_of(view.move)
-    old_claims = [claim for entry in entries if (claim := _old_claim(view, entry))]
+    found = [_old_claim(view, entry) for entry in entries]
+    old_claims = [claim for claim in found if claim]
     is_untouched = len(old_claims) == len(entries) and not any(map(is_being_deleted, old_claims))
     for plan in (_reserve_new(view, may_fail=is_untouched), _retain_old(view)):
         if plan:
@@ -64,21 +65,25 @@ def _retain_old(view: View) -> Plan:
 
 
 def _delete_claims(view: View, claims: list[Obj]) -> Plan:
-    # A lost node that returns would finish them, and its outdated data would become the last good backup.
+    # Cancel unfinished backups. A lost node that returns would finish them, and its outdated data would become the
+    # last good backup.
     running = [
         backup
         for backup in view.backups.values()
         if backup["spec"]["claimName"] in view.claim_names and names.phase_of(backup) not in names.FINISHED
     ]
     writes = [Write("delete", names.BACKUPS, backup) for backup in running if not is_being_deleted(backup)]
-    if deletions := [Write("delete", PERSISTENTVOLUMECLAIMS, claim) for claim in claims if not is_being_deleted(claim)]:
+    deletions = [Write("delete", PERSISTENTVOLUMECLAIMS, claim) for claim in claims if not is_being_deleted(claim)]
+    if deletions:
         return writes + deletions
     # No further pod is scheduled with a terminating claim.
-    if pods := [pod for pod in view.inventory.pods_of(view.claim_names) if not is_gated(pod)]:
+    pods = [pod for pod in view.inventory.pods_of(view.claim_names) if not is_gated(pod)]
+    if pods:
         return view.stop(pods)
     # Completed pods, holders and snapshots on a lost node would keep the claim forever. Its data is retained anyway.
     for claim in claims:
-        if CLAIM_PROTECTION in (finalizers := finalizers_of(claim)):
+        finalizers = finalizers_of(claim)
+        if CLAIM_PROTECTION in finalizers:
             finalizers.remove(CLAIM_PROTECTION)
             writes.append(with_finalizers(PERSISTENTVOLUMECLAIMS, claim, finalizers))
     remaining = ", ".join(finalizers_of(claims[0]))
@@ -95,7 +100,10 @@ def _create_claims(view: View) -> Plan:
             return [Write("delete", PERSISTENTVOLUMECLAIMS, temporary)]
         claim = view.inventory.claims.get(name)
         if entry["newVolume"] not in view.inventory.volumes:
-            text = f"the new volume {entry['newVolume']} was deleted; restore claim {name} from backup {entry['backupName']}"
+            text = (
+                f"the new volume {entry['newVolume']} was deleted; "
+                f"restore claim {name} from backup {entry['backupName']}"
+            )
             raise MoveFailedError("VolumeDeleted", text)
         if claim is None:
             return [Write("create", PERSISTENTVOLUMECLAIMS, json.loads(entry["newClaim"]))]
@@ -103,6 +111,6 @@ def _create_claims(view: View) -> Plan:
             return view.wait("NameTaken", f"another claim {name} was created during the move; delete it to continue")
         if not is_bound(claim):
             return view.wait("Binding", f"binding claim {name}")
-    # The pods need the resources that it has reserved.
+    # The application's pods need the resources that the placement pod has reserved.
     release = [Write("force delete", PODS, view.placement)] if view.placement else []
     return release + view.enter(MovePhase.SUCCEEDED)

@@ -85,7 +85,8 @@ class TaskRestriction:
         if old.get("node") != node or old.get("phase") not in ON_NODE:
             raise ForbiddenError(f"{request.kind} {request.name} is not an unfinished task of node {node}")
         changed = {field for field in (*old, *new) if old.get(field) != new.get(field)}
-        if forbidden := changed - WRITABLE[request.resource]:
+        forbidden = changed - WRITABLE[request.resource]
+        if forbidden:
             raise ForbiddenError(f"node {node} may not change status.{min(forbidden)}")
         if new.get("phase") not in (Phase.RUNNING, Phase.SUCCEEDED, Phase.FAILED, old["phase"]):
             raise ForbiddenError(f"node {node} may not set status.phase to {new.get('phase')}")

@@ -40,7 +40,8 @@ class Backups:
         if task.status["method"] == Method.COPY and not task.is_volume_used():
             # An idle volume needs no pause, unless a pod starts meanwhile.
             upload = asyncio.ensure_future(self._upload_idle(task, repository))
-            if 0 in await first(upload, task.wait_until_used()):
+            finished = await first(upload, task.wait_until_used())
+            if 0 in finished:  # the index of the upload
                 return upload.result()
         return await self._upload_mirror(task, repository, is_live=task.status["method"] == Method.LIVE)
 
@@ -67,6 +68,7 @@ class Backups:
 
     @asynccontextmanager
     async def _between_commands(self, task: Task, taken: Obj) -> AsyncIterator[None]:
+        """Run the block between the pods' commands, and record its point in time in `taken`, a part of the status."""
         claim = task.claim()
         async with self._turns[task.namespace], self._commands.around(task.namespace, claim):
             taken["pointInTime"] = rfc3339(task.node.clock.now())

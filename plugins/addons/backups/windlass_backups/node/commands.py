@@ -1,6 +1,7 @@
 """Runs a pod's commands around the point in time of a backup.
 
-An `after` command is written to the disk before its `before` command starts, so the next agent runs it if this one dies.
+An `after` command is written to the disk before its `before` command starts, so the next agent runs it if this one
+dies.
 """
 
 import asyncio
@@ -33,7 +34,7 @@ class Commands:
     @asynccontextmanager
     async def around(self, namespace: str, claim: str) -> AsyncIterator[None]:
         """Run the commands of the pods that use a claim, before and after the block. Raises TaskError."""
-        async with AsyncExitStack() as owed:
+        async with AsyncExitStack() as after_commands:
             for mount in self._node.claim_mounts(namespace, claim):
                 try:
                     commands = commands_of(mount.pod, claim)
@@ -42,16 +43,17 @@ class Commands:
                 if commands is not None and commands.after:
                     record = self._directory / mount.pod["metadata"]["uid"]
                     await asyncio.to_thread(_write_record, record, commands.container, commands.after)
-                    owed.push_async_callback(self._settle, record)
+                    after_commands.push_async_callback(self._run_after_shielded, record)
                 if commands is not None and commands.before:
                     await self._run_before(mount.pod, commands.container, commands.before)
             yield
 
     async def run_owed(self) -> None:
         """Run the `after` commands that an earlier agent left."""
+        # Hidden files are records whose writing was interrupted.
         for record in await asyncio.to_thread(list, self._directory.glob("[!.]*")):
             try:
-                await self._settle(record)
+                await self._run_after_shielded(record)
             except TaskError as error:
                 log.warning("after_command_failed", error=str(error))
 
@@ -61,10 +63,11 @@ class Commands:
         except RuntimeDriverError as error:
             raise _failure("before", pod, str(error)) from error
 
-    async def _settle(self, record: Path) -> None:
+    async def _run_after_shielded(self, record: Path) -> None:
         await shielded(self._run_after(record))
 
     async def _run_after(self, record: Path) -> None:
+        """Run a recorded command. An unexpected error keeps the record, so that the next agent runs it."""
         container, command = json.loads(await asyncio.to_thread(record.read_text))
         try:
             await self._run_persistently(record.name, container, command)

@@ -48,7 +48,7 @@ class Disk:
         return bool(self.reserved_bytes or self.reserved_inodes)
 
     async def spare(self) -> tuple[int, int | None]:
-        """Return the bytes and inodes that a task may use. The inodes are None if the file system does not count them."""
+        """Return the bytes and inodes that a task may use. The latter are None if the file system has no count."""
         found = await in_own_thread(os.statvfs, self.path)
         margin_bytes = min(int(found.f_blocks * found.f_frsize * MARGIN_SHARE), MAX_MARGIN_BYTES)
         kept_bytes = self.reserved_bytes + margin_bytes if self.reserved_bytes else 0
@@ -59,10 +59,15 @@ class Disk:
     async def guard(self, work: Awaitable[Result], reason: str, what: str) -> Result:
         """Await work that writes to the disk. Cancel it and raise TaskError once a shared disk has nothing to spare."""
         job = asyncio.ensure_future(work)
-        if self.is_shared and 0 not in await first(job, self._wait_until_exhausted()):
-            raise TaskError(reason, f"{what} was stopped before it filled the node's disk. {FREE_SPACE_ADVICE}")
+        if self.is_shared:
+            finished = await first(job, self._wait_until_exhausted())
+            if 0 not in finished:  # the index of the job
+                raise TaskError(reason, f"{what} was stopped before it filled the node's disk. {FREE_SPACE_ADVICE}")
         return await job
 
     async def _wait_until_exhausted(self) -> None:
-        while 0 not in await self.spare():
+        while True:
+            spare_bytes, spare_inodes = await self.spare()
+            if spare_bytes == 0 or spare_inodes == 0:
+                return
             await self.node.clock.sleep(POLL_SECONDS)

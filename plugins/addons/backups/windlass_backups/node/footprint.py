@@ -40,12 +40,14 @@ class Footprint:
 def measure(directory: Path) -> Footprint:
     """Return the footprint of a tree. Blocks. Raises OSError."""
     seen: set[str] = set()
-    full_bytes = sparse_bytes = 0
+    full_bytes = 0
+    sparse_bytes = 0
     for parent, name, found in trees.walk(str(directory)):
         if key_of(found) in seen:
-            continue
+            continue  # another hard link
         seen.add(key_of(found))
-        size = 0 if stat.S_ISLNK(found.st_mode) else -(-found.st_size // BLOCK_BYTES) * BLOCK_BYTES
+        blocks = (found.st_size + BLOCK_BYTES - 1) // BLOCK_BYTES
+        size = 0 if stat.S_ISLNK(found.st_mode) else blocks * BLOCK_BYTES
         may_have_holes = stat.S_ISREG(found.st_mode) and found.st_blocks * trees.BLOCK + CHUNK_BYTES < size
         full_bytes += size
         sparse_bytes += min(size, _written_bytes(parent, name, found)) if may_have_holes else size
@@ -53,6 +55,7 @@ def measure(directory: Path) -> Footprint:
 
 
 def _written_bytes(parent: int, name: str, found: os.stat_result) -> int:
+    """Estimate what restic writes when it restores a sparse file."""
     with opened(name, os.O_PATH | os.O_NOFOLLOW, parent) as pinned:
         if key_of(os.fstat(pinned)) != key_of(found):  # a pod that has just started may have put a device there
             return found.st_size

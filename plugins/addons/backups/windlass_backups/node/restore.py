@@ -43,7 +43,11 @@ async def restore(task: Task, repository: Repository) -> Obj:
         return {"space": {"device": device, "neededBytes": needed_bytes, "spareBytes": spare_bytes}}
     await _check_space(disk, needed_bytes if disk.is_shared else int(needed_bytes * CERTAIN_SHARE), needed_inodes)
     # A container could redirect what restic writes as root, with a symbolic link.
-    if task.is_volume_used() or 0 in await first(task.wait_until_used(), _fill(task, repository, snapshot, disk)):
+    is_used = task.is_volume_used()
+    if not is_used:
+        finished = await first(task.wait_until_used(), _fill(task, repository, snapshot, disk))
+        is_used = 0 in finished  # the index of the wait
+    if is_used:
         raise TaskError("VolumeInUse", f"a pod uses claim {task.claim()}, which is not filled yet. Delete that pod")
     task.note_progress(snapshot.size_bytes, snapshot.size_bytes)
     return {}
@@ -67,16 +71,19 @@ async def _needs(repository: Repository, snapshot: Snapshot) -> tuple[int, int]:
     recorded = footprint.Footprint.from_tag(snapshot.tags.get(footprint.TAG, ""))
     if recorded is None:
         return await repository.restored_size(snapshot)
-    return recorded.sparse_bytes if await repository.keeps_holes() else recorded.full_bytes, recorded.inodes
+    needed_bytes = recorded.sparse_bytes if await repository.keeps_holes() else recorded.full_bytes
+    return needed_bytes, recorded.inodes
 
 
 async def _check_space(disk: Disk, needed_bytes: int, needed_inodes: int) -> int:
     """Return the bytes that the disk can spare. Raises TaskError unless they suffice."""
     spare_bytes, spare_inodes = await disk.spare()
     if needed_bytes > spare_bytes:
-        needed, spare = mebibytes(needed_bytes), f"{spare_bytes // 2**20} MiB"
+        needed = mebibytes(needed_bytes)
+        spare = f"{spare_bytes // 2**20} MiB"
     elif spare_inodes is not None and needed_inodes > spare_inodes:
-        needed, spare = f"{needed_inodes} inodes", str(spare_inodes)
+        needed = f"{needed_inodes} inodes"
+        spare = str(spare_inodes)
     else:
         return spare_bytes
     if disk.is_shared:

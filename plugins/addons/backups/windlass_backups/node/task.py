@@ -101,7 +101,7 @@ class Task:
         """Return the repository, with the nodes' credential. Raises TaskError."""
         name = node_secret_name(self.status["repository"])
         try:
-            secret = await self._persistently(partial(self.node.client.get, SECRETS, name, SECRET_NAMESPACE))
+            secret = await self._with_retries(partial(self.node.client.get, SECRETS, name, SECRET_NAMESPACE))
         except ApiError as error:
             raise TaskError("NoCredential", f"cannot read Secret {SECRET_NAMESPACE}/{name}: {error}") from error
         data = secret_data(secret)
@@ -140,17 +140,19 @@ class Task:
         patch = {"metadata": {"uid": self.uid}, "status": status}
         arguments = (self.resource, self.obj["metadata"]["name"], patch, self.namespace)
         try:
-            await self._persistently(partial(self.node.client.patch, *arguments, subresource="status"))
+            await self._with_retries(partial(self.node.client.patch, *arguments, subresource="status"))
         except ApiError as error:
             raise WithdrawnError(str(error)) from error
 
-    async def _persistently(self, request: Callable[[], Awaitable[Obj]]) -> Obj:
+    async def _with_retries(self, request: Callable[[], Awaitable[Obj]]) -> Obj:
+        """Repeat a request for as long as the server fails or throttles it, but only until `MAX_DENIALS` rejections."""
         denials = 0
         while True:
             try:
                 return await request()
             except ApiError as error:
-                denials += error.code < 500 and error.code != 429
+                if error.code < 500 and error.code != 429:
+                    denials += 1
                 if denials == MAX_DENIALS:
                     raise
             await self.node.clock.sleep(RETRY_SECONDS)

@@ -1,7 +1,7 @@
 """Runs the tasks that the manager has assigned to this node.
 
-The worker has no watch. The manager annotates a task's pod after it has assigned the task, and the worker then lists its
-tasks. It learns that a task was cancelled when the task's status is rejected.
+The worker has no watch. The manager annotates a task's pod after it has assigned the task, and the worker then lists
+its tasks. It learns that a task was cancelled when the task's status is rejected.
 """
 
 import asyncio
@@ -61,6 +61,7 @@ class Worker:
                     return
 
     def _announcements(self) -> set[tuple[str, str]]:
+        """Return the UIDs of each annotated pod and of its task. A change means that there may be a new task."""
         pods = (pod for pod in self._node.pods() if TASK in annotations_of(pod))
         return {(pod["metadata"]["uid"], annotations_of(pod)[TASK]) for pod in pods}
 
@@ -85,6 +86,7 @@ class Worker:
 
     async def _run_task(self, task: Task) -> None:
         try:
+            # Only a worker sets this phase, so an earlier one has started the task and left it unfinished.
             if phase_of(task.obj) == Phase.RUNNING:
                 await task.fail("AgentRestarted", INTERRUPTED)
                 return

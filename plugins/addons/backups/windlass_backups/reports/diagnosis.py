@@ -42,11 +42,13 @@ async def examine_claim(claim: Obj, cluster: Any) -> AsyncIterator[Problem]:
             yield problem
     if not is_bound(claim) or is_short_lived(claim):
         return
-    name, namespace = claim["metadata"]["name"], claim["metadata"]["namespace"]
-    repositories, by_claim = None, {}
+    name = claim["metadata"]["name"]
+    namespace = claim["metadata"]["namespace"]
+    repositories = None
+    by_claim = {}
     with cluster.optional():  # tenants cannot read repositories
         repositories = await cluster.find(REPOSITORIES)
-    if repositories != []:
+    if repositories != []:  # None means that they are unknown, so there may be backups
         with cluster.optional():
             by_claim = await cluster.once(
                 ("backups by claim", namespace), lambda: _backups_by_claim(namespace, cluster)
@@ -97,7 +99,8 @@ async def _backups_by_claim(namespace: str, cluster: Any) -> Mapping[str, list[O
 
 def _explain(state: ClaimBackups, arguments: str, now: datetime) -> Iterator[Problem]:
     back_up = f"`windlass volumes backup {arguments}`"
-    if chosen := state.last_good:
+    chosen = state.last_good
+    if chosen:
         evidence = [f"last good {describe_backup(chosen.backup, now)}", *filter(None, [chosen.objection])]
         evidence += chosen.warnings
         taken = time_of(chosen.backup)
@@ -130,7 +133,10 @@ def _overdue(claim: Obj, state: ClaimBackups, repositories: Sequence[Obj], now: 
             start for start in (state.taken or _created(claim), _created(repository)) if not is_future(start, now)
         ]
         since = max(starts, default=now)
-        if _is_paused(repository) or not (due := _missed(repository, "schedule", since, now)):
+        if _is_paused(repository):
+            continue
+        due = _missed(repository, "schedule", since, now)
+        if not due:
             continue
         cause = f"Its backup to repository {repository['metadata']['name']} was due {age_text(due, now)} ago."
         if state.running:
@@ -184,16 +190,19 @@ def examine_repository(repository: Obj, cluster: Any) -> Iterator[Problem]:
     if is_future(checked, cluster.now):
         cause = f"The repository was last checked {age_text(cluster.now, checked)} in the future."
         yield Problem("BackupFromFuture", cause, "Correct the clocks of the control planes.", severity="warning")
-    elif not failed and (due := _missed(repository, "checkSchedule", checked, cluster.now)):
-        cause = f"The repository's check was due {age_text(due, cluster.now)} ago."
-        yield Problem("BackupCheckOverdue", cause, MANAGER, severity="warning")
+    elif not failed:
+        due = _missed(repository, "checkSchedule", checked, cluster.now)
+        if due:
+            cause = f"The repository's check was due {age_text(due, cluster.now)} ago."
+            yield Problem("BackupCheckOverdue", cause, MANAGER, severity="warning")
 
 
 def examine_volume(volume: Obj, _cluster: Any) -> Iterator[Problem]:
     """Yield a note for the old copy of a moved claim."""
     if is_old_copy(volume):
         claim = "{namespace}/{name}".format_map(claim_ref(volume))
-        where = f" on node {node}" if (node := annotations_of(volume)[OLD_COPY]) else ""
+        node = annotations_of(volume)[OLD_COPY]
+        where = f" on node {node}" if node else ""
         fix = f"To free its space, run `windlass volumes discard {volume['metadata']['name']}`."
         yield Problem("OldCopy", f"It is the unused old copy of claim {claim}{where}.", fix, severity="note")
 

@@ -48,7 +48,8 @@ def parse_url(url: str) -> Location:
     """Parse the URL of a repository. Raises ValueError, without the URL, which may have a password in it."""
     if len(url) <= MAX_URL_CHARACTERS and url.isprintable():
         for backend, form in _FORMS:
-            if found := re.fullmatch(form, url, re.ASCII):
+            found = re.fullmatch(form, url, re.ASCII)
+            if found:
                 return Location(backend, **found.groupdict(""))
     raise ValueError(
         "must be /DIRECTORY, sftp:USER@HOST:/PATH, sftp://USER@HOST:PORT//PATH or s3:https://HOST/BUCKET/PATH, "

@@ -27,6 +27,7 @@ from windlass_backups.restic.locations import (
 )
 
 LAUNCHER = ("setpriv", "--pdeathsig", "KILL", "nice", "-n", "10", "ionice", "-t", "-c", "2", "-n", "7")
+"""Runs a program with a low CPU and I/O priority, and kills it if its parent dies."""
 INHERITED_VARIABLES = ("PATH", "SSL_CERT_FILE", "SSL_CERT_DIR", "HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY")
 SSH_OPTIONS = (
     "BatchMode=yes",
@@ -85,8 +86,10 @@ async def run(url: str, secret: Mapping[str, str], command: Command) -> None:
         exit_code, printed = await _execute([*LAUNCHER, "restic", *options, *command.arguments], environment, command)
         printed = await asyncio.to_thread(read_or_empty, ssh_log) + printed
     if exit_code:
+        # The message goes into a status, so it must have no credentials. The fourth variable is only the region.
         for name in S3_VARIABLES[:3]:
-            if credential := secret.get(name, "").strip():
+            credential = secret.get(name, "").strip()
+            if credential:
                 printed = printed.replace(credential, name)
         raise classify(exit_code, printed)
 

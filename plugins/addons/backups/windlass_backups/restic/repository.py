@@ -58,9 +58,9 @@ class Listing:
     @property
     def failure(self) -> ResticError | None:
         """Why nothing may be deleted or taken for the latest, if the list is incomplete."""
-        return (
-            failure("Unreadable", " ".join(f"snapshots/{id_}" for id_ in self.unreadable)) if self.unreadable else None
-        )
+        if not self.unreadable:
+            return None
+        return failure("Unreadable", " ".join(f"snapshots/{id_}" for id_ in self.unreadable))
 
 
 @dataclass(frozen=True)
@@ -106,9 +106,10 @@ class Repository:
         size = await self._upload(arguments, directory, progress) if has_files else EMPTY
         receipt = _tag_option({RECEIPT_TAG: size, ROOT_TAG: root})
         await self._run(Command([*arguments, receipt, "/dev/null"]))
-        for snapshot in await self.snapshots(run_tag):
-            return snapshot
-        raise failure("Failed", "the new snapshot is not in the repository")
+        stored = await self.snapshots(run_tag)
+        if not stored:
+            raise failure("Failed", "the new snapshot is not in the repository")
+        return stored[0]
 
     async def restore(self, snapshot: Snapshot, directory: Path, *, progress: Progress | None = None) -> None:
         """Write a snapshot into an existing directory, and verify the contents of its files."""
@@ -117,7 +118,7 @@ class Repository:
             if progress is not None:
                 progress(min(written_bytes, snapshot.size_bytes), snapshot.size_bytes)
 
-        if snapshot.id != snapshot.receipt_id:
+        if snapshot.id != snapshot.receipt_id:  # otherwise the directory was empty
             # The lock of a lost machine must not delay a restore. A concurrent prune can only make it fail.
             sparse = ["--sparse"] if await self.keeps_holes() else []
             arguments = ["restore", "--no-lock", "--verify", *sparse, f"--target={directory}", "--", snapshot.id]
@@ -187,7 +188,9 @@ class Repository:
 
     async def _list(self, tags: Mapping[str, str]) -> list[Snapshot]:
         lines: list[bytes] = []
-        arguments = ["snapshots", "--json", "--no-lock", *([_tag_option(tags)] if tags else [])]
+        arguments = ["snapshots", "--json", "--no-lock"]
+        if tags:
+            arguments.append(_tag_option(tags))
         await self._run(Command(arguments, on_line=lines.append, stall_seconds=QUERY_STALL_SECONDS))
         try:
             listed = [_parse(entry) for entry in json.loads(lines[-1]) or ()]
@@ -199,7 +202,8 @@ class Repository:
         """Return all snapshots, and the files for which `restic snapshots` has none, although it exits with 0."""
         files = await self._snapshot_files()
         parts = await self._list({})
-        if skipped := files - {part.id for part in parts}:
+        skipped = files - {part.id for part in parts}
+        if skipped:
             skipped &= await self._snapshot_files()  # another cluster may have deleted them meanwhile
         return parts, sorted(skipped)
 
@@ -223,7 +227,9 @@ class Repository:
             try:
                 return await run(self.url, self.secret, replace(command, arguments=[cache, *command.arguments]))
             except ResticError as error:
-                if error.reason != "Locked" or (delay_seconds and time.monotonic() > deadline):
+                # The lock may be stale, so the first failure is retried even with no time to wait.
+                has_timed_out = delay_seconds > 0 and time.monotonic() > deadline
+                if error.reason != "Locked" or has_timed_out:
                     raise
             await asyncio.sleep(delay_seconds)
             await run(self.url, self.secret, Command([cache, "unlock"]))

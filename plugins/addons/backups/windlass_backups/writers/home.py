@@ -84,9 +84,11 @@ class HomeRecorder:
         await asyncio.Event().wait()
 
     async def check(self) -> None:
-        """Write the file if it is missing, or notice a copy. The manager repeats the latter before it writes anything."""
+        """Write the file if it is missing, or notice a copy. The manager checks for a copy again before it writes."""
         with suppress(OSError, ApiError):  # the keys may be read-only
             if not await asyncio.to_thread((self._data_dir / HOME_FILE).exists):
                 await asyncio.to_thread(record_home, self._data_dir)
-            elif repositories := self._server.reader.list(REPOSITORIES.qualified):
+                return
+            repositories = self._server.reader.list(REPOSITORIES.qualified)
+            if repositories:
                 await notice_copy(self._server.client, self._data_dir, repositories)

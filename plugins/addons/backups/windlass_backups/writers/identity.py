@@ -11,7 +11,9 @@ CONFIG_MAP = "backup-writer"
 """In kube-system. A cluster that was never restored has none, and its ID is the UID of that namespace."""
 CONDITION = "Writable"
 """Of a BackupRepository. If it is False, its reason is one of the next three."""
-STANDBY, DRILL, REPLACED = "Standby", "Drill", "Replaced"
+STANDBY = "Standby"
+DRILL = "Drill"
+REPLACED = "Replaced"
 TAKE_OVER = "`windlass volumes take-over`"
 EXPLANATIONS = {
     STANDBY: "this cluster was restored or copied, so it writes and deletes no backups. "
@@ -49,6 +51,7 @@ class Writer:
 
     def successor(self, standby: str = "") -> "Writer":
         """Return the writer that continues this one's backups."""
+        # A writer on standby has written nothing that could be inherited.
         ancestors = self.ancestors if self.standby else (*self.ancestors, self.id)
         return Writer(f"{origin_of(self.id)}.{secrets.token_hex(4)}", ancestors, standby)
 

@@ -1,7 +1,11 @@
 """Which snapshots of a repository are a writer's own, and whether another has replaced it. Pure.
 
-A takeover is recorded as an empty snapshot. Takeovers are ordered by a counter, so no two clocks are compared. The record
-has the time of each ancestor's last snapshot: what an ancestor writes before it notices the takeover is not inherited.
+A writer is one copy of a cluster, the original or a restored one. Its line, as in a line of descent, is the snapshots
+that it has written, and those that it has inherited from its ancestors.
+
+A takeover is recorded as an empty snapshot. Takeovers are ordered by a counter, so no two clocks are compared. The
+record has the time of each ancestor's last snapshot: what an ancestor writes before it notices the takeover is not
+inherited.
 """
 
 import json
@@ -43,7 +47,8 @@ def line_of(writer: Writer, snapshots: Sequence[Snapshot]) -> Line:
     records = _takeovers(writer.id, snapshots)
     latest = records[-1] if records else Line(0, origin_of(writer.id), {})
     by_writer = {record.writer_id: record for record in records}
-    if own := by_writer.get(writer.id):
+    own = by_writer.get(writer.id)
+    if own:
         return Line(own.generation, writer.id, own.inherited, is_replaced=latest.writer_id != writer.id)
     if not writer.ancestors:
         return Line(0, writer.id, {}, is_replaced=bool(records))
@@ -67,6 +72,7 @@ def current_writer(relative_id: str, snapshots: Sequence[Snapshot]) -> Writer:
 
 
 def _takeovers(relative_id: str, snapshots: Sequence[Snapshot]) -> list[Line]:
+    """Return the takeovers among the writers with the same origin, in order. Other snapshots lack these tags."""
     records = []
     for tags in (snapshot.tags for snapshot in snapshots):
         with suppress(KeyError, ValueError, TypeError, AttributeError):

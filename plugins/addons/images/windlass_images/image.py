@@ -1,4 +1,4 @@
-"""Images whose blobs are local files, ready to be pushed. The same content always gives the same digests. The calls block."""
+"""Images whose blobs are local files, ready to be pushed. Equal content gives equal digests. The calls block."""
 
 import gzip
 import hashlib
@@ -149,7 +149,10 @@ class LayerWriter:
 
 
 def copy_layer(archive: ImageArchive, layer: LayerBlob, directory: Path) -> Layer:
-    """Write an archive's layer to a directory. Its digest does not depend on its compression there. Raises ArchiveError."""
+    """Write an archive's layer to a directory. Raises ArchiveError.
+
+    The layer is compressed again, so its digest does not depend on its compression in the archive.
+    """
     writer = LayerWriter(directory)
     with as_archive_errors(), writer.opened() as tar:
         shutil.copyfileobj(archive.open_layer(layer), tar, PIECE_BYTES)

@@ -1,4 +1,4 @@
-"""The user's Docker, reached through the `docker` command so that contexts, logins and builders apply. Most calls block."""
+"""The user's Docker, through the `docker` command so that contexts, logins and builders apply. Most calls block."""
 
 import asyncio
 import json

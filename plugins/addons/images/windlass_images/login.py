@@ -45,12 +45,15 @@ def _docker(*arguments: str, stdin: str = "", advice: str = "") -> str:
 
 def _install_authority(host: str, authority: str) -> str:
     """Put the CA where the daemon reads it. If that fails, return what the user must do."""
-    daemon, root = _docker("info", "--format", "{{.OperatingSystem}} {{.SecurityOptions}}"), SYSTEM_CERTIFICATES
-    if is_desktop := "Docker Desktop" in daemon:
+    daemon = _docker("info", "--format", "{{.OperatingSystem}} {{.SecurityOptions}}")
+    root = SYSTEM_CERTIFICATES
+    is_desktop = "Docker Desktop" in daemon
+    if is_desktop:
         root = Path.home() / ".docker/certs.d"
     elif "name=rootless" in daemon:
         root = Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config", "docker/certs.d")
-    path, content = root / host / "windlass-ca.crt", f"{MARK}{authority.strip()}\n"
+    path = root / host / "windlass-ca.crt"
+    content = f"{MARK}{authority.strip()}\n"
     if read_or_empty(path) == content:
         return ""
     if os.path.lexists(path) and not read_or_empty(path).startswith(MARK):
@@ -69,7 +72,8 @@ async def _issue_token(client: Client, namespace: str, seconds: int) -> str:
     """Return a token that can only push and pull in a namespace, or '' if the user may not issue one."""
     with suppress(NotFoundError):  # this upload does not exist, but a user who may not push gets 403
         await send(client.transport, HttpRequest("GET", f"{repository_path(namespace, 'any')}/blobs/uploads/{0:032}"))
-    roles, bindings = (Resource("rbac.authorization.k8s.io", "v1", plural) for plural in ("roles", "rolebindings"))
+    roles = Resource("rbac.authorization.k8s.io", "v1", "roles")
+    bindings = Resource("rbac.authorization.k8s.io", "v1", "rolebindings")
     with suppress(ForbiddenError):  # the account comes last, so that it exists only with its permissions
         for resource, fields in ((roles, {"rules": RULES}), (bindings, BINDING), (SERVICEACCOUNTS, {})):
             with suppress(AlreadyExistsError):
@@ -82,6 +86,7 @@ async def _issue_token(client: Client, namespace: str, seconds: int) -> str:
 
 
 def _expiry(token: str) -> str:
+    """Describe when a token expires. Only a JWT states that."""
     with suppress(ValueError, LookupError, TypeError):
         seconds = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))["exp"]
         return f"expires at {datetime.fromtimestamp(seconds, UTC):%Y-%m-%d %H:%M} UTC"
@@ -97,8 +102,10 @@ def login(connection: Connection, ttl: float, namespace: str) -> None:
 
     Docker gets a token that can only push and pull in one namespace. If you may not issue one, it gets your own.
     """
-    kubeconfig, namespace = connection.kubeconfig, reference_for("any", namespace, connection).namespace
-    host, plugin = urlsplit(kubeconfig.server).netloc, kubeconfig.options.plugin
+    kubeconfig = connection.kubeconfig
+    namespace = reference_for("any", namespace, connection).namespace
+    host = urlsplit(kubeconfig.server).netloc
+    plugin = kubeconfig.options.plugin
     issued = connection.run(lambda client: _issue_token(client, namespace, int(ttl)))
     token = issued or (plugin.credential().token if plugin else kubeconfig.token)
     advice = f"an administrator of the namespace must run `windlass images login -n {namespace}` once"

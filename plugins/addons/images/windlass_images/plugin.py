@@ -1,4 +1,4 @@
-"""The built-in plugin `windlass-images`. Every process loads this module, so it imports the others when they are used."""
+"""The built-in plugin `windlass-images`. Every process loads this module, so it imports the others on demand."""
 
 from collections.abc import Callable, Mapping, Sequence
 from pkgutil import resolve_name

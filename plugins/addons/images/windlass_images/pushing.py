@@ -84,12 +84,14 @@ async def _exists(transport: Transport, path: str, blob: Blob) -> bool:
 
 async def _upload(transport: Transport, path: str, blob: Blob) -> None:
     """Send a blob in chunks. The first request opens the upload and the last completes it; one may do both."""
-    method, location = "POST", f"{path}/blobs/uploads/"
+    method = "POST"
+    location = f"{path}/blobs/uploads/"
     with await asyncio.to_thread(blob.open) as file:
         for _ in range((blob.size - 1) // CHUNK_BYTES):
             chunk = await asyncio.to_thread(file.read, CHUNK_BYTES)
             response = await send(transport, HttpRequest(method, location, (), BINARY, chunk))
-            method, location = "PATCH", response.headers["location"]
+            method = "PATCH"
+            location = response.headers["location"]
         chunk = await asyncio.to_thread(file.read, CHUNK_BYTES)
     method = "PUT" if method == "PATCH" else method
     last = HttpRequest(method, location, [("digest", blob.digest)], BINARY, chunk)

@@ -30,6 +30,7 @@ async def responding(
                     yield HttpStream(stream.status, stream.headers, without_stalls(stream.chunks))
                     return
                 error = error_of(HttpResponse(stream.status, stream.headers, await _read_document(stream)))
+            # The registry sets this header on all its responses, so without it the route does not exist.
             if error.code in (404, 405) and "docker-distribution-api-version" not in stream.headers:
                 raise NotFoundError(NOT_SERVED)
             if error.code != 429 or attempt == MAX_ATTEMPTS:

@@ -41,10 +41,12 @@ class Bases:
     async def _by_name(self, base: str, machine: str, *, pull: bool) -> Entry:
         if base.startswith(DOCKER_PREFIX):
             return await asyncio.to_thread(self.from_docker, base.removeprefix(DOCKER_PREFIX), machine)
-        if pushed := PushedReference.parse(base):
+        pushed = PushedReference.parse(base)
+        if pushed:
             return await self._from_cluster(pushed, machine)
         key = ["pulled", base, machine]
-        if not pull and (entry := self.cache.load(key)):
+        entry = None if pull else self.cache.load(key)
+        if entry:
             return entry
         if not pull and await asyncio.to_thread(_is_in_docker, base, machine):
             return await asyncio.to_thread(self.from_docker, base, machine)
@@ -64,7 +66,8 @@ class Bases:
         """Return an image of the local Docker. Blocks."""
         image_id = local_docker.inspect_image(name)["Id"]
         key = ["docker", image_id, machine]
-        if entry := self.cache.load(key):
+        entry = self.cache.load(key)
+        if entry:
             return entry
         with local_docker.saved_image(image_id, machine=machine) as (archive, image):
             return self.cache.save(key, self.copy(archive, image))
@@ -72,7 +75,8 @@ class Bases:
     def _from_archive(self, path: Path, machine: str) -> Entry:
         status = path.stat()
         key = ["archive", str(path), status.st_size, status.st_ctime_ns, machine]
-        if entry := self.cache.load(key):
+        entry = self.cache.load(key)
+        if entry:
             return entry
         with ImageArchive.opened(
             path, limit=MAX_UNPACKED_BYTES, machine=machine, scratch=self.cache.directory
@@ -101,7 +105,5 @@ def _is_in_docker(name: str, machine: str) -> bool:
         inspected = local_docker.inspect_image(name)
     except local_docker.DockerError:
         return False
-    return (
-        platforms.preference({"os": inspected.get("Os"), "architecture": inspected.get("Architecture")}, machine)
-        is not None
-    )
+    platform = {"os": inspected.get("Os"), "architecture": inspected.get("Architecture")}
+    return platforms.preference(platform, machine) is not None

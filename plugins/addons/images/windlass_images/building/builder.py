@@ -1,4 +1,7 @@
-"""Stacks the layers of a Python project: the base image, Debian packages, dependencies, bytecode, results of commands, and code."""
+"""Stacks the layers of a Python project.
+
+From the lowest up, they are the base image, Debian packages, dependencies, bytecode, results of commands, and code.
+"""
 
 import asyncio
 import os
@@ -37,15 +40,17 @@ CONFIGURATION_VARIABLES = ("UV_CONFIG_FILE", "PIP_CONFIG_FILE", "NETRC")
 
 @dataclass(frozen=True, slots=True)
 class PythonBuild:
-    """What to build. Paths are resolved. `base` is an image's name or an archive, and `excluded` are files to leave out.
+    """What to build. Paths are resolved.
 
-    `script` names a file in `directory` for the image to run. `settings` override the keys of `[tool.windlass.build]`.
-    Steps that need a container run in a pod of `namespace`, or else in the local Docker. If neither works, `is_preview`
-    skips them. With `create_namespace`, such a step creates a missing namespace.
+    `base` is an image's name or an archive, and `excluded` are files to leave out. `script` names a file in `directory`
+    for the image to run. `settings` override the keys of `[tool.windlass.build]`. Steps that need a container run in a
+    pod of `namespace`, or else in the local Docker. If neither works, `is_preview` skips them. With `create_namespace`,
+    such a step creates a missing namespace.
 
-    An image `for_any_command` has no command of its own, and every user can write to its code. `included` maps paths below
-    /app to files or directories that are sent in spite of ignore files. `on_code` gets the paths below /app of the local
-    files and directories that are sent. The default base image has the version `python` if the project accepts that.
+    An image `for_any_command` has no command of its own, and every user can write to its code. `included` maps paths
+    below /app to files or directories that are sent in spite of ignore files. `on_code` gets the paths below /app of
+    the local files and directories that are sent. The default base image has the version `python` if the project
+    accepts that.
     """
 
     directory: Path
@@ -75,10 +80,16 @@ def _normal(path: Path) -> Path:
 
 class _Build:
     def __init__(self, build: PythonBuild, machine: str, bases: Bases, scratch: Path) -> None:
-        self._build, self._machine, self._bases, self._scratch = build, machine, bases, scratch
-        self._cache, self._report = bases.cache, bases.report
-        is_whole = build.for_any_command and not build.script
-        self._project = Package(build.directory) if is_whole else find_project(build.directory, build.script)
+        self._build = build
+        self._machine = machine
+        self._bases = bases
+        self._scratch = scratch
+        self._cache = bases.cache
+        self._report = bases.report
+        if build.for_any_command and not build.script:
+            self._project = Package(build.directory)
+        else:
+            self._project = find_project(build.directory, build.script)
         self._settings = Settings.read(self._project.pyproject, build.settings)
         self._declaration = find_declaration(self._project, self._settings, self._report)
         self._fingerprint = fingerprint(self._declaration)
@@ -97,14 +108,15 @@ class _Build:
         stack = stack.with_layers(**dependencies.layers)
         stack = stack.with_layers(**await self._bytecode(base, dependencies))
         if self._build.for_any_command:
-            return (await self._steps.add_code(stack, code, self._settings, WORKING_DIRECTORY)).image(self._scratch)
+            stack = await self._steps.add_code(stack, code, self._settings, WORKING_DIRECTORY)
+            return stack.image(self._scratch)
         stack = await self._steps.add_code(stack, code, self._settings)
         shell = base.interpreter.shell
         command = default_command(self._project, project, shell, self._report, procfile=self._settings.procfile)
         return stack.image(self._scratch, command)
 
     async def _bytecode(self, base: Stack, dependencies: Entry) -> dict[str, Layer]:
-        """Return the bytecode layers. A service has none by default, since a new digest would replace its containers."""
+        """Return the bytecode layers. A service has none by default: a new digest would replace its containers."""
         setting = self._settings.bytecode
         is_wanted = self._build.for_any_command if setting is None else setting
         if not is_wanted:
@@ -129,12 +141,14 @@ class _Build:
         from windlass_images.building.versions import python_versions  # noqa: PLC0415 - `packaging` is slow to import
 
         untried = sorted(python_versions(self._declaration), key=lambda version: version != self._build.python)
-        if len(untried) > 1 and (runtime := self._project.directory / "runtime.txt").is_file():
+        runtime = self._project.directory / "runtime.txt"
+        if len(untried) > 1 and runtime.is_file():
             self._report(
                 f"warning: {runtime} is not read; to choose the version of Python, write it to .python-version"
             )
         key = ["version", list(untried), self._machine, self._fingerprint]
-        version = entry.facts["version"] if (entry := self._load(key)) else untried[0]
+        entry = self._load(key)  # an earlier build may have found that only another version has all wheels
+        version = entry.facts["version"] if entry else untried[0]
         while True:
             untried.remove(version)
             base = await self._base(f"python:{version}-slim")
@@ -150,8 +164,10 @@ class _Build:
             entry = await self._bases.fetch(name, self._machine, pull=self._build.pull)
             return await asyncio.to_thread(self._read_base, entry)
         except WindlassError as error:
-            advice = "; choose another with --base, or with `build.x-windlass.base` in a Compose file"
-            raise BuildError(f"cannot use the base image {name}: {error}{advice * (not self._build.base)}") from error
+            message = f"cannot use the base image {name}: {error}"
+            if not self._build.base:
+                message += "; choose another with --base, or with `build.x-windlass.base` in a Compose file"
+            raise BuildError(message) from error
 
     def _read_base(self, base: Entry) -> Stack:
         config_blob, *layers = base.blobs
@@ -160,7 +176,8 @@ class _Build:
         except ValueError as error:
             raise BuildError(str(error)) from error
         key = ["interpreter and programs", config_blob.digest, self._machine]
-        if (entry := self._cache.load(key)) is None:
+        entry = self._cache.load(key)
+        if entry is None:
             interpreter = find_interpreter(layers, variables_of(config), self._machine)
             entry = self._cache.save(key, Entry(facts=asdict(interpreter)))
         return Stack(config, layers, Interpreter(**entry.facts))
@@ -172,7 +189,8 @@ class _Build:
         key: list[object] = ["dependencies", asdict(base.interpreter), packages, self._fingerprint]
         described = {declaration.project: frozenset[str](), **declaration.local}
         key += [package.requirements(extras) for package, extras in described.items() if package.is_completed]
-        if entry := self._load(key):
+        entry = self._load(key)
+        if entry:
             return local, entry
         from windlass_images.building.installing import dependencies  # noqa: PLC0415 - it is slow
 
@@ -183,7 +201,8 @@ class _Build:
     def _code_of(self, directory: Path) -> tuple[str, dict[str, Member]]:
         """Return a local package's place in the image, and its files together with the project's. Blocks."""
         project = self._project
-        is_alone = self._build.script and project.pyproject.path.name != PYPROJECT  # its directory may be anything
+        # A script outside a project may be in any directory, so only the modules that it imports are sent.
+        is_alone = self._build.script and project.pyproject.path.name != PYPROJECT
         if project.directory not in self._selected:
             only = imported_names(project.directory / project.script) if is_alone else ()
             self._selected[project.directory] = self._files(project.directory, WORKING_DIRECTORY, only)
@@ -218,6 +237,7 @@ class _Build:
     def _files(
         self, directory: Path, location: str, only: Collection[str] = (), *, ignores: bool = True
     ) -> dict[str, Member]:
+        # These files may have the passwords of package indexes.
         configurations = [Path(os.environ[name]) for name in CONFIGURATION_VARIABLES if os.environ.get(name)]
         excluded = {*self._build.excluded, self._cache.directory, *configurations}
         if isinstance(self._build.base, Path):

@@ -1,4 +1,4 @@
-"""The user's cache of base images and layers. Files are replaced atomically, so builds can share it. The calls block."""
+"""The user's cache of base images and layers. Files are replaced atomically, so builds can share it. Blocks."""
 
 import json
 import os
@@ -33,7 +33,7 @@ class Entry:
 
 
 def default_directory() -> Path:
-    """Return the user's cache directory. Under sudo it is root's, or the user could not replace the files afterwards."""
+    """Return the user's cache directory. Under sudo it is root's, since the user could not replace root's files."""
     if os.geteuid() == 0 and "SUDO_UID" in os.environ:
         return Path("~root/.cache/windlass/builds").expanduser()
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "windlass", "builds")

@@ -64,7 +64,9 @@ class _Options:
         values: dict[str, Any] = {key: value for key, value in given.items() if value}
         switches = {"backend": self.backend, "procfile": self.procfile, "bytecode": self.bytecode}
         values |= {key: value for key, value in switches.items() if value is not None}
-        return values | ({"collectstatic": False} if self.no_collectstatic else {})
+        if self.no_collectstatic:
+            values["collectstatic"] = False
+        return values
 
 
 def _checked_output(_context: click.Context, _option: click.Parameter, path: Path | None) -> Path | None:
@@ -144,7 +146,11 @@ async def _build(options: _Options, client: Client | None, reference: PushedRefe
         raise click.BadParameter("a digest cannot be chosen; use NAME or NAME:TAG", param_hint="--tag")
     base = archive_path(options.base, Path.cwd()) or options.base
     excluded = [options.output] if options.output else []
-    directory, script = (options.path.parent, options.path.name) if options.path.is_file() else (options.path, "")
+    directory = options.path
+    script = ""
+    if options.path.is_file():
+        directory = options.path.parent
+        script = options.path.name
     if script and not script.endswith(".py") and inline_metadata(options.path) is None:
         raise click.BadParameter(f"{options.path} is neither a directory nor a Python script", param_hint="PATH")
     project = PythonBuild(

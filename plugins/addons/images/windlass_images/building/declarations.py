@@ -18,8 +18,14 @@ from windlass_images.building.setup_files import has_setup
 from windlass_images.building.sources import read_text
 from windlass_images.image import digest_of
 
-UV_LOCK, PYLOCK, REQUIREMENTS = "uv.lock", "pylock.toml", "requirements.txt"
-POETRY_LOCK, PDM_LOCK, PIPENV_LOCK = EXPORTED = "poetry.lock", "pdm.lock", "Pipfile.lock"
+UV_LOCK = "uv.lock"
+PYLOCK = "pylock.toml"
+REQUIREMENTS = "requirements.txt"
+POETRY_LOCK = "poetry.lock"
+PDM_LOCK = "pdm.lock"
+PIPENV_LOCK = "Pipfile.lock"
+EXPORTED = (POETRY_LOCK, PDM_LOCK, PIPENV_LOCK)
+"""The lock files that their own tools convert to requirements."""
 PRECEDENCE = (UV_LOCK, PYLOCK, REQUIREMENTS, *EXPORTED, "requirements.lock")
 LOCKS = (UV_LOCK, "pylock*.toml", *EXPORTED, "requirements.lock", "pixi.lock", "conda-lock.yml")
 CHOOSE = "choose a file with --dependencies, or with `dependencies` in [tool.windlass.build]"
@@ -92,7 +98,10 @@ class Declaration:
 
 
 def find_project(directory: Path, script: str) -> Package:
-    """Return the project in a directory. A script with inline metadata or outside a project is its own. Raises BuildError."""
+    """Return the project in a directory. Raises BuildError.
+
+    A script that has inline metadata, or is outside any project, is a project by itself.
+    """
     if script and inline_metadata(directory / script) is not None:
         return script_project(directory / script)
     project = Package(directory, script=script)
@@ -104,14 +113,12 @@ def find_project(directory: Path, script: str) -> Package:
 
 def find_declaration(project: Package, settings: Settings, report: Report) -> Declaration:
     """Return the chosen file, or else the first that the project has. Raises BuildError."""
-    directory, own, chosen = project.directory, project.pyproject.path, settings.dependencies
+    directory = project.directory
+    own = project.pyproject.path
+    chosen = settings.dependencies
     if chosen and not (directory / chosen).is_file():
         raise BuildError(f"the file of dependencies {directory / chosen} does not exist")
-    if own.name == PYPROJECT:
-        candidates = [directory / UV_LOCK, project.workspace / UV_LOCK, *(directory / name for name in PRECEDENCE)]
-        locks = [lock for pattern in LOCKS for lock in sorted(directory.glob(pattern))]
-    else:
-        candidates = locks = [lock for lock in [own.with_name(f"{own.name}.lock")] if lock.is_file()]
+    candidates, locks = _dependency_files(project)
     path = directory / chosen if chosen else next((path for path in (*candidates, own) if path.is_file()), None)
     if path in (None, own) and locks and not chosen:
         raise BuildError(f"{locks[0]} is not read by default; {CHOOSE}")
@@ -120,11 +127,12 @@ def find_declaration(project: Package, settings: Settings, report: Report) -> De
         path = own
     if path is None:
         raise BuildError(
-            f"{directory} has neither {PYPROJECT} nor {REQUIREMENTS}, nor a setup.py or a script with inline metadata; {CHOOSE}, "
-            "or write a Dockerfile"
+            f"{directory} has neither {PYPROJECT} nor {REQUIREMENTS}, nor a setup.py or a script with inline metadata; "
+            f"{CHOOSE}, or write a Dockerfile"
         )
-    for lock in () if chosen else (lock for lock in locks if lock != path):
-        report(f"warning: {lock} is not read; the dependencies come from {path.name}. To change that, {CHOOSE}")
+    for lock in locks:
+        if not chosen and lock != path:
+            report(f"warning: {lock} is not read; the dependencies come from {path.name}. To change that, {CHOOSE}")
     _report_passwords((path, own, directory / "Pipfile"), report)
     if path == own and not has_backend:
         _check_static(project.pyproject)
@@ -132,6 +140,19 @@ def find_declaration(project: Package, settings: Settings, report: Report) -> De
     if declaration.selection() and path.name not in (UV_LOCK, POETRY_LOCK, PDM_LOCK, PYPROJECT):
         raise BuildError(f"`extras` and `groups` do not apply to {path}; add the packages to it, or {CHOOSE}")
     return declaration
+
+
+def _dependency_files(project: Package) -> tuple[list[Path], list[Path]]:
+    """Return the files that are read by default, in order of precedence, and all lock files that exist."""
+    own = project.pyproject.path
+    if own.name != PYPROJECT:  # the project is a script
+        script_lock = own.with_name(f"{own.name}.lock")
+        locks = [script_lock] if script_lock.is_file() else []
+        return locks, locks
+    directory = project.directory
+    candidates = [directory / UV_LOCK, project.workspace / UV_LOCK, *(directory / name for name in PRECEDENCE)]
+    locks = [lock for pattern in LOCKS for lock in sorted(directory.glob(pattern))]
+    return candidates, locks
 
 
 def _report_passwords(files: Sequence[Path], report: Report) -> None:
@@ -146,13 +167,15 @@ def _has_backend(project: Package) -> bool:
 
 
 def _check_static(pyproject: Document) -> None:
+    """Reject a project whose dependencies only its build backend knows. Its image would lack them."""
     is_dynamic = "dependencies" in pyproject.get("project.dynamic", list[str]())
     has_other_source = pyproject.find("tool.poetry.dependencies") or any(
         (pyproject.path.parent / name).is_file() for name in ("setup.py", "setup.cfg", "Pipfile")
     )
     if is_dynamic or (has_other_source and pyproject.find("project") is None):
         raise BuildError(
-            f"{pyproject.path} does not list the dependencies; add project.dependencies, a lock file or a {REQUIREMENTS}"
+            f"{pyproject.path} does not list the dependencies; "
+            f"add project.dependencies, a lock file or a {REQUIREMENTS}"
         )
 
 
@@ -190,5 +213,5 @@ def _local_inputs(text: str, bases: set[Path]) -> Iterator[Path]:
             if path.name.endswith(ARCHIVES) and path.is_file():
                 yield path
             elif path.is_dir():
-                yield from (one for one in path.iterdir() if one.name.endswith(ARCHIVES))
+                yield from (entry for entry in path.iterdir() if entry.name.endswith(ARCHIVES))
                 yield path / PYPROJECT

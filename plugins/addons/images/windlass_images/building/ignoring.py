@@ -1,7 +1,7 @@
 """The patterns of `.gitignore` and `.dockerignore`. A path is the tuple of its names. Pure.
 
-dulwich reads git's patterns. It matches one against a single path, as git does. pathspec also matches the parents, so that
-`!config/` in a nested file would bring back the `*.pem` in that directory.
+dulwich reads git's patterns. It matches one against a single path, as git does. pathspec also matches the parents, so
+that `!config/` in a nested file would bring back the `*.pem` in that directory.
 """
 
 import codecs

@@ -1,4 +1,4 @@
-"""The environment in which uv runs: the user's choice of indexes and credentials, from uv's settings or else from pip's."""
+"""The environment in which uv runs: the user's indexes and credentials, from uv's settings or else from pip's."""
 
 import configparser
 import os
@@ -11,8 +11,8 @@ from windlass_images.building.errors import BuildError
 from windlass_images.building.sources import read_text
 
 RESOLVER_VARIABLES = re.compile(
-    r"UV_(\w*INDEX(_URL|_STRATEGY)?|FIND_LINKS|EXCLUDE\w*|(BUILD_)?CONSTRAINT|OVERRIDE|TORCH_BACKEND|PRERELEASE|RESOLUTION"
-    r"|NO_SOURCES|NO_BUILD|REQUIRE_HASHES|CONFIG_FILE|NO_CONFIG)"
+    r"UV_(\w*INDEX(_URL|_STRATEGY)?|FIND_LINKS|EXCLUDE\w*|(BUILD_)?CONSTRAINT|OVERRIDE|TORCH_BACKEND|PRERELEASE"
+    r"|RESOLUTION|NO_SOURCES|NO_BUILD|REQUIRE_HASHES|CONFIG_FILE|NO_CONFIG)"
 )
 """These decide which packages are installed."""
 ACCESS_VARIABLES = re.compile(
@@ -54,12 +54,16 @@ def pip_settings() -> dict[str, str]:
 
 
 def _pip_files() -> list[Path]:
+    """Return pip's configuration files, of which the last takes precedence. PIP_CONFIG_FILE replaces the user's."""
     chosen = os.environ.get("PIP_CONFIG_FILE", "")
     if chosen == os.devnull:
         return []
     system = [*(Path(name, "pip") for name in os.environ.get("XDG_CONFIG_DIRS", "/etc/xdg").split(":")), Path("/etc")]
     user = [Path.home() / ".pip", _configuration_home() / "pip"]
-    return [directory / "pip.conf" for directory in system + user * (not chosen)] + [Path(chosen)] * bool(chosen)
+    files = [directory / "pip.conf" for directory in system]
+    if chosen:
+        return [*files, Path(chosen)]
+    return files + [directory / "pip.conf" for directory in user]
 
 
 def _uv_files() -> list[Path]:
@@ -72,7 +76,10 @@ def _configuration_home() -> Path:
 
 
 def index_variables(project_files: Iterable[str] = ()) -> dict[str, str]:
-    """Return uv's variables, and pip's settings as such. pip's indexes count only if uv and `project_files` have none."""
+    """Return uv's variables, including those that pip's settings translate to.
+
+    pip's indexes are used only if neither uv's settings nor the texts in `project_files` name one.
+    """
     pip = pip_settings()
     texts = [*project_files, *(read_text(path) for path in _uv_files() if os.access(path, os.R_OK))]
     if any(map(os.environ.get, INDEX_VARIABLES)) or any(map(OWN_INDEX.search, texts)):

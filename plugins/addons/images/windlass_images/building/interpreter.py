@@ -23,13 +23,15 @@ MAX_GLIBC_BYTES = 32 << 20
 MAX_LINKS = 40
 WHITEOUT = ".wh."
 OPAQUE = ".wh..wh..opq"
+"""In an OCI layer, `.wh.NAME` deletes NAME from the lower layers, and this entry empties its directory."""
 
 
 @dataclass(frozen=True, slots=True)
 class Interpreter:
     """The CPython of an image. `patch` is None if the image does not state it, and `glibc_minor` is None with musl.
 
-    `outer_environment` is the virtual environment that the image has on its PATH, if any. `shell` is bash if it has that.
+    `outer_environment` is the virtual environment that the image has on its PATH, if any. `shell` is bash if it has
+    that.
     """
 
     path: str
@@ -115,10 +117,12 @@ def _with_layer(lower: Mapping[str, _File], layer: Blob) -> dict[str, _File]:
                 removed_trees.append(posixpath.join(parent, ""))
             elif name.startswith(WHITEOUT):
                 removed_trees.append(posixpath.join(parent, name.removeprefix(WHITEOUT), ""))
-            elif found := _describe(entry, name, read, added):
-                added[path] = found
-            elif path in lower:
-                replaced.add(path)
+            else:
+                described = _describe(entry, name, read, added)
+                if described:
+                    added[path] = described
+                elif path in lower:
+                    replaced.add(path)
     removed = tuple(removed_trees)
     kept = {path: found for path, found in lower.items() if path not in replaced and not f"{path}/".startswith(removed)}
     return kept | added

@@ -79,7 +79,8 @@ def _write_tar(members: Mapping[str, Member], stream: IO[bytes], step_user: int 
 
 def _add(tar: tarfile.TarFile, name: str, member: Member, step_user: int | None, added_mode: int) -> None:
     info = tarfile.TarInfo(name.removeprefix("/"))
-    info.uid = info.gid = step_user or 0
+    info.uid = step_user or 0
+    info.gid = step_user or 0
     info.mtime = MTIME
     info.mode = 0o755 | added_mode
     match member:

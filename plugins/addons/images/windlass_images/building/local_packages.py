@@ -21,7 +21,7 @@ WITHOUT = "To build without it, use --no-backend, or `backend = false` in [tool.
 
 @dataclass(frozen=True, slots=True)
 class LocalPackages:
-    """The packages for one base image. `code_of` returns a directory's place in the image, and the code that it can see."""
+    """The packages for one base image. `code_of` returns a directory's place in the image, and the code it sees."""
 
     declaration: Declaration
     settings: Settings
@@ -60,7 +60,7 @@ class LocalPackages:
         return replace(declaration, project=project, local=local)
 
     def _is_packaged(self, package: Package) -> bool:
-        """Return whether pip would run the backend. `pip install -r` does not for a project that the file does not list."""
+        """Return whether pip would run the backend. `pip install -r` does only if the file lists the project."""
         if self.settings.backend is False or package.pyproject.path.name != PYPROJECT:
             return False
         declaration = self.declaration
@@ -100,12 +100,14 @@ class LocalPackages:
         try:
             return await backend.build(retries=bool(essential))
         except BuildError as error:
-            if essential and not (self.steps.is_preview and isinstance(error, NoContainerError)):
+            is_skipped = self.steps.is_preview and isinstance(error, NoContainerError)
+            if essential and not is_skipped:
                 raise BuildError(
                     f"{package.directory} needs its build backend for its {essential}: {error}\n{WITHOUT}"
                 ) from error
             lacking = essential or "version or other metadata"
             self.steps.report(
-                f"warning: {package.directory} is installed without its build backend, so it may lack its {lacking}: {error}. {WITHOUT}"
+                f"warning: {package.directory} is installed without its build backend, "
+                f"so it may lack its {lacking}: {error}. {WITHOUT}"
             )
             return as_declared(package)

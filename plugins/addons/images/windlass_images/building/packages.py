@@ -1,7 +1,7 @@
 """The packages whose source is in the project: what their pyproject.toml declares, and how they are installed.
 
-They are installed in place, as with `pip install -e`. That keeps a change of code out of the dependency layer, and takes
-no time. `backends` completes a package for which pyproject.toml is not enough.
+They are installed in place, as with `pip install -e`. That keeps a change of code out of the dependency layer, and
+takes no time. `backends` completes a package for which pyproject.toml is not enough.
 """
 
 import glob
@@ -83,20 +83,21 @@ def extras_in(text: str) -> frozenset[str]:
 def _located(source: Any, directory: Path) -> Any:
     """Return an entry of `tool.uv.sources` with absolute paths."""
     if isinstance(source, list):
-        return [_located(one, directory) for one in source]
+        return [_located(alternative, directory) for alternative in source]
     if isinstance(source, dict) and "path" in source:
         return source | {"path": str((directory / str(source["path"])).resolve())}
     return source
 
 
 def _listed(root: Document, key: str) -> list[Path]:
+    """Return the directories that a uv workspace's `members` or `exclude` match."""
     patterns = root.get(f"tool.uv.workspace.{key}", list[Any]())
     found = (glob.glob(str(pattern), root_dir=root.path.parent, recursive=True) for pattern in patterns)  # noqa: PTH207
     return [(root.path.parent / name).resolve() for names in found for name in names]
 
 
 class Package:
-    """A directory of the project, with or without a pyproject.toml. `script` is the name of a file that the image runs."""
+    """A directory of the project, with or without a pyproject.toml. `script` names a file that the image runs."""
 
     def __init__(self, directory: Path, pyproject: Document | None = None, script: str = "") -> None:
         self.directory = directory
@@ -117,10 +118,9 @@ class Package:
         sources: Mapping[str, Any] | None = None,
         files: Mapping[str, Generated] | None = None,
     ) -> "Package":
-        """Return the package with more `fields` of `project`, import `roots`, uv's `sources`, and `files` of the image."""
-        project = self.pyproject.get("project", dict[str, Any]()) | {
-            key: value for key, value in fields.items() if value
-        }
+        """Return a copy with more `fields` of `project`, import `roots`, uv's `sources`, and `files` of the image."""
+        given = {key: value for key, value in fields.items() if value}
+        project = self.pyproject.get("project", dict[str, Any]()) | given
         uv = self.pyproject.get("tool.uv", dict[str, Any]()) | {"sources": {**(sources or {}), **self.sources}}
         tool = self.pyproject.get("tool", dict[str, Any]()) | {"uv": uv}
         content = {**self.pyproject.content, "project": project, "tool": tool}
@@ -176,8 +176,10 @@ class Package:
 
     @cached_property
     def workspace(self) -> Path:
-        """The root of the uv workspace around the directory, or else the directory. Local dependencies must be in it."""
-        for parent in self.directory.parents if (self.directory / PYPROJECT).is_file() else ():
+        """The root of the enclosing uv workspace, or else the directory. Local dependencies must be in it."""
+        if not (self.directory / PYPROJECT).is_file():
+            return self.directory
+        for parent in self.directory.parents:
             if "workspace" in read_text(parent / PYPROJECT):  # another project's file need not be valid
                 root = Document.read(parent / PYPROJECT)
                 if self.directory in _listed(root, "members") and self.directory not in _listed(root, "exclude"):

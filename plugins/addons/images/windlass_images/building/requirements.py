@@ -27,10 +27,10 @@ def split_directories(text: str, directory: Path) -> tuple[str, dict[Path, froze
     directories: dict[Path, frozenset[str]] = {}
     for line in text.splitlines():
         found = DIRECTORY_LINE.fullmatch(BARE_EDITABLE.sub("-e ./", line))
-        if found and (path := directory / unquote(found["path"])).is_dir():
-            directories[path] = directories.get(path, frozenset()) | extras_in(
-                found["extras"] or found["own_extras"] or ""
-            )
+        path = directory / unquote(found["path"]) if found else None
+        if found and path and path.is_dir():
+            extras = extras_in(found["extras"] or found["own_extras"] or "")
+            directories[path] = directories.get(path, frozenset()) | extras
             lines.append("")  # uv's errors have line numbers
         else:
             lines.append(line)
@@ -42,6 +42,7 @@ def read_requirements(path: Path, directory: Path, outer: Collection[Path] = ())
 
     def included(line: re.Match[str]) -> str:
         other = (directory / line[1]).resolve()
+        # `outer` has the files that are being included, so that a cycle ends.
         text = "" if other in outer else read_requirements(other, directory, [*outer, other])
         return text if split_directories(text, directory)[1] else line[0]
 
@@ -68,7 +69,7 @@ def with_hash(text: str, name: str, digest: str) -> str:
 def declared_requirements(extras_by_package: Mapping[Package, Collection[str]]) -> list[str]:
     """Return what local packages, with their extras, need from an index."""
     requirements: list[str] = []
-    # An index may have a stranger's package of the same name.
+    # These are not taken from an index, which may have an unrelated package of the same name.
     from_elsewhere: set[str] = set()
     for package, extras in extras_by_package.items():
         from_elsewhere.update(

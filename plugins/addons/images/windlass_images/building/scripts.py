@@ -37,13 +37,15 @@ def find_script(directory: Path) -> Path | None:
 
 def imported_names(script: Path) -> set[str]:
     """Return the name of a script, and of the modules and packages beside it that it imports, also indirectly."""
-    names, pending = {script.name}, [script]
-    for path in pending:
+    names = {script.name}
+    pending = [script]
+    for path in pending:  # it grows by the modules that are found
         listed = (part.split() for found in IMPORT.findall(read_text(path)) for part in "".join(found).split(","))
         for module in {words[0].partition(".")[0] for words in listed if words} - {""}:
             for name in {module, f"{module}.py"} - names:
                 beside = script.with_name(name)
                 modules = [beside] if beside.suffix and beside.is_file() else sorted(beside.glob("**/*.py"))
-                names |= {name} if modules else set()
+                if modules:
+                    names.add(name)
                 pending += modules
     return names

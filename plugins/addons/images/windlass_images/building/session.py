@@ -48,7 +48,7 @@ def _as_build_errors() -> Iterator[None]:
 
 
 class Builder:
-    """Builds images for a `platform` such as `linux/arm64`. Without one, they are for the nodes of the client's cluster."""
+    """Builds images for a `platform` such as `linux/arm64`, by default for the nodes of the client's cluster."""
 
     def __init__(self, bases: Bases, scratch: Path) -> None:
         self._bases = bases

@@ -14,7 +14,7 @@ PLACES = ("cluster", "docker")
 
 
 def _is_list(value: object, pattern: str | re.Pattern[str]) -> bool:
-    return isinstance(value, list) and all(isinstance(one, str) and re.fullmatch(pattern, one) for one in value)
+    return isinstance(value, list) and all(isinstance(item, str) and re.fullmatch(pattern, item) for item in value)
 
 
 KEYS = {
@@ -53,10 +53,12 @@ class Settings:
         values = {}
         for place, table in ((f"{pyproject.path}: {TABLE}.", pyproject.get(TABLE, dict[str, Any]())), ("", overrides)):
             for key, value in table.items():
-                if (known := KEYS.get(str(key).replace("_", "-"))) is None:
+                known = KEYS.get(str(key).replace("_", "-"))
+                if known is None:
                     raise BuildError(f"{place}{key} is not a setting of builds; use {', '.join(KEYS)}")
-                if not known[0](value):  # type: ignore[no-untyped-call]
-                    raise BuildError(f"{place}{key} must be {known[1]}, not {value!r}")
+                is_valid, description = known
+                if not is_valid(value):  # type: ignore[no-untyped-call]
+                    raise BuildError(f"{place}{key} must be {description}, not {value!r}")
                 values[key.replace("-", "_")] = value
         return cls(**values)
 

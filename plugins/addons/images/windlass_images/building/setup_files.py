@@ -72,6 +72,7 @@ def assignments(value: Any) -> dict[str, str]:
 
 
 def _configured(text: str) -> dict[str, Any]:
+    """Return the arguments in a setup.cfg. Those that it reads from a file or an attribute are `UNKNOWN`."""
     found = sections(text)
     arguments: dict[str, Any] = found.get("metadata", {}) | found.get("options", {})
     arguments |= {name.removeprefix("options."): table for name, table in found.items() if name.startswith("options.")}
@@ -81,6 +82,7 @@ def _configured(text: str) -> dict[str, Any]:
 
 
 def _called(text: str) -> dict[str, Any]:
+    """Return the arguments in a setup.py, with `OWN_CODE` if it may do more than call `setup()` once."""
     module = ast.parse(text)
     calls = [node for node in ast.walk(module) if isinstance(node, ast.Call)]
     setups = [call for call in calls if ast.unparse(call.func).rpartition(".")[2] == "setup"]
@@ -91,10 +93,10 @@ def _called(text: str) -> dict[str, Any]:
     )
     statements = [node.value for node in module.body if isinstance(node, ast.Expr)]
     calls_more = any(
-        isinstance(one, ast.Call)
-        and one not in setups
-        and not ast.unparse(one).startswith(("os.", "sys.", "exec(", "print("))
-        for one in statements
+        isinstance(statement, ast.Call)
+        and statement not in setups
+        and not ast.unparse(statement).startswith(("os.", "sys.", "exec(", "print("))
+        for statement in statements
     )
     if module.body and (len(setups) != 1 or calls_more or EFFECTS.search(code)):
         arguments[OWN_CODE] = UNKNOWN
@@ -105,9 +107,13 @@ def _value(argument: ast.keyword, module: ast.Module) -> Any:
     """Return a literal, also through a variable that nothing else uses. Of `cmdclass`, return the names."""
     node = argument.value
     if isinstance(node, ast.Name):
-        uses = [one for one in ast.walk(module) if isinstance(one, ast.Name) and one.id == node.id]
-        values = [one.value for one in module.body if isinstance(one, ast.Assign) and one.targets[0] in uses]
-        if values and len(uses) == 2:
+        uses = [other for other in ast.walk(module) if isinstance(other, ast.Name) and other.id == node.id]
+        values = [
+            statement.value
+            for statement in module.body
+            if isinstance(statement, ast.Assign) and statement.targets[0] in uses
+        ]
+        if values and len(uses) == 2:  # the assignment and this argument
             node = values[0]
     with suppress(ValueError, TypeError):
         if argument.arg == "cmdclass" and isinstance(node, ast.Dict):

@@ -47,7 +47,10 @@ def select_files(
     The files and directories in `excluded` are left out under every name that they have. With `only`, so is everything
     else in `root`. Without `ignores`, `.gitignore` and `.dockerignore` have no effect.
     """
-    prefix, outer_rules = _enclosing_rules(root, report) if ignores else ((), [])
+    prefix: Parts = ()
+    outer_rules: list[GitRules] = []
+    if ignores:
+        prefix, outer_rules = _enclosing_rules(root, report)
     walk = _Walk(root, prefix, excluded, report, ignores=ignores)
     return dict(walk.members_of((), outer_rules, only))
 
@@ -111,7 +114,8 @@ class _Walk:
             if self._is_left_out(entry, path, rules):
                 continue
             is_wanted = not self._docker.is_ignored(path)
-            if is_wanted and (member := self._member(entry)) is not None:
+            member = self._member(entry) if is_wanted else None
+            if member is not None:
                 yield "/".join(path), member
             if entry.is_dir(follow_symlinks=False) and (is_wanted or self._docker.has_exception_below(path)):
                 yield from self.members_of(path, rules)

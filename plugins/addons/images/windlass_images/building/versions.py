@@ -19,15 +19,19 @@ LAST_PATCH = 99
 
 def python_versions(declaration: Declaration) -> list[str]:
     """Return the versions for the default base image, the preferred one first. Raises BuildError."""
-    project, is_exported = declaration.project, declaration.format is Format.EXPORTED
-    if pinned := _pinned_version(project) or (is_exported and _pipfile_version(project)):
+    project = declaration.project
+    is_exported = declaration.format is Format.EXPORTED
+    pinned = _pinned_version(project) or (is_exported and _pipfile_version(project))
+    if pinned:
         return [pinned]
     required = _specifiers(project.pyproject, "project.requires-python")
     accepted = required or _poetry_specifiers(project.pyproject)
-    if exact := re.fullmatch(r"==(3\.\d+\.\d+)", str(accepted)):
+    exact = re.fullmatch(r"==(3\.\d+\.\d+)", str(accepted))
+    if exact:
         return [exact[1]]
     minors = OLDEST_FIRST if required or is_exported else DEFAULT_FIRST
-    if versions := [f"3.{minor}" for minor in minors if _accepts_minor(accepted, minor)]:
+    versions = [f"3.{minor}" for minor in minors if _accepts_minor(accepted, minor)]
+    if versions:
         return versions[:MAX_CHOICES]
     raise BuildError(f"{project.pyproject.path}: no default base image has Python {accepted}; choose a base image")
 
@@ -49,7 +53,8 @@ def _pipfile_version(project: Package) -> str:
 def _poetry_specifiers(pyproject: Document) -> SpecifierSet:
     """Return the versions in Poetry's own notation, or all if that has a form without an equivalent."""
     text = str(pyproject.find("tool.poetry.dependencies.python") or "").strip()
-    text = re.sub(r"^\^", ">=", re.sub(r"^~?(3\.\d+)(\.[\d*]+)?$", r"==\1.*", text))
+    text = re.sub(r"^~?(3\.\d+)(\.[\d*]+)?$", r"==\1.*", text)  # `~3.12` and `3.12.1` become `==3.12.*`
+    text = re.sub(r"^\^", ">=", text)
     try:
         return SpecifierSet(text)
     except InvalidSpecifier:

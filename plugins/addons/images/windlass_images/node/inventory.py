@@ -3,15 +3,19 @@
 import json
 from collections.abc import Container, Sequence
 from contextlib import suppress
-from itertools import takewhile
-from operator import eq
 from pathlib import Path
 
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 
 
 def _count_shared(layers: Sequence[str], others: Sequence[str]) -> int:
-    return sum(takewhile(bool, map(eq, layers, others)))
+    """Return how many of the lowest layers two images have in common."""
+    count = 0
+    for layer, other in zip(layers, others, strict=False):
+        if layer != other:
+            break
+        count += 1
+    return count
 
 
 class Inventory:

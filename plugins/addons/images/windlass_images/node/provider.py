@@ -106,6 +106,7 @@ class PushedImages:
             self._repository_locks.setdefault((reference.namespace, reference.name), asyncio.Lock()),
             self._pulls,
         ):
+            # Another request may have imported it while this one waited for the lock.
             if not await self._has(request.runtime, name):
                 self._scratch.mkdir(parents=True, exist_ok=True, mode=0o700)
                 pull = _Pull(name, await repository.resolve(root), repository, request.runtime, self._scratch)
@@ -118,7 +119,11 @@ class PushedImages:
 
     async def _import(self, pull: _Pull, owner: str) -> None:
         shared, base = self._inventory.best_base(owner, pull.image.diff_ids, await _names_in(pull.runtime))
-        if not shared or not await pull.load_onto(base, shared):
+        if shared:
+            is_loaded = await pull.load_onto(base, shared)
+        else:
+            is_loaded = False
+        if not is_loaded:
             await pull.load(0)
         async with self._recording:
             present = await _names_in(pull.runtime)

@@ -10,7 +10,7 @@ from windlass_images.image import Blob, Image, canonical_json
 
 
 def with_files(image: Image, files: Mapping[str, Path], scratch: Path) -> Image:
-    """Return an image with one more layer, whose blobs are written to `scratch`. The keys are absolute paths. Blocks."""
+    """Return an image with one more layer, whose blobs go to `scratch`. The keys are absolute paths. Blocks."""
     layer = write_layer(files, scratch)
     config = orjson.loads(image.blobs[0].path.read_bytes())
     config["rootfs"]["diff_ids"].append(layer.diff_id)

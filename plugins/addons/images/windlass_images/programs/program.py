@@ -2,6 +2,7 @@
 
 import os
 import posixpath
+import stat
 import tempfile
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
@@ -87,7 +88,7 @@ class Program:
         """Return the command line with another path for the script, by default the one in the built image."""
         if self.script and not script_path:
             script_path = os.path.relpath(self.script, self.home / self.relative_cwd)
-        return [script_path if at == self.position else word for at, word in enumerate(self.command)]
+        return [script_path if index == self.position else word for index, word in enumerate(self.command)]
 
     def modules(self) -> dict[str, Path]:
         """Return the script and the modules beside it that it imports, by their paths in its directory."""
@@ -106,11 +107,13 @@ class Program:
         hidden = [self.cwd / path for path in mounted]
 
         def report_code(sent: Collection[str]) -> None:
-            if text := describe_unsent(self.home, self.cwd, sent, self.command, self.script, hidden):
+            text = describe_unsent(self.home, self.cwd, sent, self.command, self.script, hidden)
+            if text:
                 report(text)
 
         with tempfile.TemporaryDirectory() as empty:
-            (placeholder := Path(empty, PYPROJECT)).touch()
+            placeholder = Path(empty, PYPROJECT)
+            placeholder.touch()
             yield PythonBuild(
                 self.root or Path(empty).resolve(),
                 excluded=[placeholder, *hidden],
@@ -122,8 +125,12 @@ class Program:
 
 
 def is_shared(directory: Path) -> bool:
-    """Return whether any user can put files into a directory, as into /tmp. Its files must not configure a build or a run."""
-    return directory.stat().st_mode & 0o1002 == 0o1002
+    """Return whether any user can put files into a directory, as into /tmp.
+
+    Its files must not configure a build or a run.
+    """
+    shared_mode = stat.S_ISVTX | stat.S_IWOTH
+    return directory.stat().st_mode & shared_mode == shared_mode
 
 
 def _find_project(start: Path) -> Path | None:
@@ -139,7 +146,9 @@ def _find_project(start: Path) -> Path | None:
 
 
 def _has_metadata(path: Path) -> bool:
-    return os.path.isfile(path) and path.stat().st_size <= MAX_SCRIPT_BYTES and inline_metadata(path) is not None  # noqa: PTH113
+    if not os.path.isfile(path):  # noqa: PTH113 - `Path.is_file` fails on a word that is too long for a path
+        return False
+    return path.stat().st_size <= MAX_SCRIPT_BYTES and inline_metadata(path) is not None
 
 
 def _script_position(cwd: Path, words: Sequence[str]) -> int | None:
@@ -147,7 +156,7 @@ def _script_position(cwd: Path, words: Sequence[str]) -> int | None:
     if words and words[0] == "python" and len(words) > 1 and _has_metadata(cwd / words[1]):
         return 1
     is_file = os.path.isfile  # unlike `Path.is_file`, it accepts a word that is too long for a path
-    return next((at for at, word in enumerate(words) if word.endswith(".py") and is_file(cwd / word)), None)
+    return next((index for index, word in enumerate(words) if word.endswith(".py") and is_file(cwd / word)), None)
 
 
 def _module_file(cwd: Path, module: str) -> Path | None:
@@ -163,7 +172,8 @@ def _included(program: Program, names: Sequence[str]) -> Iterator[tuple[str, Pat
             raise ConfigError(f"cannot include {name}: it does not exist")
         # A script that runs by itself is in /app, wherever the command was typed.
         bases = [program.home] if program.cwd.is_relative_to(program.home) else [program.cwd, program.home]
-        if (base := next(filter(path.is_relative_to, bases), None)) is None:
+        base = next(filter(path.is_relative_to, bases), None)
+        if base is None:
             raise ConfigError(f"cannot include {name}: it is outside {bases[0]}; copy it there, or link to it there")
         yield path.relative_to(base).as_posix(), path.resolve()
 

@@ -8,8 +8,8 @@ from contextlib import suppress
 from pathlib import Path
 
 DATA = re.compile(
-    r"(.*[_-])?data(sets?)?|.*\.(csv|tsv|jsonl|parquet|arrow|feather|np[yz]|h5|hdf5|nc|zarr|pt|pth|ckpt|safetensors|onnx"
-    r"|pkl|pickle|sqlite3?|db|tar|t?gz|zip)",
+    r"(.*[_-])?data(sets?)?|.*\.(csv|tsv|jsonl|parquet|arrow|feather|np[yz]|h5|hdf5|nc|zarr|pt|pth|ckpt|safetensors"
+    r"|onnx|pkl|pickle|sqlite3?|db|tar|t?gz|zip)",
     re.IGNORECASE,
 )
 QUOTED = re.compile(r"""["']([\w./~-][^"'\n\0]{0,200})["']""")
@@ -27,15 +27,15 @@ def describe_unsent(
         mentioned += [text for text in quoted if re.search(r"\w[./]", text) or DATA.fullmatch(text)]
         mentioned += [text for text in quoted if text.isidentifier() and os.path.isdir(cwd / text)]  # noqa: PTH112
     paths = [*(Path(os.path.normpath(cwd / text)) for text in mentioned if text), *_likely_data(root, sent)]
-    bases = [root] if cwd.is_relative_to(root) else [cwd]
-    names = [
-        os.path.relpath(path, cwd) if path.is_relative_to(bases[0]) else str(path)
-        for path in dict.fromkeys(paths)
-        if _is_data(path, root)
-        and path not in (script, root, cwd)
-        and not any(path.is_relative_to(base) and path.relative_to(base).as_posix() in sent for base in bases)
-        and not any(map(path.is_relative_to, mounted))
-    ]
+    base = root if cwd.is_relative_to(root) else cwd
+    names = []
+    for path in dict.fromkeys(paths):
+        if not _is_data(path, root) or path in (script, root, cwd):
+            continue
+        is_inside = path.is_relative_to(base)
+        is_sent = is_inside and path.relative_to(base).as_posix() in sent
+        if not is_sent and not any(map(path.is_relative_to, mounted)):
+            names.append(os.path.relpath(path, cwd) if is_inside else str(path))
     if not names:
         return ""
     rest = f" and {len(names) - MAX_NAMED} more" if len(names) > MAX_NAMED else ""
@@ -52,11 +52,14 @@ def describe_unsent(
 def _is_data(path: Path, root: Path) -> bool:
     """Return whether a path exists here. The image has system directories of its own."""
     is_of_system = path.parts[1:2] in [(), ("bin",), ("dev",), ("etc",), ("proc",), ("sys",), ("usr",)]
-    return os.path.exists(path) and (path.is_relative_to(root) or not (is_of_system or len(path.parts) == 2))  # noqa: PTH110
+    is_top_level = len(path.parts) == 2
+    if not os.path.exists(path):  # noqa: PTH110 - `Path.exists` fails on a text that is too long for a path
+        return False
+    return path.is_relative_to(root) or not (is_of_system or is_top_level)
 
 
 def _likely_data(root: Path, sent: Collection[str]) -> Iterator[Path]:
-    """Yield the entries of a project's sent directories whose names suggest data. A lone script has no such directory."""
+    """Yield the entries of a project's sent directories whose names suggest data. A lone script has none."""
     if not any(name in sent for name in ("pyproject.toml", "requirements.txt")):
         return
     for name in sorted(("", *sent)):

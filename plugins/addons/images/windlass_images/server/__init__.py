@@ -1,10 +1,11 @@
 """The cluster's registry, in each API server. Decision 0021 explains why it is no separate program.
 
-A tag or a digest is a PushedImage in the store, which lists its blobs. The blobs are files on each control plane, in one
-directory for each namespace, so that knowing a digest gives a tenant nothing.
+A tag or a digest is a PushedImage in the store, which lists its blobs. The blobs are files on each control plane, in
+one directory for each namespace, so that knowing a digest gives a tenant nothing.
 
-A push uploads the missing blobs to one server, and then a manifest. That server has the others fetch the blobs, and writes
-the PushedImages once enough of them have. A server that lacks a blob fetches it when it is requested, or within a minute.
+A push uploads the missing blobs to one server, and then a manifest. That server has the others fetch the blobs, and
+writes the PushedImages once enough of them have. A server that lacks a blob fetches it when it is requested, or within
+a minute.
 
 Each step of a push renews the modification time of its blobs. A sweep removes only blobs that no PushedImage lists and
 that are older than a push may take, and both hold the same file lock. It skips a namespace that is receiving an upload.

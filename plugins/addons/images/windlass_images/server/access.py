@@ -7,7 +7,8 @@ from windlass.objects import annotations_of
 from windlass_images.references import PushedReference
 from windlass_images.server.repositories import Repositories
 
-NODE_GROUP, NODE_PREFIX = "system:nodes", "system:node:"
+NODE_GROUP = "system:nodes"
+NODE_PREFIX = "system:node:"
 MIRROR = "kubernetes.io/config.mirror"
 CONTAINERS = ("initContainers", "containers", "ephemeralContainers")
 

@@ -36,7 +36,8 @@ class LazyRoutes:
     async def on_get(self, req: Any, resp: Any, path: str = "") -> None:
         """Serve a request of any method."""
         async with self._building:
-            self._routes = self._routes or await _build(self._server, self._directory, "routes:Routes")
+            if self._routes is None:
+                self._routes = await _build(self._server, self._directory, "routes:Routes")
         await self._routes.serve(req, resp, path)
 
     on_post = on_put = on_patch = on_delete = on_get

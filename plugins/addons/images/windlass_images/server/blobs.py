@@ -100,14 +100,16 @@ class Blobs:
         with os.fdopen(os.open(self.root / f"{self.owner}{USAGE}", os.O_RDWR | os.O_CREAT, 0o600), "rb") as usage:
             try:
                 size, files = map(int, usage.read().split())
-            except ValueError:
+            except ValueError:  # the file is new, or a change was interrupted
                 sizes = [entry.st_size for entry in self._entries().values()]
-                size, files = sum(sizes), len(sizes)
+                size = sum(sizes)
+                files = len(sizes)
                 os.pwrite(usage.fileno(), b"%20d %20d" % (size, files), 0)
-            size, files = size + added_bytes, files + added_files
+            size += added_bytes
+            files += added_files
             if is_limited:
                 self._check_quota(size, files)
-            os.pwrite(usage.fileno(), b"?", 0)
+            os.pwrite(usage.fileno(), b"?", 0)  # invalid until the block has succeeded
             yield
             os.pwrite(usage.fileno(), b"%20d %20d" % (size, files), 0)
 
@@ -121,10 +123,12 @@ class Blobs:
 
     def check_reserve(self, added_bytes: int) -> None:
         """Raise NoSpaceError unless the disk's reserve stays free."""
-        free, reserve = shutil.disk_usage(self.root).free, self.config["reserve_bytes"]
+        free = shutil.disk_usage(self.root).free
+        reserve = self.config["reserve_bytes"]
         if free - added_bytes < reserve:
             raise NoSpaceError(
-                f"a control plane has {free} bytes of free disk space, and `reserve_bytes` is {reserve}; free some space"
+                f"a control plane has {free} bytes of free disk space, and `reserve_bytes` is {reserve}; "
+                "free some space"
             )
 
     def start_upload(self, *, is_replica: bool = False) -> "Upload":
@@ -161,9 +165,15 @@ class Blobs:
         """Turn a verified upload into a blob."""
         with _locked(self.root):
             os.utime(upload)
-            replaced = [path.stat().st_size for path in [self.path(digest)] if path.exists()]
-            with self._counting(-sum(replaced), -len(replaced)):
-                upload.replace(self.path(digest))
+            # The upload is counted already. A blob that it replaces no longer counts.
+            blob = self.path(digest)
+            replaced_bytes = 0
+            replaced_files = 0
+            if blob.exists():
+                replaced_bytes = blob.stat().st_size
+                replaced_files = 1
+            with self._counting(-replaced_bytes, -replaced_files):
+                upload.replace(blob)
             sync_directory(self.directory)
 
     def is_receiving(self, since: float, until: float) -> bool:
@@ -212,8 +222,10 @@ class Upload:
     def write(self, data: bytes) -> None:
         """Append a piece. Raises TooLargeError and NoSpaceError."""
         self._blobs.check_reserve(len(data))
-        if not self._is_replica and self.size + len(data) > (limit := self._blobs.config["max_image_bytes"]):
-            raise TooLargeError(f"a layer exceeds `max_image_bytes`, {limit}")
+        if not self._is_replica:
+            limit = self._blobs.config["max_image_bytes"]
+            if self.size + len(data) > limit:
+                raise TooLargeError(f"a layer exceeds `max_image_bytes`, {limit}")
         self._blobs.extend(self._file, len(data), is_limited=not self._is_replica)
         self._file.write(data)
         self._file.flush()

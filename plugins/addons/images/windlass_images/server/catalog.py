@@ -18,7 +18,7 @@ class Catalog:
     def count(self, key: str) -> int:
         """Return how many PushedImages a `NAMESPACE` has, or how many list the blob in `NAMESPACE/NAME@DIGEST`."""
         self._change, changed = self._reader.changed(PUSHED_IMAGES.qualified, self._change)
-        if changed is None:
+        if changed is None:  # the cache does not know what has changed
             listed = (record["metadata"] for record in self._reader.list(PUSHED_IMAGES.qualified))
             changed = {*self._keys, *((metadata["namespace"], metadata["name"]) for metadata in listed)}
         for namespace, name in changed:
@@ -30,7 +30,8 @@ class Catalog:
             self._counts[key] -= 1
             if not self._counts[key]:
                 del self._counts[key]
-        if record := self._reader.get(PUSHED_IMAGES.qualified, namespace, name):
+        record = self._reader.get(PUSHED_IMAGES.qualified, namespace, name)
+        if record:
             blobs = (f"{namespace}/{record['spec']['repository']}@{digest}" for digest in record["spec"]["blobs"])
             self._keys[namespace, name] = [namespace, *blobs]
             self._counts.update(self._keys[namespace, name])

@@ -1,4 +1,4 @@
-"""The registry's errors. A response is both a Status and an error of the distribution protocol, for either kind of client."""
+"""The registry's errors. A response is both a Status and an OCI distribution error, for either kind of client."""
 
 from windlass import ApiError, NotFoundError, Obj
 from windlass.errors import BadRequestError

@@ -20,7 +20,7 @@ from windlass_images.references import DIGEST, PUSHED_IMAGES, PushedReference
 
 OPENAPI_PREFIX = "dev.windlass.images.v1"
 SUBJECT = "images.windlass.dev/subject"
-"""The digest that a signature or an attestation is about. It is an annotation, because older servers drop new fields."""
+"""The digest that a signature or attestation is about. It is an annotation, since older servers drop new fields."""
 
 
 class PushedImageSpec(ObjectSchema):
@@ -67,7 +67,8 @@ class PushedImageStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the digests, which become file names, and the name, by which the registry finds the object."""
-        spec, reference = obj["spec"], reference_of(obj)
+        spec = obj["spec"]
+        reference = reference_of(obj)
         wrong = [digest for digest in (spec["digest"], *spec["blobs"]) if not DIGEST.fullmatch(digest)]
         errors = [invalid("spec", digest, "must be a sha256 digest") for digest in wrong]
         if PushedReference.parse(str(reference), is_literal=True) != reference:

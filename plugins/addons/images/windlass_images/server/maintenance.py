@@ -43,7 +43,7 @@ class Maintenance:
         collect_at = -math.inf
         # After a disaster, a server may run on the wrong backup until the right one is restored.
         sweep_from = clock.monotonic() + PUSH_SECONDS
-        complete_at_change = -1
+        complete_at_change = -1  # the cache's change counter when this server last had all blobs
         while True:
             change, _ = self._server.reader.changed(PUSHED_IMAGES.qualified, complete_at_change)
             is_due = clock.monotonic() >= collect_at
@@ -100,7 +100,8 @@ class Maintenance:
             blobs = Blobs(self._root, directory.name, self._server.config)
             if await on_disk(blobs.is_receiving, now - STALL_SECONDS, now + PUSH_SECONDS):
                 continue  # on a slow link, the first layers of a push can be older than any limit
-            if freed := await on_disk(blobs.sweep, needed.get(blobs.owner, ()), now - PUSH_SECONDS):
+            freed = await on_disk(blobs.sweep, needed.get(blobs.owner, ()), now - PUSH_SECONDS)
+            if freed:
                 log.info("image_blobs_removed", namespace_uid=blobs.owner, bytes=freed)
 
     async def collect(self) -> None:
@@ -121,9 +122,12 @@ class Maintenance:
 
     async def _update(self, record: Obj, age: Age, *, is_used: bool) -> None:
         client = self._server.client
-        name, namespace, version = (record["metadata"][key] for key in ("name", "namespace", "resourceVersion"))
+        name = record["metadata"]["name"]
+        namespace = record["metadata"]["namespace"]
+        version = record["metadata"]["resourceVersion"]
         unused_since = record["spec"].get("unusedSince")
-        if is_used == bool(unused_since):
+        is_mark_wrong = is_used == bool(unused_since)
+        if is_mark_wrong:
             unused_since = None if is_used else rfc3339(self._server.clock.now())
             patch = {"metadata": {"resourceVersion": version}, "spec": {"unusedSince": unused_since}}
             await client.patch(PUSHED_IMAGES, name, patch, namespace)

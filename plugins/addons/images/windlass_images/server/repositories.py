@@ -75,7 +75,8 @@ class Repositories:
 
     async def blob_file(self, digest: str) -> Path:
         """Return a blob's file, after fetching it from another server if necessary."""
-        if not await self._replicas.fetch(self.blobs, [digest]):
+        missing = await self._replicas.fetch(self.blobs, [digest])
+        if not missing:
             return self.blobs.path(digest)
         records = self.server.reader.list(PUSHED_IMAGES.qualified, self.namespace)
         if any(digest in record["spec"]["blobs"] for record in records):
@@ -86,7 +87,8 @@ class Repositories:
 
     async def read_manifest(self, reference: PushedReference) -> bytes:
         """Return a manifest or an index."""
-        if record := await self.record(reference):
+        record = await self.record(reference)
+        if record:
             return await self._read_document(record["spec"]["digest"])
         # An index keeps the manifests of its platforms after their own PushedImages have been collected.
         if self.server.shared(Catalog).count(f"{self.namespace}/{reference.name}@{reference.digest}"):
@@ -106,15 +108,18 @@ class Repositories:
         if reference.digest not in ("", digest):
             raise InvalidContentError("DIGEST_INVALID", f"manifest {reference.digest} has the digest {digest}")
         sizes = {digest: len(manifest)} | await self._gather(contents)
-        total, limit = sum(sizes.values()), self.server.config["max_image_bytes"]
+        total = sum(sizes.values())
+        limit = self.server.config["max_image_bytes"]
         if total > limit:
             raise TooLargeError(f"the image has {total} bytes, and `max_image_bytes` is {limit}")
         if self.server.shared(Catalog).count(self.namespace) >= MAX_RECORDS:
             raise TooLargeError(
                 f"the namespace has {MAX_RECORDS} tags and digests; delete some with `windlass images delete`"
             )
-        if not await on_disk(self.blobs.renew, [digest]):
-            await receive(await on_disk(self.blobs.start_upload), as_chunks(manifest), digest)
+        stored = await on_disk(self.blobs.renew, [digest])
+        if not stored:
+            upload = await on_disk(self.blobs.start_upload)
+            await receive(upload, as_chunks(manifest), digest)
         await self._replicas.replicate(self.blobs, list(sizes))
         pushed_at = rfc3339(self.server.clock.now())
         spec = {"digest": digest, "sizeBytes": total, "blobs": list(sizes), "pushedAt": pushed_at}
@@ -133,13 +138,15 @@ class Repositories:
             if len(sizes) + len(contents.external) > MAX_BLOBS:
                 raise TooLargeError(f"the image has more than {MAX_BLOBS} blobs")
             await self._check_uploaded(entries)
-            if external := {entry.digest for entry in contents.external}:  # they are kept if they were uploaded
+            external = {entry.digest for entry in contents.external}
+            if external:  # they are kept if they were uploaded
                 await self._replicas.fetch(self.blobs, external)
                 sizes |= await on_disk(self.blobs.renew, external)
             manifests |= {entry.digest: entry.size for entry in contents.manifests}
             if sum(manifests.values()) > MAX_INDEXED_BYTES:
                 raise TooLargeError(f"the index's manifests have more than {MAX_INDEXED_BYTES} bytes; split it")
-            if not (digest := min(manifests.keys() - followed, default="")):
+            digest = min(manifests.keys() - followed, default="")
+            if not digest:
                 return sizes
             followed.add(digest)
             contents = await on_disk(contents_of, await self._read_document(digest))

@@ -103,13 +103,15 @@ async def _get_manifest(call: Call) -> None:
     manifest = await call.repositories.read_manifest(call.reference)
     call.resp.content_type = (await on_disk(contents_of, manifest)).media_type
     call.resp.set_headers({DIGEST_HEADER: digest_of(manifest), OWNER_HEADER: call.repositories.blobs.owner})
-    call.resp.data, call.resp.cache_control = manifest, ["no-transform"]  # clients need the uncompressed length
+    call.resp.data = manifest
+    call.resp.cache_control = ["no-transform"]  # clients need the uncompressed length
 
 
 async def _put_manifest(call: Call) -> None:
     manifest = await read_limited(_body(call.req), MAX_MANIFEST_BYTES, "the manifest")
     contents = await on_disk(contents_of, manifest)
-    call.respond_created("manifests", await call.repositories.push(call.reference, manifest, contents))
+    digest = await call.repositories.push(call.reference, manifest, contents)
+    call.respond_created("manifests", digest)
     if contents.subject:
         call.resp.set_header("OCI-Subject", contents.subject.digest)
 
@@ -120,7 +122,8 @@ async def _delete_manifest(call: Call) -> None:
 
 
 async def _list_tags(call: Call) -> None:
-    limit, after = call.req.get_param("n") or "", call.req.get_param("last") or ""
+    limit = call.req.get_param("n") or ""
+    after = call.req.get_param("last") or ""
     if not re.fullmatch(r"[0-9]{0,18}", limit):
         raise InvalidContentError("UNSUPPORTED", "the parameter `n` must be a number of tags")
     records = await call.repositories.records(call.reference.name)
@@ -134,7 +137,8 @@ async def _list_tags(call: Call) -> None:
 async def _list_referrers(call: Call) -> None:
     page: list[Obj] = []
     free_bytes = MAX_MANIFEST_BYTES - 1024  # clients read no more than a manifest
-    if wanted := call.req.get_param("artifactType"):
+    wanted = call.req.get_param("artifactType")
+    if wanted:
         call.resp.set_header("OCI-Filters-Applied", "artifactType")
     async for entry in call.repositories.referrers(call.reference, call.req.get_param("last") or ""):
         if wanted and entry.get("artifactType") != wanted:
@@ -157,7 +161,8 @@ async def _describe_blob(resp: Any, blobs: Blobs, digest: str) -> int:
     sizes = await on_disk(blobs.renew, [digest])
     if not sizes:
         raise UnknownContentError("BLOB_UNKNOWN", f"blob {digest} not found")
-    resp.content_type, resp.content_length = "application/octet-stream", sizes[digest]
+    resp.content_type = "application/octet-stream"
+    resp.content_length = sizes[digest]
     resp.set_headers({DIGEST_HEADER: digest, "Accept-Ranges": "bytes"})
     return sizes[digest]
 
@@ -165,14 +170,19 @@ async def _describe_blob(resp: Any, blobs: Blobs, digest: str) -> int:
 async def _get_blob(call: Call) -> None:
     path = await call.repositories.blob_file(call.reference.digest)
     size = await _describe_blob(call.resp, call.repositories.blobs, call.reference.digest)
-    start, end = 0, size
-    if wanted := RANGE.fullmatch(call.req.get_header("Range") or ""):  # HTTP lets a server ignore other forms
+    start = 0
+    end = size
+    wanted = RANGE.fullmatch(call.req.get_header("Range") or "")
+    if wanted:  # HTTP lets a server ignore other forms
         first, last, suffix = wanted.groups()
-        start, end = max(size - int(suffix), 0) if suffix else int(first), min(int(last or size) + 1, size)
+        start = max(size - int(suffix), 0) if suffix else int(first)
+        end = min(int(last or size) + 1, size)
         if start >= end:
             call.resp.set_headers({"Content-Range": f"bytes */{size}", "Content-Type": "application/json"})
             raise RangeError("SIZE_INVALID", f"the range is empty, or outside the blob's {size} bytes")
-        call.resp.status, call.resp.content_range, call.resp.content_length = 206, (start, end - 1, size), end - start
+        call.resp.status = 206
+        call.resp.content_range = (start, end - 1, size)
+        call.resp.content_length = end - start
     call.resp.stream = read_pieces(path, start, end)
 
 
@@ -217,7 +227,8 @@ async def _inspect_or_cancel_upload(call: Call) -> None:
     call.respond_progress(204, upload)
 
 
-PULL, PUSH = ("get", CONTENT), ("create", CONTENT)
+PULL = ("get", CONTENT)
+PUSH = ("create", CONTENT)
 OPERATIONS: dict[tuple[str, str | None], tuple[tuple[str, str], Callable[[Call], Awaitable[None]]]] = {
     ("HEAD", "manifest"): (PULL, _get_manifest),
     ("GET", "manifest"): (PULL, _get_manifest),
@@ -238,7 +249,9 @@ OPERATIONS: dict[tuple[str, str | None], tuple[tuple[str, str], Callable[[Call],
 
 def _reference_in(endpoint: re.Match[str], *, is_push: bool) -> PushedReference:
     version = endpoint["manifest"] or endpoint["blob"] or endpoint["subject"] or "latest"
-    tag, digest = ("", version) if ":" in version or endpoint["subject"] else (version, "")
+    is_digest = ":" in version or endpoint["subject"]
+    tag = "" if is_digest else version
+    digest = version if is_digest else ""
     if digest and not DIGEST.fullmatch(digest):
         raise InvalidContentError("DIGEST_INVALID", "the digest in the path must be a sha256 digest")
     reference = PushedReference(endpoint["namespace"], endpoint["name"], tag, digest)
@@ -251,10 +264,12 @@ def _reference_in(endpoint: re.Match[str], *, is_push: bool) -> PushedReference:
 def _return_token(req: Any, resp: Any) -> None:
     """Return the password, which is an API token already. The client then sends it as a bearer token."""
     try:
-        _, token = base64.b64decode((req.auth or "").partition(" ")[2]).decode(errors="replace").split(":", 1)
+        encoded = (req.auth or "").partition(" ")[2]
+        _user, token = base64.b64decode(encoded).decode(errors="replace").split(":", 1)
     except ValueError:
         raise InvalidContentError("UNSUPPORTED", "send any user name, and an API token as the password") from None
-    resp.media, resp.cache_control = {"token": token.strip()}, ["no-store"]
+    resp.media = {"token": token.strip()}
+    resp.cache_control = ["no-store"]
 
 
 class Routes:
@@ -272,7 +287,8 @@ class Routes:
         try:
             await self._serve_within_limits(req, resp, path)
         except ApiError as error:
-            resp.status, resp.media = error.code, body_of(error)
+            resp.status = error.code
+            resp.media = body_of(error)
 
     async def _serve_within_limits(self, req: Any, resp: Any, path: str) -> None:
         user = req.context.user.name
@@ -295,14 +311,18 @@ class Routes:
     async def _dispatch(self, req: Any, resp: Any, path: str) -> None:
         if not path:
             resp.media = {}
-        elif req.path == TOKEN_PATH:
+            return
+        if req.path == TOKEN_PATH:
             _return_token(req, resp)
-        elif replica := REPLICA.fullmatch(path):
+            return
+        replica = REPLICA.fullmatch(path)
+        if replica:
             await self._serve_peer(req, resp, *replica.groups(""))
-        elif endpoint := ENDPOINT.fullmatch(path):
-            await self._serve_repository(req, resp, endpoint)
-        else:
+            return
+        endpoint = ENDPOINT.fullmatch(path)
+        if not endpoint:
             raise NotFoundError("the registry has no such path; a repository's name must be NAMESPACE/NAME")
+        await self._serve_repository(req, resp, endpoint)
 
     async def _serve_repository(self, req: Any, resp: Any, endpoint: re.Match[str]) -> None:
         if (req.method, endpoint.lastgroup) not in OPERATIONS:
@@ -336,7 +356,8 @@ class Routes:
             return
         digests = _parse_digests(await read_limited(_body(req), MAX_MANIFEST_BYTES, "the list of blobs"))
         await on_disk(blobs.renew, digests)
-        if lost := await self._server.shared(Replicas).fetch(blobs, digests):
+        lost = await self._server.shared(Replicas).fetch(blobs, digests)
+        if lost:
             raise UnavailableError(f"it cannot fetch blob {lost[0]} from another API server")
         resp.status = 204
 

@@ -39,11 +39,15 @@ async def find_references(client: Client, namespace: str) -> set[PushedReference
 
 def _references_in(document: bytes) -> set[PushedReference]:
     texts = {found[0] for found in REFERENCE.finditer(document.decode())}
-    return {reference for text in texts if (reference := PushedReference.parse(text))}
+    references = map(PushedReference.parse, texts)
+    return {reference for reference in references if reference}
 
 
 def used_records(records: Sequence[Obj], references: Collection[PushedReference]) -> list[Obj]:
-    """Return the PushedImages of each digest that is referred to, directly or through a tag, and of its referrers. Pure."""
+    """Return the PushedImages of each digest that is referred to, directly or through a tag. Pure.
+
+    They include its referrers, such as signatures and attestations.
+    """
     referrers = defaultdict(list)
     for record in records:
         # Without the referrers API, tools attach with the tag `sha256-HEX`, and cosign with `sha256-HEX.sig`.

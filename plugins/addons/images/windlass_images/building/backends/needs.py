@@ -53,17 +53,20 @@ def needs_of(package: Package, declaration: Declaration) -> list[str]:
         return []
     setup = _setup_of(package)
     dynamic = pyproject.get("project.dynamic", list[str]())
-    has_other_entry_points = any(key in dynamic for key in ("scripts", "gui-scripts", "entry-points")) or any(
+    has_dynamic_entry_points = any(key in dynamic for key in ("scripts", "gui-scripts", "entry-points"))
+    has_other_entry_points = has_dynamic_entry_points or any(
         map(pyproject.find, ("project.gui-scripts", "tool.poetry.plugins"))
     )
-    has_version = pyproject.find("tool.poetry.version") and not pyproject.find("tool.poetry-dynamic-versioning.enable")
+    poetry_version = pyproject.find("tool.poetry.version")
+    if poetry_version:
+        has_dynamic_version = bool(pyproject.find("tool.poetry-dynamic-versioning.enable"))
+    else:
+        has_dynamic_version = "version" in dynamic
     needs = {
         FILES: builds_files(setup) or _declares_files(package),
         DEPENDENCIES: _hides_dependencies(package, setup, declaration),
         ENTRY_POINTS: not isinstance(setup.get("entry_points", {}), dict),
-        METADATA: setup
-        or has_other_entry_points
-        or (("version" in dynamic or pyproject.find("tool.poetry.version")) and not has_version),
+        METADATA: setup or has_other_entry_points or has_dynamic_version,
     }
     return [need for need, applies in needs.items() if applies]
 
@@ -96,6 +99,7 @@ def _hatch_hooks(package: Package) -> dict[str, Any]:
 
 
 def _declares_files(package: Package) -> bool:
+    """Return whether the build configuration suggests that the wheel has files that the source lacks."""
     pyproject = package.pyproject
     names = map(requirement_name, build_requirements(package))
     sources = [pyproject.find(f"{table}.sources") for table in HATCH_TABLES]

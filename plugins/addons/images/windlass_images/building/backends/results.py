@@ -67,7 +67,9 @@ def built_package(
 def _installed(path: str, file: Generated, name: str, interpreter: Interpreter) -> dict[str, Generated]:
     """Return a file of a wheel by its path in the image."""
     data = DATA.fullmatch(path)
-    scheme, path = data.groups() if data else ("purelib", path)
+    scheme = "purelib"
+    if data:
+        scheme, path = data.groups()
     if scheme == "scripts":
         file = Generated(re.sub(rb"\A#!python.*\n", SHEBANG.encode(), file.content), is_executable=True)
     directories = {
@@ -79,7 +81,7 @@ def _installed(path: str, file: Generated, name: str, interpreter: Interpreter) 
 
 
 def _fields(text: str, location: str) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return a wheel's metadata as pyproject.toml's `project`, and the paths in its requirements as `tool.uv.sources`."""
+    """Return a wheel's metadata as pyproject.toml's `project`, and its path requirements as `tool.uv.sources`."""
     metadata = HeaderParser().parsestr(text)
     dependencies = []
     extras: dict[str, list[str]] = {normalized(name): [] for name in metadata.get_all("Provides-Extra", ())}

@@ -1,4 +1,8 @@
-"""Runs a package's backend in a container, unless the cache has a result that still applies."""
+"""Runs a package's PEP 517 build backend in a container, unless the cache has a result that still applies.
+
+The program `frontend` calls the backend there, and reports its inputs: the files that the backend has used other than
+by copying them. A cached result applies while those have the same content, and the relevant paths are the same.
+"""
 
 import asyncio
 import json
@@ -37,7 +41,10 @@ MAX_ROUNDS = 3
 
 @dataclass(frozen=True, slots=True)
 class Backend:
-    """The backend of a `package` that is at `location` among the image's `code`. It may generate files if `generates`."""
+    """The backend of a `package` that is at `location` among the image's `code`.
+
+    `generates` is whether it may generate files, and not only metadata.
+    """
 
     package: Package
     location: str
@@ -53,6 +60,7 @@ class Backend:
         code = await asyncio.to_thread(self._visible_code)
         variables = await asyncio.to_thread(version_variables, self.package.directory)
         configuration = [member_digest(code.get(f"{self.location}/{name}")) for name in CONFIGURATION]
+        # Any edit of frontend.py changes this key, so every user's backends run again and may give new image digests.
         key = ["backend", digest_of(_program()), self.location, self.base.diff_ids, self.debian_packages, configuration]
         entry = None if self.steps.no_cache else self.steps.cache.load(key)
         is_valid = (
@@ -78,7 +86,7 @@ class Backend:
         )
 
     def _names(self, code: Mapping[str, Member], *, has_files: bool) -> str:
-        """Return a digest of the paths that matter. Metadata alone depends only on the top directory and the packages."""
+        """Return a digest of the paths that matter. For metadata alone, those are the top directory and packages."""
         if has_files:
             return names_digest(code)
         paths = [path for path in code if posixpath.dirname(path) == self.location or path.endswith("/__init__.py")]
@@ -87,9 +95,12 @@ class Backend:
     async def _run(self, code: Mapping[str, Member], variables: Mapping[str, str], requires: Sequence[str]) -> Entry:
         # They are read first, so that an edit during the step makes its result outdated.
         digests = await asyncio.to_thread(lambda: {path: member_digest(member) for path, member in code.items()})
-        system = await self._with_compiler(await self.steps.add_packages(self.base, self.debian_packages))
+        system = await self.steps.add_packages(self.base, self.debian_packages)
+        system = await self._with_compiler(system)
+        # A backend may respond with further build requirements, and then runs again with those.
         for _ in range(MAX_ROUNDS):
-            layer = await self._call(await self._with_requirements(system, requires), code, variables, requires)
+            stack = await self._with_requirements(system, requires)
+            layer = await self._call(stack, code, variables, requires)
             output = await asyncio.to_thread(read_output, layer.blob)
             result = json.loads(output.pop("result.json").content)
             if "requires" not in result:
@@ -113,7 +124,7 @@ class Backend:
 
     def _inputs(self, used: Sequence[str] | None, code: Mapping[str, Member]) -> Collection[str]:
         if used is None:
-            return code.keys()
+            return code.keys()  # it is unknown which files were used
         paths = {posixpath.normpath(f"{self.location}/{path}") for path in used} & code.keys()
         return paths | _possible_sources(code) if self.generates else paths
 
@@ -151,9 +162,8 @@ class Backend:
         """Add a compiler if the package may need one. It does not reach the image."""
         own = [path for path in self.code if path.startswith(f"{self.location}/")]
         has_tool = any(map(COMPILING_TOOLS.search, build_requirements(self.package)))
-        if not (
-            self.generates and stack.interpreter.has_apt and (has_tool or any(path.endswith(COMPILED) for path in own))
-        ):
+        may_compile = has_tool or any(path.endswith(COMPILED) for path in own)
+        if not (self.generates and stack.interpreter.has_apt and may_compile):
             return stack
         packages = ["build-essential", "pkg-config"]
         if stack.interpreter.path.startswith("/usr/bin/"):
@@ -175,7 +185,8 @@ class Backend:
         key = ["build requirements", asdict(stack.interpreter), text, indexes, str(project.pyproject.find("tool.uv"))]
         entry = None if self.steps.no_cache else self.steps.cache.load(key)
         if entry is None:
-            from windlass_images.building.installing.dependencies import install_dependencies  # noqa: PLC0415 - it is slow
+            # This import is slow.
+            from windlass_images.building.installing.dependencies import install_dependencies  # noqa: PLC0415
 
             path = self.steps.scratch / "build-requirements.txt"
             path.write_text(text, encoding="utf-8")
@@ -190,7 +201,7 @@ def _program() -> bytes:
 
 
 def _possible_sources(code: Mapping[str, Member]) -> set[str]:
-    """Return files such as `de.po` where there is a `de.mo`. A tool such as make skips them unread while that is newer."""
+    """Return files such as `de.po` where there is a `de.mo`. make does not read them while that is newer."""
     files = {path: member for path, member in code.items() if isinstance(member, Path)}
     suffixes = defaultdict(set)
     for file in files.values():

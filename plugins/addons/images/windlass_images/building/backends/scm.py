@@ -1,4 +1,4 @@
-"""The version of a package that takes it from git. The repository never enters a container, since it may have secrets."""
+"""The version of a package that takes it from git. The repository may have secrets, so no container gets it."""
 
 import os
 import re
@@ -45,7 +45,9 @@ def _version(directory: Path) -> str:
 def _git(directory: Path, *arguments: str) -> str:
     command = ["git", *arguments]
     try:
-        done = subprocess.run(command, cwd=directory, capture_output=True, check=True, timeout=GIT_SECONDS)  # noqa: S603
+        done = subprocess.run(  # noqa: S603 - no shell
+            command, cwd=directory, capture_output=True, check=True, timeout=GIT_SECONDS
+        )
     except (OSError, subprocess.SubprocessError):
         return ""
     return os.fsdecode(done.stdout).strip()

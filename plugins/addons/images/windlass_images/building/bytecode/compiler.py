@@ -1,6 +1,7 @@
 """Compiles the files 0.py, 1.py and so on in a directory. It needs only the standard library of Python 3.8.
 
-The file `PATHS` there lists their paths in the image. Each gets a .pyc file beside it, which is empty if the source is invalid.
+The file `PATHS` there lists their paths in the image. Each gets a .pyc file beside it, which is empty if the source is
+invalid.
 """
 
 from __future__ import annotations

@@ -47,13 +47,13 @@ async def compile_layers(parts: Mapping[str, Sequence[Blob]], base: Stack, steps
 
 
 def has_same_bytecode(interpreter: Interpreter) -> bool:
-    """Return whether this Python can compile for an image. The format is fixed for a minor version, on every platform."""
+    """Return whether this Python can compile for an image. A minor version has one format on all platforms."""
     is_released = sys.implementation.name == "cpython" and sys.version_info.releaselevel == "final"
     return is_released and sys.version_info.minor == interpreter.minor
 
 
 class _Batch:
-    """The compiler's directory. Its files have numbers, so no name from an image becomes a local path. Methods block."""
+    """The compiler's directory. Files are numbered, so no name from an image becomes a local path. Methods block."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -76,6 +76,7 @@ class _Batch:
                 file = self.directory / f"{number}.pyc"
                 if not file.exists():
                     raise BuildError(f"the compiler's result lacks {path}")
+                # The compiler leaves an empty file for an invalid source.
                 if file.stat().st_size:
                     compiled[path] = file
             if compiled:
@@ -86,7 +87,9 @@ class _Batch:
 def _compile_here(directory: Path) -> None:
     command = [sys.executable, *compiler.OPTIONS, compiler.__file__, str(directory)]
     try:
-        subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=True, timeout=LOCAL_SECONDS)  # noqa: S603
+        subprocess.run(  # noqa: S603 - no shell
+            command, stdin=subprocess.DEVNULL, capture_output=True, check=True, timeout=LOCAL_SECONDS
+        )
     except subprocess.TimeoutExpired as error:
         raise BuildError(f"the compiler did not finish within {LOCAL_SECONDS} s") from error
     except subprocess.CalledProcessError as error:

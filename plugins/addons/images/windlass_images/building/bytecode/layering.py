@@ -22,7 +22,7 @@ Parts = Mapping[str, Sequence[Blob]]
 async def bytecode_layers(
     base: Stack, dependencies: Mapping[str, Layer], steps: Steps, *, is_required: bool
 ) -> dict[str, Layer]:
-    """Return the layers by name. Unless they are required, a failure is a warning, since the image works without them."""
+    """Return the layers by name. Unless they are required, a failure is a warning: the image works without them."""
     parts = {"bytecode of the base image": base.blobs}
     for name, layer in dependencies.items():
         parts[f"bytecode of {name}"] = [layer.blob]

@@ -69,6 +69,7 @@ class Modules:
         return writer.layer
 
     def _apply(self, layer: Blob) -> None:
+        """Apply the next layer. A whiteout entry deletes a path, and an opaque one empties a directory."""
         added = {}
         removed_trees = []
         with layer.open() as file, as_archive_errors():

@@ -51,7 +51,9 @@ def unpack_wheel(layer: Layer, directory: Path) -> Path:
     """Copy the wheel out of the result of `compile_wheel`. Blocks."""
     with tarfile.open(layer.blob.path) as tar:
         for member in tar:
-            if member.name.endswith(".whl") and member.isfile() and (content := tar.extractfile(member)):
+            is_wheel = member.name.endswith(".whl") and member.isfile()
+            content = tar.extractfile(member) if is_wheel else None
+            if content:
                 path = directory / posixpath.basename(member.name)
                 with path.open("wb") as file:
                     shutil.copyfileobj(content, file)
@@ -69,13 +71,18 @@ def _pip_variables() -> dict[str, str]:
 def fetch_archive(source: Mapping[str, Any], directory: Path) -> Path:
     """Copy or download an archive, and verify it."""
     url = urllib.parse.urlsplit(Path(source["path"]).as_uri() if "path" in source else source["url"])
+    # The URL appears in error messages, so it must have no password.
     url = url._replace(netloc=url.netloc.rpartition("@")[2])
     request = urllib.request.Request(url.geturl())  # noqa: S310 - uv has fetched the same URL
-    if login := _login(url.netloc):
+    login = _login(url.netloc)
+    if login:
         request.add_unredirected_header("Authorization", f"Basic {b64encode(login.encode()).decode()}")
     path = directory / posixpath.basename(urllib.parse.unquote(url.path))
     try:
-        with urllib.request.urlopen(request, timeout=DOWNLOAD_SECONDS) as response, path.open("wb") as file:  # noqa: S310
+        with (
+            urllib.request.urlopen(request, timeout=DOWNLOAD_SECONDS) as response,  # noqa: S310 - as above
+            path.open("wb") as file,
+        ):
             shutil.copyfileobj(response, file)
     except (OSError, ValueError) as error:
         raise BuildError(f"cannot download {url.geturl()}: {error}") from error

@@ -35,24 +35,25 @@ def announce(declaration: Declaration, interpreter: Interpreter, report: Report)
 async def install_dependencies(
     declaration: Declaration, base: Stack, steps: Steps, debian_packages: Sequence[str], other_versions: Sequence[str]
 ) -> Entry:
-    """Return the layers. Their facts are their `diff_ids` by name, the `local_packages` and `debian_packages` they lack.
+    """Return a cache entry with the layers.
+
+    Its facts are their `diff_ids` by name, and the `local_packages` and `debian_packages` that the image also needs.
 
     Raises OtherPythonError if one of `other_versions` has a wheel that would have to be compiled, and BuildError.
     """
-    project, interpreter = declaration.project, base.interpreter
+    project = declaration.project
+    interpreter = base.interpreter
     known = {package.directory: package for package in declaration.local}
     with tempfile.TemporaryDirectory(prefix=".", dir=steps.cache.directory) as scratch:
         installer = Installer(declaration, interpreter, Path(scratch), steps.report)
         while True:
             try:
-                local = [
-                    known.get(path) or Package(path)
-                    for path in await asyncio.to_thread(installer.install)
-                    if path != project.directory
-                ]
+                directories = await asyncio.to_thread(installer.install)
+                local = [known.get(path) or Package(path) for path in directories if path != project.directory]
                 break
             except UnbuiltError as unbuilt:
-                if version := await asyncio.to_thread(_version_with_wheel, installer, unbuilt, other_versions):
+                version = await asyncio.to_thread(_version_with_wheel, installer, unbuilt, other_versions)
+                if version:
                     raise OtherPythonError(unbuilt.requirement, version) from None
                 installer.compiled[unbuilt.name] = await _compile(installer, unbuilt, base, steps, debian_packages)
         for line in await asyncio.to_thread(installer.older_wheels):
@@ -73,7 +74,12 @@ def _relative(package: Package, project: Package) -> str:
 
 
 def _version_with_wheel(installer: Installer, unbuilt: UnbuiltError, versions: Sequence[str]) -> str:
-    return next((one for one in versions if installer.has_wheel(unbuilt.requirement, int(one.split(".")[1]))), "")
+    """Return the first of these Python versions for which the package has a wheel, or ''."""
+    for version in versions:
+        minor = int(version.split(".")[1])
+        if installer.has_wheel(unbuilt.requirement, minor):
+            return version
+    return ""
 
 
 async def _compile(
@@ -86,10 +92,13 @@ async def _compile(
     except BuildError as error:
         versions = [f"3.{minor}" for minor in DEFAULT_FIRST[:MAX_CHOICES] if minor != base.interpreter.minor]
         version = await asyncio.to_thread(_version_with_wheel, installer, unbuilt, versions)
-        ways = [f"use Python {version}, for which it has one"] * bool(version)
-        ways += ["depend on psycopg2-binary"] * (unbuilt.name == "psycopg2")
+        ways = []
+        if version:
+            ways.append(f"use Python {version}, for which it has one")
+        if unbuilt.name == "psycopg2":
+            ways.append("depend on psycopg2-binary")
         ways += ["name the libraries that it needs in `debian-packages`", "provide a wheel with `find-links`"]
         raise BuildError(
-            f"{installer.declaration.path}: {unbuilt.requirement} has no wheel for Python {base.interpreter.version} on "
-            f"{base.interpreter.machine}: {error}\nTo build the image, {'; '.join(ways)}; or write a Dockerfile"
+            f"{installer.declaration.path}: {unbuilt.requirement} has no wheel for Python {base.interpreter.version} "
+            f"on {base.interpreter.machine}: {error}\nTo build the image, {'; '.join(ways)}; or write a Dockerfile"
         ) from error

@@ -38,7 +38,8 @@ def write_environment(installer: Installer, local: Collection[Package], cache: C
 
     Each large package has its own, which no other package affects. The others come last, since they change most often.
     """
-    installed, interpreter = installer.installed(), installer.interpreter
+    installed = installer.installed()
+    interpreter = installer.interpreter
     _check_wheels(installed.values(), installer.declaration.path)
     if installer.declaration.path.name != POETRY_LOCK:  # Poetry has checked it, by rules of its own
         _check_complete([installer.declaration.project, *local], installed, installer.declaration, interpreter)
@@ -46,7 +47,8 @@ def write_environment(installer: Installer, local: Collection[Package], cache: C
     files = {record: _recorded_rows(record, members) for record in members if record.endswith(".dist-info/RECORD")}
     members |= {record: _record(rows, members) for record, rows in files.items()}
     sizes = {record: sum(_size(members[name]) for name in rows) for record, rows in files.items()}
-    large = sorted((record for record in files if sizes[record] >= LARGE_BYTES), key=lambda one: (-sizes[one], one))
+    large = [record for record in files if sizes[record] >= LARGE_BYTES]
+    large.sort(key=lambda record: (-sizes[record], record))
     layers = {}
     rest = members | _environment(interpreter)
     for record in large[:MAX_LARGE_PACKAGES]:
@@ -63,7 +65,10 @@ def _size(member: Member) -> int:
 def _cached_layer(members: Mapping[str, Member], cache: Cache) -> Layer:
     diff_id = diff_id_of(members)
     key = ["layer", diff_id]
-    entry = cache.load(key) or cache.save(key, Entry([write_layer(members, cache.directory).blob]))
+    entry = cache.load(key)
+    if entry is None:
+        layer = write_layer(members, cache.directory)
+        entry = cache.save(key, Entry([layer.blob]))
     return Layer(entry.blobs[0], diff_id)
 
 
@@ -135,8 +140,9 @@ def _script(path: Path) -> Member:
 
 
 def _recorded_rows(record: str, members: Mapping[str, Member]) -> dict[str, list[str]]:
-    """Return the rows of a package's list of files by their paths in the image, without the files that were left out."""
-    file, site_packages = members[record], posixpath.dirname(posixpath.dirname(record))
+    """Return the rows of a package's RECORD by their paths in the image, without the files that were left out."""
+    file = members[record]
+    site_packages = posixpath.dirname(posixpath.dirname(record))
     assert isinstance(file, Path)
     rows = sorted(filter(None, csv.reader(file.read_text(encoding="utf-8").splitlines())))
     by_path = {posixpath.normpath(posixpath.join(site_packages, row[0])): row for row in rows}
@@ -148,7 +154,8 @@ def _record(rows: Mapping[str, list[str]], members: Mapping[str, Member]) -> Gen
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     for path, row in rows.items():
-        if isinstance(member := members[path], Generated):
+        member = members[path]
+        if isinstance(member, Generated):
             digest = base64.urlsafe_b64encode(hashlib.sha256(member.content).digest()).decode().rstrip("=")
             writer.writerow([row[0], f"sha256={digest}", len(member.content)])
         else:
@@ -157,7 +164,7 @@ def _record(rows: Mapping[str, list[str]], members: Mapping[str, Member]) -> Gen
 
 
 def _environment(interpreter: Interpreter) -> dict[str, Member]:
-    """Return the files that make the directory a virtual environment, in which the base image's packages stay visible."""
+    """Return the files that make the directory a virtual environment that also sees the base image's packages."""
     settings = f"home = {posixpath.dirname(interpreter.path)}\ninclude-system-site-packages = true\n"
     members: dict[str, Member] = {f"{ENVIRONMENT}/pyvenv.cfg": Generated(settings.encode())}
     for name in ("python", "python3", f"python3.{interpreter.minor}"):

@@ -35,7 +35,9 @@ def export_lock(declaration: Declaration, uv: Uv, scratch: Path) -> str:
     lock = declaration.path
     tool, command = EXPORTERS[lock.name]
     if lock.name == PDM_LOCK:  # it rejects --prod beside a development group, and adds the others only without one
-        options = declaration.selection("--group") + ["--prod"] * (not declaration.groups)
+        options = declaration.selection("--group")
+        if not declaration.groups:
+            options.append("--prod")
     else:
         options = declaration.selection("--extras", "--with")
     words = [*command.split(), *options]

@@ -1,4 +1,9 @@
-"""Has uv unpack a project's dependencies for the image's interpreter. The calls block."""
+"""Runs uv to unpack a project's dependencies for the image's interpreter. The calls block.
+
+Requirements files and exported lock files are passed to uv as text. Every other declaration first becomes a
+pylock.toml. uv may build source distributions here, but gets no compiler, whose output would be for this machine. A
+package that needs one causes an UnbuiltError. The caller then compiles it in a container, and installs again.
+"""
 
 import re
 import shutil
@@ -72,7 +77,7 @@ class Installer:
         self._uv = Uv(self._project.directory, index_variables(map(read_text, settings)), report)
 
     def install(self) -> list[Path]:
-        """Install the wheels, and return the directories of the local packages. After an UnbuiltError, call it again."""
+        """Install the wheels, and return the local packages' directories. After an UnbuiltError, call it again."""
         check_version(self._project.pyproject, "project.requires-python", self.interpreter)
         try:
             return self._try_once()
@@ -98,9 +103,8 @@ class Installer:
             raise self._explain(str(error)) from error
         for name, package in self.installed().items():
             may_be_built_here = name not in self._only_wheels and name not in self.compiled
-            if may_be_built_here and LOCAL_PLATFORM.search(
-                package.read_text("WHEEL") or ""
-            ):  # in spite of `NO_COMPILER`
+            # A build may have found a compiler in spite of `NO_COMPILER`.
+            if may_be_built_here and LOCAL_PLATFORM.search(package.read_text("WHEEL") or ""):
                 raise UnbuiltError(f"{name}=={package.version}", "it has built a wheel for this machine")
         originals = {stub: directory for directory, stub in self._stubs.items()}
         return [self._local(originals.get(directory.resolve(), directory)) for directory in directories]
@@ -116,10 +120,12 @@ class Installer:
         return "==" in requirement and "wheels" in self._look_up(requirement, interpreter, "--only-binary=:all:")
 
     def older_wheels(self) -> list[str]:
-        """Return a line for each package that was built from source, although the requirements allow one of its wheels."""
+        """Return a line for each package that was built from source although an allowed version has a wheel."""
         if self.declaration.format not in (Format.UNLOCKED, Format.REQUIREMENTS):
             return []
-        built = {name: one.version for name, one in self.installed().items() if one.read_text("uv_build.json")}
+        built = {
+            name: package.version for name, package in self.installed().items() if package.read_text("uv_build.json")
+        }
         text, _ = requirements.split_directories(self._text, self._project.directory)
         text = "\n".join([text, *requirements.declared_requirements(self.declaration.local)])
         options = (*target_options(self.interpreter), "--only-binary=:all:", f"--format={PYLOCK}", "-")
@@ -127,11 +133,13 @@ class Installer:
             output = self._uv.run("pip compile", *options, text=text) if built else ""
         except UvError:  # so UV_NO_BUILD would not work
             return []
-        return [
-            f"{one['name']} {built[one['name']]} was built from source; UV_NO_BUILD=1 takes the wheel of {one['version']} instead"
-            for one in tomllib.loads(output).get("packages", ())
-            if one["name"] in built and "wheels" in one
-        ]
+        lines = []
+        for package in tomllib.loads(output).get("packages", ()):
+            name = package["name"]
+            if name in built and "wheels" in package:
+                advice = f"UV_NO_BUILD=1 takes the wheel of {package['version']} instead"
+                lines.append(f"{name} {built[name]} was built from source; {advice}")
+        return lines
 
     def source_of(self, unbuilt: UnbuiltError) -> Mapping[str, Any]:
         """Return a package's source archive, described as in pylock.toml."""
@@ -139,6 +147,7 @@ class Installer:
         package = package or self._look_up(unbuilt.requirement, self.interpreter)
         source: Mapping[str, Any] = package.get("sdist") or package.get("archive") or {}
         digest = source.get("hashes", {}).get("sha256")
+        # Requirements with hashes allow only those files, so no other archive may be compiled.
         is_permitted = not requirements.HASH.search(self._text) or f"sha256:{digest}" in self._text
         if not source or not is_permitted or unbuilt.name in self.compiled:
             raise BuildError(f"it cannot be compiled in a container. uv reported:\n{unbuilt.output}")
@@ -161,7 +170,10 @@ class Installer:
 
     @property
     def _strategy(self) -> dict[str, str]:
-        """An export lists all indexes, but not which package comes from which. Its hashes make it safe to search them all."""
+        """The variables that make uv search all indexes for the packages of an exported lock file.
+
+        An export does not state which package comes from which index. Its hashes make it safe to search them all.
+        """
         return AS_PIP if self.declaration.format is Format.EXPORTED and requirements.HASH.search(self._text) else {}
 
     def _write_pylock(self) -> Path:
@@ -173,15 +185,15 @@ class Installer:
         if self.declaration.format is Format.UV_LOCK:
             is_script = self.declaration.path.name != UV_LOCK
             chosen = [f"--script={self._project.script}"] if is_script else ["--no-default-groups", "--no-emit-project"]
-            # `--locked` would need a local Python of the project's version. The result is checked against pyproject.toml.
+            # `--locked` would need a local Python of the project's version.
+            # The result is checked against pyproject.toml instead.
             self._uv.run("export", "--frozen", *chosen, *selection, *output)
         elif any(package.is_completed for package in self.declaration.local):
             self._stubs = write_stubs(self.declaration.local, self._scratch)
             stub = self._stubs[self._project.directory] / PYPROJECT
             groups = [f"--group={stub}:{name}" for name in self.declaration.groups]
-            self._pip(
-                self._uv, "compile", *replace(self.declaration, groups=()).selection(), *groups, *output, str(stub)
-            )
+            extras = replace(self.declaration, groups=()).selection()
+            self._pip(self._uv, "compile", *extras, *groups, *output, str(stub))
         elif self._project.pyproject.find("project.dependencies") or selection:
             self._pip(self._uv, "compile", *selection, *output, str(self.declaration.path))
         else:
@@ -211,7 +223,8 @@ class Installer:
 
     def _installable(self, package: dict[str, Any]) -> dict[str, Any]:
         """Return a package of a lock file, with its compiled wheel if it has one."""
-        name, version = normalized(package["name"]), package.get("version")
+        name = normalized(package["name"])
+        version = package.get("version")
         self._locked[f"{name}=={version}" if "sdist" in package else name] = package
         if name not in self.compiled or (version and f"-{version}-" not in self.compiled[name].name):
             return package
@@ -226,7 +239,7 @@ class Installer:
         local = [
             self._project.directory,
             *map(self._local, directories),
-            *(one.directory for one in self.declaration.local),
+            *(package.directory for package in self.declaration.local),
         ]
         arguments = ["--requirements", "-"]
         for name in self.compiled:
@@ -264,12 +277,14 @@ class Installer:
     def _explain(self, output: str) -> BuildError:
         target = f"Python {self.interpreter.version} on {uv_platform(self.interpreter)}"
         flowed = " ".join(output.split())
-        if found := FAILED_BUILD.search(flowed):
+        found = FAILED_BUILD.search(flowed)
+        if found:
             return UnbuiltError(found[1], output)
         if NO_WHEEL.search(flowed):
             return NoWheelError(
-                f"{self.declaration.path}: a dependency has no wheel for {target}; choose a version or a base image that has "
-                f"one, provide a wheel with `find-links`, or write a Dockerfile. uv reported:\n{output}"
+                f"{self.declaration.path}: a dependency has no wheel for {target}; "
+                "choose a version or a base image that has one, provide a wheel with `find-links`, "
+                f"or write a Dockerfile. uv reported:\n{output}"
             )
         return BuildError(f"cannot install {self.declaration.path} for {target}. uv reported:\n{output}")
 

@@ -67,7 +67,8 @@ class Uv:
         """Run a command such as `pip install` with `text` as its input, and return its output. Raises UvError."""
         # uv needs some interpreter, but the target's version and platform replace its own.
         common = ["--python", sys.executable, "--no-python-downloads", "--no-progress", "--color=never"]
-        common += ["--no-index"] * self.is_set("UV_NO_INDEX")
+        if self.is_set("UV_NO_INDEX"):
+            common.append("--no-index")
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("UV_")}
         inherited["TMPDIR"] = staging_directory()  # for the build code of packages
         try:

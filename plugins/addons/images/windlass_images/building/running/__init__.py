@@ -1,8 +1,8 @@
 """Runs the steps of a build that need the image itself: apt, a compiler, the project's commands.
 
 Every base image has Python, so one program (`inside`) serves Docker and a pod alike. It reads a step from its standard
-input, and writes the files that the step has changed to its standard output. `containers` starts it, and `steps` decides
-when an earlier result still applies.
+input, and writes the files that the step has changed to its standard output. `containers` starts it, and `steps`
+decides when an earlier result still applies.
 """
 
 from collections.abc import Mapping, Sequence
@@ -30,8 +30,8 @@ class Step:
 class Outcome:
     """What a step has done. Without a `layer`, the command at `position` has exited with `status`.
 
-    `opened` are the files below /app that it has opened, or None if that is unknown. `changed` are the paths that existed
-    before and that it has changed or deleted.
+    `opened` are the files below /app that it has opened, or None if that is unknown. `changed` are the paths that
+    existed before and that it has changed or deleted.
     """
 
     position: int

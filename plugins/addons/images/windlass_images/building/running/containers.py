@@ -33,7 +33,9 @@ PROGRAM = f"{OWN_DIRECTORY}/inside.py"
 VARIABLES = {"PYTHONDONTWRITEBYTECODE": "1", "DEBIAN_FRONTEND": "noninteractive"}
 STEP_SECONDS = 2 * 3600
 """The limit of a step in a pod. It also stops the pod of a build that was killed."""
-SCHEDULE_SECONDS, START_SECONDS, POLL_SECONDS = 30, 1800, 0.2
+SCHEDULE_SECONDS = 30
+START_SECONDS = 1800
+POLL_SECONDS = 0.2
 UNPRIVILEGED_USER = 61000
 RESTRICTED = {
     "runAsNonRoot": True,
@@ -63,9 +65,11 @@ class _Log:
 
     def write(self, data: bytes) -> None:
         *lines, self._rest = re.split(rb"[\r\n]", self._rest + data)
-        for line in filter(None, (CONTROLS.sub("", line.decode(errors="replace")).rstrip() for line in lines)):
-            self.last_line = line
-            self._report(f"  {line}")
+        for line in lines:
+            text = CONTROLS.sub("", line.decode(errors="replace")).rstrip()
+            if text:
+                self.last_line = text
+                self._report(f"  {text}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,7 +117,10 @@ class Containers:
             with tempfile.TemporaryFile(dir=scratch) as output:
                 run = _Run(step, stack_for, scratch, output, _Log(self.report))
                 try:
-                    await (self._in_pod(run) if place == "cluster" else self._in_docker(run))
+                    if place == "cluster":
+                        await self._in_pod(run)
+                    else:
+                        await self._in_docker(run)
                     return await asyncio.to_thread(_outcome_of, run, directory)
                 except NoContainerError as error:
                     reasons.append(f"{PLACES[place]}: {textwrap.shorten(str(error), MAX_REASON_CHARACTERS)}")
@@ -145,7 +152,8 @@ class Containers:
             user = fields["securityContext"]["runAsUser"]
             stack = await run.stack(user)
             image = stack.image(run.scratch)
-            self.report(f"{run.step.title}, in the pod {self.namespace}/{run.name}{' without root' * bool(user)}")
+            privileges = " without root" if user else ""
+            self.report(f"{run.step.title}, in the pod {self.namespace}/{run.name}{privileges}")
             pushed = await push_image(client, self.namespace, NAME, image)
             digest = image.digest
             pod = _pod(run.name, fields | {"image": pushed.reference}, stack.interpreter.path)
@@ -169,7 +177,8 @@ class Containers:
         image = str(PushedReference(self.namespace, NAME, digest=f"sha256:{'0' * 64}"))
         path = f"/api/v1/namespaces/{self.namespace}/pods"
         errors = []
-        for security, resources in product([ROOT] if run.step.needs_root else [ROOT, RESTRICTED], [{}, UNDER_QUOTA]):
+        security_contexts = [ROOT] if run.step.needs_root else [ROOT, RESTRICTED]
+        for security, resources in product(security_contexts, [{}, UNDER_QUOTA]):
             fields = {"image": image, "securityContext": security, "resources": resources}
             try:
                 await client.raw("POST", path, params={"dryRun": "All"}, body=_pod(run.name, fields, "python"))

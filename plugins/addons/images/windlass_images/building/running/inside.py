@@ -18,8 +18,9 @@ import sys
 import tarfile
 from typing import IO, Any
 
-IN_OPEN, IN_Q_OVERFLOW = 0x20, 0x4000
-EVENT = struct.Struct("iIII")
+IN_OPEN = 0x20
+IN_Q_OVERFLOW = 0x4000
+EVENT = struct.Struct("iIII")  # struct inotify_event: watch, mask, cookie, and the length of the name that follows
 
 
 class OpenedFiles:
@@ -34,8 +35,9 @@ class OpenedFiles:
             libc = ctypes.CDLL(None)
             self._descriptor = libc.inotify_init1(os.O_CLOEXEC | os.O_NONBLOCK)
             for path in [path for path, _, _ in os.walk(directory)]:
-                self._directories[libc.inotify_add_watch(self._descriptor, os.fsencode(path), IN_OPEN)] = path
-            os.listdir(directory)  # without this event, the file system reports none
+                watch = libc.inotify_add_watch(self._descriptor, os.fsencode(path), IN_OPEN)
+                self._directories[watch] = path
+            os.listdir(directory)  # causes one event, so that a file system that reports none is noticed
 
     def paths(self) -> list[str] | None:
         """Return the paths so far, or None if some may be missing."""
@@ -43,14 +45,16 @@ class OpenedFiles:
         with contextlib.suppress(OSError):
             while True:
                 events += os.read(self._descriptor, 1 << 20)
-        paths, offset = set(), 0
+        paths = set()
+        offset = 0
         while offset < len(events):
             watch, mask, _, size = EVENT.unpack_from(events, offset)
             offset += EVENT.size + size
             if mask & IN_Q_OVERFLOW:
                 return None
             paths.add(os.path.join(self._directories[watch], os.fsdecode(events[offset - size : offset].rstrip(b"\0"))))
-        return sorted(paths) if paths and -1 not in self._directories else None
+        has_failed_watch = -1 in self._directories
+        return sorted(paths) if paths and not has_failed_watch else None
 
 
 def snapshot(top: str) -> dict[str, tuple[int, ...]]:
@@ -113,7 +117,8 @@ def _portable(info: tarfile.TarInfo) -> tarfile.TarInfo:
     """Give the files of an unprivileged step to root, as if it had run it."""
     info.uid = 0 if info.uid == os.getuid() else info.uid
     info.gid = 0 if info.gid == os.getgid() else info.gid
-    info.uname = info.gname = ""
+    info.uname = ""
+    info.gname = ""
     info.mtime = int(info.mtime)
     return info
 

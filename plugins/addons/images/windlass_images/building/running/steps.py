@@ -54,7 +54,8 @@ class Steps:
     async def layer_of(self, step: Step, stack: Stack) -> Layer:
         """Return the result of a step that does not see the code."""
         key = ["step", step.commands, stack.diff_ids]
-        if not self.no_cache and (entry := self.cache.load(key)):
+        entry = None if self.no_cache else self.cache.load(key)
+        if entry:
             return Layer(entry.blobs[0], entry.facts["diff_id"])
         outcome = await self.run(step, lambda _: stack)
         if outcome.layer is None:
@@ -87,7 +88,8 @@ class Steps:
                 await self._run_commands(settings.commands, project)
             except NoContainerError as error:
                 self._skip(error)
-        if manage := settings.wants_collectstatic and _find_manage(code):
+        manage = settings.wants_collectstatic and _find_manage(code)
+        if manage:
             try:
                 failure = await self._collect_static_files(manage, project)
             except NoContainerError as error:
@@ -104,7 +106,8 @@ class Steps:
     async def _run_commands(self, commands: Sequence[str], project: "_Code") -> None:
         step = Step("running the commands", [["/bin/sh", "-c", command] for command in commands], needs_root=False)
         key = project.key(step, project.members)
-        if (entry := await self._still_valid(key, project)) is None:
+        entry = await self._still_valid(key, project)
+        if entry is None:
             outcome, inputs = await self._run_on_code(step, project)
             if outcome.layer is None:
                 raise BuildError(_failure(commands[outcome.position], outcome))
@@ -117,7 +120,8 @@ class Steps:
         step = Step("running collectstatic", [command], PLACEHOLDERS, needs_root=False)
         relevant = await asyncio.to_thread(_affecting_static_files, project.members)
         key = project.key(step, relevant)
-        if (entry := await self._still_valid(key, project)) is None:
+        entry = await self._still_valid(key, project)
+        if entry is None:
             outcome, inputs = await self._run_on_code(step, project)
             if outcome.layer is None:
                 entry = Entry(facts={"failure": _failure(" ".join(command), outcome), "inputs": inputs})
@@ -131,8 +135,10 @@ class Steps:
 
     async def _still_valid(self, key: object, project: "_Code") -> Entry | None:
         entry = None if self.no_cache else self.cache.load(key)
-        is_valid = entry and await asyncio.to_thread(project.digests, entry.facts["inputs"]) == entry.facts["inputs"]
-        return entry if is_valid else None
+        if entry is None:
+            return None
+        digests = await asyncio.to_thread(project.digests, entry.facts["inputs"])
+        return entry if digests == entry.facts["inputs"] else None
 
     async def _run_on_code(self, step: Step, project: "_Code") -> tuple[Outcome, dict[str, str]]:
         """Return the outcome, and the digests of the files that it depends on."""
@@ -174,7 +180,7 @@ class _Code:
         }
 
     def entry(self, layer: Layer, changed: Sequence[str], inputs: Mapping[str, str]) -> Entry:
-        """Return the cache's record of a result. It overrides the code if it has changed a member or a parent of one."""
+        """Return a result's cache entry. It overrides the code if it has changed a member or a member's parent."""
         prefixes = tuple(f"{path}/" for path in changed)
         overrides = any(f"{name}/".startswith(prefixes) for name in self.members)
         return Entry([layer.blob], {"diff_id": layer.diff_id, "overrides": overrides, "inputs": inputs})
@@ -182,7 +188,8 @@ class _Code:
     def add(self, name: str, entry: Entry) -> None:
         """Add a result."""
         self._results[name] = Layer(entry.blobs[0], entry.facts["diff_id"])
-        self._is_overridden |= entry.facts["overrides"]
+        if entry.facts["overrides"]:
+            self._is_overridden = True
 
     def stack(self, step_user: int | None = None) -> Stack:
         """Put the code on top if that hides no result. Nodes then keep the results unpacked when it changes. Blocks."""

@@ -11,9 +11,12 @@ from windlass.objects import annotations_of, labels_of
 from windlass_users.tokens import PREFIX, SYSTEM, TYPE, User, user_of
 
 QUEUES = Resource("scheduling.windlass.dev", "v1", "queues", namespaced=False)
-CREATED_FOR, GRANTS = "windlass.dev/created-for-user", "windlass.dev/user-grants"
-"""The first is on a Namespace or RoleBinding that `users add` created. The second is on a Queue: what it granted."""
-ENFORCE, LEVELS = "pod-security.kubernetes.io/enforce", ("restricted", "baseline", "privileged")
+CREATED_FOR = "windlass.dev/created-for-user"
+"""Label of an object that `users add` created: the user's name."""
+GRANTS = "windlass.dev/user-grants"
+"""Annotation of a Queue: the namespaces that `users add` has added to it."""
+ENFORCE = "pod-security.kubernetes.io/enforce"
+LEVELS = ("restricted", "baseline", "privileged")
 MEMBER = "windlass.dev/member"
 """The label by which the Queues treat a Namespace like one that `users add` created."""
 PRIORITIES = "windlass.dev/priority-classes"
@@ -35,13 +38,17 @@ async def stored_users(client: Client) -> dict[str, User]:
 
 async def bindings_of(client: Client, name: str) -> str:
     """Return the names of all bindings of a user, or ''."""
-    found = [one for kind in (api.ROLEBINDINGS, api.CLUSTERROLEBINDINGS) for one in (await client.list(kind))["items"]]
-    own = (one["metadata"] for one in found if ("User", name) in _subjects(one))
-    return ", ".join(f"{one.get('namespace', '(cluster)')}/{one['name']}" for one in own)
+    names = []
+    for kind in (api.ROLEBINDINGS, api.CLUSTERROLEBINDINGS):
+        for binding in (await client.list(kind))["items"]:
+            if ("User", name) in _subjects(binding):
+                metadata = binding["metadata"]
+                names.append(f"{metadata.get('namespace', '(cluster)')}/{metadata['name']}")
+    return ", ".join(names)
 
 
 def _subjects(binding: Obj) -> list[tuple[str, str]]:
-    return [(one["kind"], one["name"]) for one in binding.get("subjects") or ()]
+    return [(subject["kind"], subject["name"]) for subject in binding.get("subjects") or ()]
 
 
 async def others_in(client: Client, user: User) -> str:
@@ -58,19 +65,31 @@ async def check(client: Client, user: User, options: Obj, *, is_new: bool) -> No
         raise WindlassError(f"there is no user {user.name} to renew; `windlass users list` shows the users")
     if user.namespace == SYSTEM:
         raise WindlassError(f"a role in {SYSTEM} can control the cluster; choose another --namespace")
-    if is_new and not options["keep_roles"] and (bindings := await bindings_of(client, user.name)):
-        raise WindlassError(f"{user.name} already has roles, from {bindings}; for the same person, pass --keep-roles")
-    if namespace := await find(client, api.NAMESPACES, user.namespace):
-        labels, subject = labels_of(namespace), f"namespace {user.namespace}"
-        if is_new and not options["namespace"] and labels.get(CREATED_FOR) != user.name:
-            raise WindlassError(f"{subject} exists; to give the user a role there, pass --namespace {user.namespace}")
-        if options["pod_security"] not in (None, labels.get(ENFORCE)):
-            raise WindlassError(f"{subject} exists, so --pod-security does not apply; set its label {ENFORCE}")
-        if labels.get(ENFORCE) not in LEVELS[:2]:
-            click.echo(f"warning: no Pod Security label keeps the pods of {subject} from root on the nodes", err=True)
-        if not {CREATED_FOR, MEMBER} & labels.keys():
-            risk = f"the pods of {subject} can use any priority, and what Queues guarantee to others"
-            click.echo(f"warning: {risk}; to prevent that, give it the label {MEMBER}=true", err=True)
+    if is_new and not options["keep_roles"]:
+        # RBAC knows only names, so the new user would get the roles of anyone else who has had this one.
+        bindings = await bindings_of(client, user.name)
+        if bindings:
+            raise WindlassError(
+                f"{user.name} already has roles, from {bindings}; for the same person, pass --keep-roles"
+            )
+    namespace = await find(client, api.NAMESPACES, user.namespace)
+    if namespace:
+        _check_existing_namespace(namespace, user, options, is_new=is_new)
+
+
+def _check_existing_namespace(namespace: Obj, user: User, options: Obj, *, is_new: bool) -> None:
+    labels = labels_of(namespace)
+    subject = f"namespace {user.namespace}"
+    # Without --namespace, it is named after the user, and an unrelated namespace may have that name.
+    if is_new and not options["namespace"] and labels.get(CREATED_FOR) != user.name:
+        raise WindlassError(f"{subject} exists; to give the user a role there, pass --namespace {user.namespace}")
+    if options["pod_security"] not in (None, labels.get(ENFORCE)):
+        raise WindlassError(f"{subject} exists, so --pod-security does not apply; set its label {ENFORCE}")
+    if labels.get(ENFORCE) not in ("restricted", "baseline"):
+        click.echo(f"warning: no Pod Security label keeps the pods of {subject} from root on the nodes", err=True)
+    if CREATED_FOR not in labels and MEMBER not in labels:
+        risk = f"the pods of {subject} can use any priority, and what Queues guarantee to others"
+        click.echo(f"warning: {risk}; to prevent that, give it the label {MEMBER}=true", err=True)
 
 
 async def grant(client: Client, user: User, level: str | None, undo: AsyncExitStack) -> None:
@@ -84,10 +103,12 @@ async def grant(client: Client, user: User, level: str | None, undo: AsyncExitSt
         namespace = {"metadata": {"name": user.namespace, "labels": labels, "annotations": {PRIORITIES: ""}}}
         await client.create(api.NAMESPACES, namespace)
         undo.push_async_callback(client.delete, api.NAMESPACES, user.namespace)
-    role, subject = {"kind": "ClusterRole", "name": user.role}, {"kind": "User", "name": user.name}
+    role = {"kind": "ClusterRole", "name": user.role}
+    subject = {"kind": "User", "name": user.name}
     metadata = {"name": PREFIX + user.name, "labels": {CREATED_FOR: user.name}}
     found = await find(client, api.ROLEBINDINGS, PREFIX + user.name, user.namespace)
-    if not (found and CREATED_FOR in labels_of(found) and found["roleRef"]["name"] == user.role):
+    is_bound = found and CREATED_FOR in labels_of(found) and found["roleRef"]["name"] == user.role
+    if not is_bound:  # another binding of this name makes the creation fail, and is not overwritten
         binding = {"metadata": metadata, "roleRef": role, "subjects": [subject]}
         await client.create(api.ROLEBINDINGS, binding, user.namespace)
         undo.push_async_callback(client.delete, api.ROLEBINDINGS, PREFIX + user.name, user.namespace)
@@ -95,17 +116,22 @@ async def grant(client: Client, user: User, level: str | None, undo: AsyncExitSt
 
 async def _set_grant(client: Client, queue: Obj, namespace: str, *, is_granted: bool) -> None:
     """Change a grant and its record in one conditional write."""
-    listed = (queue["spec"]["namespaces"], annotations_of(queue).get(GRANTS, "").split())
-    granted, own = ([one for one in names if one != namespace] + [namespace] * is_granted for names in listed)
-    metadata = {"resourceVersion": queue["metadata"]["resourceVersion"], "annotations": {GRANTS: " ".join(own) or None}}
+    granted = [name for name in queue["spec"]["namespaces"] if name != namespace]
+    recorded = [name for name in annotations_of(queue).get(GRANTS, "").split() if name != namespace]
+    if is_granted:
+        granted.append(namespace)
+        recorded.append(namespace)
+    annotations = {GRANTS: " ".join(recorded) or None}
+    metadata = {"resourceVersion": queue["metadata"]["resourceVersion"], "annotations": annotations}
     await client.patch(QUEUES, queue["metadata"]["name"], {"metadata": metadata, "spec": {"namespaces": granted}})
 
 
 async def release_queues(client: Client, namespace: str, only: str = "") -> list[str]:
     """Take back the grants that `grant` made for a namespace, and return a line about each."""
     lines = []
+    selector = f"metadata.name={only}" if only else ""
     with suppress(NotFoundError):  # the cluster has no Queues
-        for queue in (await client.list(QUEUES, field_selector=only and f"metadata.name={only}"))["items"]:
+        for queue in (await client.list(QUEUES, field_selector=selector))["items"]:
             if namespace in annotations_of(queue).get(GRANTS, "").split():
                 if queue["spec"]["namespaces"] == [namespace]:
                     lines.append(f"Queue {queue['metadata']['name']} keeps the namespace, since it has no other")

@@ -50,16 +50,19 @@ async def add(client: Client, connection: Connection, name: str, **options: Any)
         raise click.BadParameter(f"must be at most {MAX_TTL.days}d", param_hint="--ttl")
     if not NAME.fullmatch(name):
         raise click.BadParameter("use up to 63 lowercase letters, digits and dashes, and not admin", param_hint="NAME")
-    stored, path = (await access.stored_users(client)).get(name), options["output"] or Path(f"{name}.kubeconfig")
+    stored = (await access.stored_users(client)).get(name)
+    path = options["output"] or Path(f"{name}.kubeconfig")
     given = {key: options[key] for key in ("namespace", "role", "queue") if options[key]}
     user = replace(stored or User(name, name, "edit", ""), **given)
     if stored and user != stored:
         raise WindlassError(f"user {name} exists with another namespace, role or Queue; remove the user first")
     written = TOKEN.search(path.read_text(errors="replace")) if path.is_file() else None
-    if (exists := path.exists()) and not (written and digest_of(written[0]) == user.digest):
+    exists = path.exists()
+    if exists and not (written and digest_of(written[0]) == user.digest):
         raise WindlassError(f"{path} exists, and is not the current kubeconfig of {name}; delete it, or pass --output")
     keeps_token = bool(user.digest) and not options["renew"]
     is_adjustment = (options["isolate"] or options["priority"]) and not options["output"]
+    # Only the token's hash is stored, so its kubeconfig cannot be written again.
     if keeps_token and not (exists or is_adjustment):
         raise WindlassError(f"user {name} exists; --renew issues a new kubeconfig and revokes the old one")
     await access.check(client, user, options, is_new=not stored)
@@ -78,7 +81,8 @@ async def add(client: Client, connection: Connection, name: str, **options: Any)
                     await client.create(SECRETS, record, SYSTEM)
                     undo.push_async_callback(client.delete, SECRETS, PREFIX + name, SYSTEM)
                 settings = await _grant(client, user, options, undo)
-                user.digest, user.expires = digest_of(token), expires
+                user.digest = digest_of(token)
+                user.expires = expires
                 await client.patch(SECRETS, PREFIX + name, {"stringData": asdict(user)}, SYSTEM)
             result = f"wrote {path} for {servers[0]}" + ("; earlier ones are revoked" if stored else "")
         undo.pop_all()
@@ -105,8 +109,9 @@ async def _servers(client: Client, connection: Connection, given: str | None) ->
         raise click.BadParameter("expected a URL such as https://192.0.2.10:6443", param_hint="--server")
     urls = [connection.kubeconfig.server]
     for subset in (await access.find(client, ENDPOINTS, "kubernetes", "default")).get("subsets", ()):
-        hosts = (f"[{one['ip']}]" if ":" in one["ip"] else one["ip"] for one in subset["addresses"])
-        urls += (f"https://{host}:{subset['ports'][0]['port']}" for host in hosts)
+        for address in subset["addresses"]:
+            host = f"[{address['ip']}]" if ":" in address["ip"] else address["ip"]
+            urls.append(f"https://{host}:{subset['ports'][0]['port']}")
     reachable = [given] if given else [url for url in dict.fromkeys(urls) if not LOCAL.match(url)]
     if not reachable:
         click.echo(f"warning: only this machine reaches {urls[0]}; see `windlass up --node-ip`, or --server", err=True)
@@ -115,18 +120,26 @@ async def _servers(client: Client, connection: Connection, given: str | None) ->
 
 def _kubeconfig(connection: Connection, servers: list[str], user: User, token: str) -> str:
     """Return a self-contained kubeconfig."""
-    own, name = connection.kubeconfig, f"{user.name}@windlass"
-    cluster: dict[str, Any] = {
-        "server": servers[0],
-        "certificate-authority-data": b64encode(own.authority.encode()).decode(),
-        "tls-server-name": servers[0] == own.server and own.options.server_name,
-        "extensions": servers[1:] and [{"name": "windlass.dev/api-servers", "extension": {"servers": servers}}],
-    }
+    own = connection.kubeconfig
+    name = f"{user.name}@windlass"
+    cluster: dict[str, Any] = {"server": servers[0]}
+    if own.authority:
+        cluster["certificate-authority-data"] = b64encode(own.authority.encode()).decode()
+    if servers[0] == own.server and own.options.server_name:
+        cluster["tls-server-name"] = own.options.server_name
+    if len(servers) > 1:
+        cluster["extensions"] = [{"name": "windlass.dev/api-servers", "extension": {"servers": servers}}]
     queue = [{"name": "windlass.dev/run", "extension": {"queue": user.queue}}] if user.queue else []
     context = {"cluster": name, "user": name, "namespace": user.namespace, "extensions": queue}
-    entries = {"cluster": {key: value for key, value in cluster.items() if value}, "context": context}
-    lists = {f"{key}s": [{"name": name, key: value}] for key, value in (entries | {"user": {"token": token}}).items()}
-    return to_yaml({"apiVersion": "v1", "kind": "Config", "current-context": name, **lists})
+    kubeconfig = {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "current-context": name,
+        "clusters": [{"name": name, "cluster": cluster}],
+        "contexts": [{"name": name, "context": context}],
+        "users": [{"name": name, "user": {"token": token}}],
+    }
+    return to_yaml(kubeconfig)
 
 
 @contextmanager
@@ -145,9 +158,14 @@ def _writing(path: Path, text: str, *, replaces: bool) -> Iterator[None]:
 @plugin_options("windlass-users")
 async def list_users(client: Client) -> None:
     """List the users that `add` created."""
-    rows, now = [("NAME", "NAMESPACE", "ROLE", "QUEUE", "EXPIRES")], rfc3339(datetime.now(UTC))
+    rows = [("NAME", "NAMESPACE", "ROLE", "QUEUE", "EXPIRES")]
+    now = rfc3339(datetime.now(UTC))
     for user in (await access.stored_users(client)).values():
-        expiry = user.expires + (" (expired)" if user.expires <= now else "") if user.digest else "<incomplete>"
+        expiry = user.expires
+        if not user.digest:
+            expiry = "<incomplete>"
+        elif user.expires <= now:
+            expiry += " (expired)"
         rows.append((user.name, user.namespace, user.role, user.queue or "<none>", expiry))
     click.echo("\n".join(Columns().align(rows)))
 
@@ -158,19 +176,24 @@ async def list_users(client: Client) -> None:
 @plugin_options("windlass-users")
 async def remove(client: Client, name: str, *, delete_namespace: bool) -> None:
     """End a user's access at once. The namespace and its data stay."""
-    if not (user := (await access.stored_users(client)).get(name)):
+    user = (await access.stored_users(client)).get(name)
+    if not user:
         raise WindlassError(f"there is no user {name}; `windlass users list` shows those that `users add` created")
-    namespace, others = await access.find(client, NAMESPACES, user.namespace), await access.others_in(client, user)
+    namespace = await access.find(client, NAMESPACES, user.namespace)
+    others = await access.others_in(client, user)
     shared = f"also used by {others}" if others else "not from `windlass users add`"
     is_own = not others and (not namespace or access.CREATED_FOR in labels_of(namespace))
     if delete_namespace and not is_own:
         raise WindlassError(f"nothing was removed: namespace {user.namespace} is {shared}; omit --delete-namespace")
+    # The token is revoked first and the Secret deleted last, so that an interrupted command can be repeated.
     await client.patch(SECRETS, PREFIX + name, {"stringData": {"digest": ""}}, SYSTEM)
     click.echo(f"the kubeconfig of {name} is revoked, and its open sessions are closed")
     await client.delete_collection(ROLEBINDINGS, user.namespace, label_selector=f"{access.CREATED_FOR}={name}")
-    for line in [] if others else await access.release_queues(client, user.namespace):
-        click.echo(line)
+    if not others:
+        for line in await access.release_queues(client, user.namespace):
+            click.echo(line)
     if is_own and namespace and not is_being_deleted(namespace):
+        # The user may have kept a token of one of these accounts.
         await access.revoke_account_tokens(client, user.namespace)
         if annotations_of(namespace).get(access.PRIORITIES):
             await namespaces.set_priorities(client, user.namespace, "")
@@ -182,6 +205,7 @@ async def remove(client: Client, name: str, *, delete_namespace: bool) -> None:
         click.echo(f"namespace {user.namespace} is being deleted")
     elif namespace:
         click.echo(f"namespace {user.namespace} stays with its claims and Secrets; its pods keep running")
-    if bindings := await access.bindings_of(client, name):
+    bindings = await access.bindings_of(client, name)
+    if bindings:
         click.echo(f"these bindings stay, and apply to any other credential with the name {name}: {bindings}")
     await client.delete(SECRETS, PREFIX + name, SYSTEM)

@@ -30,7 +30,8 @@ class OpenRequests:
 
     async def run(self) -> None:
         """Cancel the requests whose tokens are no longer valid, which closes their connections."""
-        while await self._has_requests.wait():
+        while True:
+            await self._has_requests.wait()
             await self._server.clock.sleep(CHECK_SECONDS)
             for task, user in list(self._requests.items()):
                 if task.done() or not is_token_valid(self._server, user):

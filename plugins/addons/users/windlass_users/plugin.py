@@ -1,4 +1,4 @@
-"""The built-in plugin `windlass-users`. Every process loads this module, so it imports the others when they are used."""
+"""The built-in plugin `windlass-users`. Every process loads this module, so it imports the others on demand."""
 
 from collections.abc import Callable, Sequence
 from pkgutil import resolve_name
@@ -17,7 +17,12 @@ OPEN_REQUESTS = "windlass_users.open_requests:OpenRequests"
 
 
 def _server_hook(target: str, description: str) -> Callable[[], object]:
-    return hookimpl(lambda: [ServerRegistration(NAME, lambda server: server.shared(resolve_name(target)), description)])
+    """Return a hook implementation that registers the server's one instance of the class `target`."""
+
+    def register() -> object:
+        return [ServerRegistration(NAME, lambda server: server.shared(resolve_name(target)), description)]
+
+    return hookimpl(register)
 
 
 register_commit_wrappers = _server_hook(ISSUING_GUARD, "requires `impersonate` to issue a user's token")

@@ -10,7 +10,9 @@ from windlass import Credentials, ObjView, UnauthorizedError, UnavailableError, 
 from windlass.clock import rfc3339
 from windlass.plugin.apiserver import ServerContext
 
-SYSTEM, PREFIX, TYPE = "kube-system", "windlass-user-", "windlass.dev/user"
+SYSTEM = "kube-system"
+PREFIX = "windlass-user-"
+TYPE = "windlass.dev/user"
 """The namespace, the name prefix and the type of a user's Secret."""
 NAME = re.compile(r"(?!admin(?![-a-z0-9]))[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?")
 """A DNS label other than `admin`. It cannot be a `system:` name or the email address of an OIDC user."""

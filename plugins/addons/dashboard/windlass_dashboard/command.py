@@ -30,15 +30,20 @@ def dashboard(
     The dashboard is available on this machine's loopback address until the command exits. Each login link works once.
     --config sets the scheduler plugins for the page "Why here", as for `windlass explain`.
     """
-    explain_options = [f"--data-dir={data_dir.root}", *([f"--config={config_path}"] if config_path else [])]
+    explain_options = [f"--data-dir={data_dir.root}"]
+    if config_path:
+        explain_options.append(f"--config={config_path}")
     asyncio.run(_run(connection, port, explain_options, opens_browser=not no_browser and _has_desktop()))
 
 
 async def _run(connection: Connection, port: int, explain_options: Sequence[str], *, opens_browser: bool) -> None:
-    from windlass_dashboard.gateway.logins import LOGIN_SECONDS  # noqa: PLC0415 - `windlass --help` does not need aiohttp
+    # Imported here, because `windlass --help` does not need aiohttp.
+    from windlass_dashboard.gateway.logins import LOGIN_SECONDS  # noqa: PLC0415
     from windlass_dashboard.gateway.server import serve  # noqa: PLC0415
 
-    kubeconfig, loop, stop = connection.kubeconfig, asyncio.get_running_loop(), asyncio.Event()
+    kubeconfig = connection.kubeconfig
+    loop = asyncio.get_running_loop()
+    stop = asyncio.Event()
     async with serve(
         kubeconfig.transport(), port, namespace=kubeconfig.namespace, explain_options=explain_options
     ) as gateway:

@@ -11,8 +11,9 @@ class Page:
 
     Every file in `directory` is published. Its `page.js` is an ES module whose default export builds the page.
 
-    `group` is the heading above its link: Batch, Applications, Storage, Cluster or a new one. `requires` is a verb and a
-    resource, such as `("list", "jobs.batch")`. Users without that permission get no link, but can still load the files.
+    `group` is the heading above its link: Batch, Applications, Storage, Cluster or a new one. `requires` is a verb and
+    a resource, such as `("list", "jobs.batch")`. Users without that permission get no link, but can still load the
+    files.
     """
 
     name: str

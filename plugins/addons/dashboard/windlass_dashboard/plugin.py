@@ -12,6 +12,8 @@ windlass_hookspec_versions = (1,)
 
 
 class _Hooks:
+    """Keeps the plugin manager's hooks from `add_hooks` for `register_routes`, which gets no manager."""
+
     relay: ClassVar[Any] = None
 
 
@@ -28,8 +30,10 @@ def register_routes() -> Sequence[DriverRegistration]:
     pages_hook = _Hooks.relay.register_dashboard_pages
 
     def build(context: HttpContext) -> Mapping[str, SiteArchive]:
-        if report := context.report:
-            for error in read_pages(pages_hook)[1]:
+        report = context.report
+        if report:
+            _, errors = read_pages(pages_hook)
+            for error in errors:
                 report(f"dashboard: {error}")
         return {SITE_PATH: SiteArchive(pages_hook)}
 

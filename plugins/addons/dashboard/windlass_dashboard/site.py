@@ -67,7 +67,8 @@ def build_archive(pages_hook: PagesHook) -> bytes:
 def read_pages(pages_hook: PagesHook) -> tuple[dict[str, bytes], list[str]]:
     """Return the files of other plugins' pages, including `pages.json`, and the errors of the faulty pages."""
     files: dict[str, bytes] = {}
-    listed, errors = {}, []
+    listed = {}
+    errors = []
     try:
         pages = [page for result in pages_hook() for page in result]
     except Exception as error:

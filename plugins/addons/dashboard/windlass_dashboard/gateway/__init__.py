@@ -1,1 +1,1 @@
-"""The HTTP server that `windlass dashboard` runs on loopback. It adds the user's credentials to the browser's requests."""
+"""The HTTP server of `windlass dashboard`, on loopback. It adds the user's credentials to the browser's requests."""

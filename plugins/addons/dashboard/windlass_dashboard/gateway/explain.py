@@ -1,7 +1,8 @@
 """Runs `windlass explain pod` for the page "Why here".
 
-An explanation loads the whole cluster into a scheduler, which must not happen on an API server's event loop. The command
-belongs to the scheduler plugin, and reaches the API through this gateway, so it has exactly the user's permissions.
+An explanation loads the whole cluster into a scheduler, which must not happen on an API server's event loop. The
+command belongs to the scheduler plugin, and reaches the API through this gateway, so it has exactly the user's
+permissions.
 """
 
 import asyncio
@@ -33,7 +34,8 @@ class Explainer:
 
     async def handle(self, request: web.Request) -> web.Response:
         """Respond with the command's JSON output. Raises InternalServerError with its error message."""
-        namespace, name = request.match_info["namespace"], request.match_info["name"]
+        namespace = request.match_info["namespace"]
+        name = request.match_info["name"]
         async with self._running:
             with self._logins.temporary_session() as token, NamedTemporaryFile("w", suffix=".kubeconfig") as file:
                 json.dump(_kubeconfig(self._server, token), file)

@@ -51,8 +51,8 @@ class Site:
             return cls((await client.raw("GET", SITE_PATH)).body)
         except (NotFoundError, ForbiddenError, zipfile.BadZipFile) as error:
             raise WindlassError(
-                f"this cluster does not serve the dashboard (GET {SITE_PATH}: {error}); its API server needs the plugin "
-                "windlass-dashboard, neither blocked nor disabled"
+                f"this cluster does not serve the dashboard (GET {SITE_PATH}: {error}); "
+                "its API server needs the plugin windlass-dashboard, neither blocked nor disabled"
             ) from error
 
     async def serve(self, request: web.Request) -> web.Response:

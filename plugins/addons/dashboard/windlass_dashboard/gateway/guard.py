@@ -1,7 +1,8 @@
 """The checks on every request, and the security headers of every response.
 
 Every program on this machine and every web site in the browser can reach a loopback port. A session is therefore a
-token that the page sends explicitly. A cookie would also be sent to the other ports of 127.0.0.1, and with forged requests.
+token that the page sends explicitly. A cookie would also be sent to the other ports of 127.0.0.1, and with forged
+requests.
 """
 
 import re

@@ -1,4 +1,4 @@
-"""Parses the text of the editor with the API server's own parser, so that every value means what it would in a manifest."""
+"""Parses the editor's text with the API server's parser, so that every value means what it would in a manifest."""
 
 import asyncio
 

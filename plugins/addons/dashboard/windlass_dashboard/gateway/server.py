@@ -51,7 +51,8 @@ class Gateway:
 
     async def log_in(self, request: web.Request) -> web.Response:
         """Exchange the login code in the Authorization header for a session token."""
-        if (token := self.logins.redeem(guard.token_of(request))) is None:
+        token = self.logins.redeem(guard.token_of(request))
+        if token is None:
             raise guard.LoginRequiredError("this login link was already used or has expired")
         return web.json_response({"token": token})
 

@@ -1,7 +1,7 @@
 """The two WebSockets: `/streams` for all watches and logs of a tab, and `/exec` for one terminal.
 
-A browser opens at most six HTTP/1.1 connections to an origin, across all tabs. A watch keeps its connection, and one page
-needs more than six, so a tab sends them all through one WebSocket:
+A browser opens at most six HTTP/1.1 connections to an origin, across all tabs. A watch keeps its connection, and one
+page needs more than six, so a tab sends them all through one WebSocket:
 
     to the gateway   {"id": 1, "target": "/api/v1/pods?watch=true", "accept": "application/json"}   start
                      {"id": 1}                                                                      cancel
@@ -40,11 +40,13 @@ class Sockets:
         running: dict[int, asyncio.Task[None]] = {}
         async with asyncio.TaskGroup() as group:
             async for message in socket:
-                if (command := _parse(message.data)) is None:
+                command = _parse(message.data)
+                if command is None:
                     await socket.close(code=WSCloseCode.UNSUPPORTED_DATA)
                     break
                 number, target, accept = command
-                if previous := running.pop(number, None):
+                previous = running.pop(number, None)
+                if previous:
                     previous.cancel()
                 if target:
                     running[number] = group.create_task(self._relay(socket, number, target, accept))
@@ -96,11 +98,16 @@ def _parse(data: Any) -> tuple[int, str, str] | None:
     """Return the id, the target and the media type of a message, or None if it is malformed."""
     try:
         command = json.loads(data)
-        number, target, accept = command["id"], command.get("target", ""), command.get("accept", "*/*")
-        is_valid = number in range(2**32) if isinstance(number, int) else False
-        return (number, target, accept) if is_valid and isinstance(target, str) and str.isprintable(accept) else None
+        number = command["id"]
+        target = command.get("target", "")
+        accept = command.get("accept", "*/*")
+        if not isinstance(number, int) or number not in range(2**32):  # it is sent back in four bytes
+            return None
+        if not isinstance(target, str) or not str.isprintable(accept):  # `accept` becomes a header
+            return None
     except (ValueError, TypeError, KeyError):
         return None
+    return number, target, accept
 
 
 async def _join(first: AnySocket, other: AnySocket) -> None:

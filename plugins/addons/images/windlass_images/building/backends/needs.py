@@ -57,8 +57,7 @@ def needs_of(package: Package, declaration: Declaration) -> list[str]:
     has_other_entry_points = has_dynamic_entry_points or any(
         map(pyproject.find, ("project.gui-scripts", "tool.poetry.plugins"))
     )
-    poetry_version = pyproject.find("tool.poetry.version")
-    if poetry_version:
+    if pyproject.find("tool.poetry.version"):
         has_dynamic_version = bool(pyproject.find("tool.poetry-dynamic-versioning.enable"))
     else:
         has_dynamic_version = "version" in dynamic

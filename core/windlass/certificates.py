@@ -21,7 +21,10 @@ LIFETIME_SECONDS = 365 * 86400
 BACKDATE = timedelta(minutes=5)
 """Users' certificates, and all of earlier releases, are valid from this long before they were issued."""
 LONG_BACKDATE = timedelta(days=20 * 365)
-"""The same for the cluster's own, which must survive a clock that is set back. From 1970, it reaches the earliest X.509 date."""
+"""The same for the cluster's own, which must survive a clock that is set back.
+
+From 1970, it reaches the earliest X.509 date.
+"""
 RENEW_AFTER = 2 / 3
 """The fraction of its lifetime after which a certificate is renewed."""
 RELOAD_SECONDS = 2.0

@@ -1,4 +1,7 @@
-"""The injected clock, and Kubernetes timestamps. Use a `Clock` instead of the system's time, so that tests can control it."""
+"""The injected clock, and Kubernetes timestamps.
+
+Use a `Clock` instead of the system's time, so that tests can control it.
+"""
 
 import math
 import time
@@ -86,7 +89,10 @@ def is_future(moment: datetime, now: datetime) -> bool:
 
 
 def chronological(timestamp: str, now: datetime) -> tuple[bool, str]:
-    """Return a sort key, oldest first. A timestamp in the future is older than the others: the clock was set back since."""
+    """Return a sort key, oldest first.
+
+    A timestamp in the future is older than the others: the clock was set back since.
+    """
     return bool(timestamp) and not is_future(parse_rfc3339(timestamp), now), timestamp
 
 
@@ -107,7 +113,10 @@ class Ages:
         self._starts: dict[str, dict[str, float]] = {}
 
     def of(self, key: str) -> Age:
-        """Return the `Age` for one sync of an object. Only the timestamps that it is given are remembered for the next."""
+        """Return the `Age` for one sync of an object.
+
+        Only the timestamps that it is given are remembered for the next.
+        """
         by_wall, monotonic = wall_age(self._clock.now()), self._clock.monotonic()
         known = self._starts.pop(key, {})
 

@@ -28,7 +28,9 @@ def staging_directory() -> str:
 
 
 def write_atomically(path: Path, content: str | bytes, *, mode: int = 0o600, sync: bool = False) -> None:
-    """Replace a file so that a crash leaves the old or the new content. Creates its directory if needed. Raises OSError.
+    """Replace a file so that a crash leaves the old or the new content.
+
+    Creates its directory if needed. Raises OSError.
 
     A crash may leave a temporary file, whose name starts with a dot. With `sync`, the new content survives a power
     failure too. Writing what the file already has works on a full disk.
@@ -75,7 +77,10 @@ def atomic_file(path: Path, *, mode: int = PRIVATE, sync: bool = False, exclusiv
 
 
 def make_directories(path: Path, *, mode: int = 0o700) -> None:
-    """Create a directory and its missing parents so that they survive a power failure. Only the last one gets `mode`."""
+    """Create a directory and its missing parents so that they survive a power failure.
+
+    Only the last one gets `mode`.
+    """
     missing = list(takewhile(lambda directory: not directory.exists(), (path, *path.parents)))
     path.mkdir(parents=True, exist_ok=True, mode=mode)
     for directory in missing:
@@ -92,7 +97,10 @@ def sync_file(path: Path) -> None:
 
 
 def sync_directory(path: Path) -> None:
-    """Wait until the names in a directory are on the disk, if the directory is readable and its file system can do so."""
+    """Wait until the names in a directory are on the disk.
+
+    This only happens if the directory is readable and its file system can do so.
+    """
     try:
         sync_file(path)
     except OSError as error:

@@ -1,8 +1,8 @@
 """Garbage collector settings for processes with large, long-lived caches.
 
 A collection stops the process for a time proportional to the generation that it examines. Python starts one when
-allocations exceed deallocations by a threshold. While a cache replaces old objects with new ones, the two cancel out, and the
-young generation grows to the size of the cache. So daemons also collect on a timer.
+allocations exceed deallocations by a threshold. While a cache replaces old objects with new ones, the two cancel out,
+and the young generation grows to the size of the cache. So daemons also collect on a timer.
 """
 
 import gc
@@ -25,7 +25,10 @@ DAEMON_THRESHOLDS = (8000, 0, 2**31 - 1)
 YOUNG_INTERVAL_SECONDS = 0.03
 """For informers, which keep dozens of containers for each object."""
 IDLE_INTERVAL_SECONDS, IDLE_CPU_SECONDS = 0.3, 0.003
-"""The next interval after one in which the loop used less CPU time than this. Waking is most of an idle daemon's work."""
+"""The next interval after one in which the loop used less CPU time than this.
+
+Waking is most of an idle daemon's work.
+"""
 RELEASE_INTERVAL_SECONDS = 300.0
 SMALL_HEAP_BLOCKS = 300_000
 """A heap with fewer blocks than this, besides those of the start, is collected in a few tens of milliseconds."""

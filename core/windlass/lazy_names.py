@@ -8,7 +8,10 @@ from typing import Any
 def module_hooks(
     namespace: dict[str, Any], modules: Mapping[str, str]
 ) -> tuple[Callable[[str], Any], Callable[[], list[str]]]:
-    """Return a module's `__getattr__` and `__dir__`. `modules` maps modules of its package to their names, with spaces."""
+    """Return a module's `__getattr__` and `__dir__`.
+
+    `modules` maps modules of its package to their names, with spaces.
+    """
     package = namespace["__package__"]
     sources = {name: f"{package}.{module}" for module, names in modules.items() for name in names.split()}
 

@@ -12,7 +12,10 @@ libc = ctypes.CDLL(None, use_errno=True)
 
 
 def checked(result: int, action: str) -> int:
-    """Return the result of a call. If it is negative, raise OSError with the call's errno and a message about `action`."""
+    """Return the result of a call.
+
+    If it is negative, raise OSError with the call's errno and a message about `action`.
+    """
     if result < 0:
         number = ctypes.get_errno()
         raise OSError(number, f"{action}: {os.strerror(number)}")

@@ -31,8 +31,8 @@ _STARTED = pytest.StashKey["list[InProcessCluster]"]()
 class _Unrewritten:
     """Imports Windlass' modules without assertion rewriting, except for the test kit.
 
-    pytest rewrites every module of a distribution that has a pytest plugin. Recompiling all of Windlass would take longer
-    than the rest of a short run.
+    pytest rewrites every module of a distribution that has a pytest plugin. Recompiling all of Windlass would take
+    longer than the rest of a short run.
     """
 
     def __init__(self) -> None:
@@ -143,7 +143,10 @@ def windlass_cluster_factory(
     monkeypatch: pytest.MonkeyPatch,
     _windlass_client_defaults: "ClientDefaults",
 ) -> "Iterator[Callable[..., InProcessCluster]]":
-    """Start clusters with `factory(nodes=3, ...)`. Clients' defaults lead to the first. They are stopped after the test."""
+    """Start clusters with `factory(nodes=3, ...)`.
+
+    Clients' defaults lead to the first. They are stopped after the test.
+    """
     from windlass.testing.cluster import ClusterOptions, InProcessCluster  # noqa: PLC0415 - see the module's docstring
 
     with ExitStack() as stack:
@@ -158,7 +161,8 @@ def windlass_cluster_factory(
             stack.enter_context(cluster)
             started.append(cluster)
             if count == 1:
-                # The test may set the variable too, and `monkeypatch` must then restore the value from before the cluster.
+                # The test may set the variable too, and `monkeypatch` must then restore the value from before the
+                # cluster.
                 monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
                 stack.enter_context(_windlass_client_defaults.leading_to(cluster))
             return cluster

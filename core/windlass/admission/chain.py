@@ -4,8 +4,8 @@ Besides the attributes that `AdmissionPlugin` lists, a built-in plugin may set t
 
 - `admits_connect` and `validates_connect`: the method is also called for CONNECT, whose object has no metadata.
 - `sees_own_writes`: the plugin is also called for the writes of the API server's controllers.
-- `reports_changes`: an `async def admit` returns whether it changed the object, which saves encoding it before and after.
-  It returns a `SecondPass` instead if it has to run again after the other plugins.
+- `reports_changes`: an `async def admit` returns whether it changed the object, which saves encoding it before and
+  after. It returns a `SecondPass` instead if it has to run again after the other plugins.
 
 Warnings about a CONNECT request do not reach a WebSocket or SPDY client.
 """
@@ -29,7 +29,10 @@ class SecondPass(NamedTuple):
 
 
 class AdmissionChain:
-    """All admission plugins of a server. The plugins for each resource are cached, since most handle only one or two."""
+    """All admission plugins of a server.
+
+    The plugins for each resource are cached, since most handle only one or two.
+    """
 
     def __init__(self, plugins: Sequence[Any] = ()) -> None:
         self._plugins = tuple(plugins)

@@ -94,7 +94,8 @@ def is_large(encoded: bytes) -> bool:
 async def offload(function: Callable[[*Args], T], *args: *Args, when: bool = True) -> T:
     """Call a function in a thread, or directly if `when` is false. A cancelled call that has started runs to its end.
 
-    The function may use its arguments, immutable data and `lru_cache`. It needs `on_loop` for state that the loop changes.
+    The function may use its arguments, immutable data and `lru_cache`. It needs `on_loop` for state that the loop
+    changes.
     """
     if not when:
         return function(*args)

@@ -1,7 +1,7 @@
 """Lets another process see that an event loop still runs, and tell a hung process from a slow one.
 
-A process touches a file in its own memory, and the observer finds that file through /proc. This needs no disk, network or
-store, and no set-up: an observer can adopt a running process, and does not watch one that has no such file.
+A process touches a file in its own memory, and the observer finds that file through /proc. This needs no disk, network
+or store, and no set-up: an observer can adopt a running process, and does not watch one that has no such file.
 """
 
 import faulthandler
@@ -57,8 +57,8 @@ def last_beat(pid: int) -> int | None:
 class Silence:
     """Measures how long a process has made no progress although it could have.
 
-    The wall clock is not used. Time in which the observer did not run either, as in a suspend, does not count. While the
-    process is runnable, only its CPU time counts, so no load on the machine makes it look hung.
+    The wall clock is not used. Time in which the observer did not run either, as in a suspend, does not count. While
+    the process is runnable, only its CPU time counts, so no load on the machine makes it look hung.
     """
 
     def __init__(self) -> None:
@@ -87,7 +87,10 @@ class Silence:
 
 
 def _activity(pid: int) -> tuple[float, set[str]]:
-    """Return the CPU time of a process and the session that it leads, and the states of their threads, as `ps` shows them."""
+    """Return the CPU time of a process and the session that it leads, and the states of their threads.
+
+    The states are as `ps` shows them.
+    """
     ticks, states = 0, set()
     for directory in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):

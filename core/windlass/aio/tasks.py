@@ -20,7 +20,10 @@ def yield_to_loop() -> Generator[None, None, None]:
 
 
 async def first(*work: Awaitable[Any]) -> set[int]:
-    """Wait until one finishes and cancel the others. Return the indexes of those that finished, or raise their error."""
+    """Wait until one finishes and cancel the others.
+
+    Return the indexes of those that finished, or raise their error.
+    """
     tasks = [asyncio.ensure_future(job) for job in work]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -42,7 +45,10 @@ def stop_signal() -> asyncio.Event:
 
 
 async def every(*coroutines: Coroutine[Any, Any, Any]) -> None:
-    """Run all to completion, then raise the first error. Unlike in a TaskGroup, a failure does not cancel the others."""
+    """Run all to completion, then raise the first error.
+
+    Unlike in a TaskGroup, a failure does not cancel the others.
+    """
     if len(coroutines) == 1:
         await coroutines[0]
         return

@@ -87,7 +87,10 @@ class SharedTimeout:
         self._timer: asyncio.TimerHandle | None = None
 
     async def run(self, work: Awaitable[T]) -> T:
-        """Return the result of the work, or cancel it and raise TimeoutError. A nested call keeps the outer deadline."""
+        """Return the result of the work, or cancel it and raise TimeoutError.
+
+        A nested call keeps the outer deadline.
+        """
         task, loop = asyncio.current_task(), asyncio.get_running_loop()
         assert task is not None
         if task in self._deadlines:

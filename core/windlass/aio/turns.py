@@ -1,8 +1,8 @@
 """Share the event loop's time among tenants, such as the users of a server (`docs/decisions/0015`).
 
-asyncio runs every ready task in each iteration, so a tenant with 5,000 tasks gets 5,000 times the share of a tenant with
-one, and delays all others. `take_turns` therefore times each step of a coroutine, from one suspension to the next. Once
-the steps have used `ROUND_SECONDS`, further ones wait, and each iteration resumes only one round of them.
+asyncio runs every ready task in each iteration, so a tenant with 5,000 tasks gets 5,000 times the share of a tenant
+with one, and delays all others. `take_turns` therefore times each step of a coroutine, from one suspension to the next.
+Once the steps have used `ROUND_SECONDS`, further ones wait, and each iteration resumes only one round of them.
 
 Waiting steps are ordered by self-clocked fair queuing: each is due when its tenant would finish it if all tenants
 progressed at their fair rates. A tenant with little work is always due soon.
@@ -52,7 +52,10 @@ class Tenant:
 
 
 CURRENT_TENANT: ContextVar[Tenant | None] = ContextVar("tenant", default=None)
-"""The tenant of the current task, which the tasks that it creates inherit. Without one, a task never waits for a turn."""
+"""The tenant of the current task, which the tasks that it creates inherit.
+
+Without one, a task never waits for a turn.
+"""
 
 
 class Turns:
@@ -112,7 +115,10 @@ class Turns:
 
 @types.coroutine
 def take_turns(work: Coroutine[Any, Any, T], turns: Turns) -> Generator[Any, None, T]:
-    """Await `work`, one step per turn of the current tenant. The work may set `CURRENT_TENANT` itself. Errors are never delayed."""
+    """Await `work`, one step per turn of the current tenant.
+
+    The work may set `CURRENT_TENANT` itself. Errors are never delayed.
+    """
     error: BaseException | None = None
     while True:
         tenant, started = CURRENT_TENANT.get(), turns.now()

@@ -14,7 +14,8 @@ class ApiConfig:
     `agent_certificate`, `agent_key`: the client certificate for host agents. `agent_ca`: the CA that agents must have.
     `front_proxy`: the directory of the client certificate for aggregated API servers, or ''.
     `certificate_seconds`: the lifetime of the certificates that the cluster issues to its own processes.
-    `stream_idle_seconds`: the idle timeout of exec, attach and port-forward. `proxy_idle_seconds`: that of proxied requests.
+    `stream_idle_seconds`: the idle timeout of exec, attach and port-forward. `proxy_idle_seconds`: that of proxied
+    requests.
     `data_dir`: the server's data directory, or ''.
     `pki_dir`: the directory of the cluster's keys, or ''. `advertise_address`: the address for other machines, or ''.
     `host`, `port`: the server's own address; `host` is '' if unknown.

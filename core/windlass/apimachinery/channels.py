@@ -68,7 +68,10 @@ class Codec:
 
 
 def choose_protocol(offered: Sequence[str], known: Sequence[str]) -> str:
-    """Return the first of the peer's subprotocols that is known; without any offer, the oldest. Raises BadRequestError."""
+    """Return the first of the peer's subprotocols that is known; without any offer, the oldest.
+
+    Raises BadRequestError.
+    """
     if not offered:
         return OLD
     for name in offered:

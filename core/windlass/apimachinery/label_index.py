@@ -54,7 +54,10 @@ class _Postings(Generic[T]):
         return chain.from_iterable(self._items.get(pair, ()) for pair in pairs)
 
     def rarest(self, selection: Selection) -> Sequence[_Pair]:
-        """Return the list of pairs with the fewest items, such that every selected object has exactly one of the pairs."""
+        """Return the suitable list of pairs with the fewest items.
+
+        A list is suitable if every selected object has exactly one of the pairs.
+        """
         if selection.selector.nothing:
             return ()
         choices = [

@@ -23,8 +23,8 @@ def memoize_by_value(
 ) -> Callable[Values, Result]:
     """Cache a pure function of JSON values. Its result must be immutable, because all callers share it.
 
-    `lru_cache` would have to keep the arguments, or parse them again from the key. A full cache is simply emptied, which
-    is safe in threads and costs each template one more call.
+    `lru_cache` would have to keep the arguments, or parse them again from the key. A full cache is simply emptied,
+    which is safe in threads and costs each template one more call.
 
     Pass `uncached` if a result that can be shared costs extra. It is called instead for large arguments, and for those
     that occur for the first time.

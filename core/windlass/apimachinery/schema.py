@@ -12,8 +12,8 @@ wire name. The class docstring's first line is the type's description in OpenAPI
 definition (`io.k8s.api.core.v1.ContainerPort`); `openapi_prefix` on a module's own base class saves repeating it. A
 built-in schema gets its prefix from `OPENAPI_PREFIX` in its module or in the nearest package above it.
 
-`Schema().load` is ordinary marshmallow deserialization. The API server uses `windlass.apimachinery.decoding` instead, which
-compiles the same declarations and is faster. It also gives built-in kinds the zero values of their Go types.
+`Schema().load` is ordinary marshmallow deserialization. The API server uses `windlass.apimachinery.decoding` instead,
+which compiles the same declarations and is faster. It also gives built-in kinds the zero values of their Go types.
 `windlass.apimachinery.openapi` publishes the declarations.
 """
 
@@ -465,7 +465,9 @@ class ObjectSchema(InheritingSchema):
     keeps_unknown: ClassVar[bool] = False
     """Whether fields that are not declared are kept, as some custom resources do."""
     often_equal: ClassVar[Sequence[str]] = ()
-    """Fields, as named on the wire, that are equal in many objects, so that each distinct value is decoded only once."""
+    """Fields, as named on the wire, that are equal in many objects, so that each distinct value is
+    decoded only once.
+    """
     object_checks: ClassVar[Sequence[Callable[[Mapping[str, Any], str], Sequence[FieldError]]]] = ()
     """Checks across the fields of this one object; they get the decoded object and its path."""
 

@@ -62,7 +62,9 @@ class ScalePaths:
 
 
 class Strategy:
-    """A kind's behaviour beyond its schema. Override the methods that you need; each must be pure, synchronous and fast.
+    """A kind's behaviour beyond its schema.
+
+    Override the methods that you need; each must be pure, synchronous and fast.
 
     On create, the registry calls `prepare_for_create`, `default`, `validate` and `validate_create`. On update, it calls
     `prepare_for_update`, `default`, `validate` and `validate_update`. Methods receive a private copy of the object and
@@ -127,7 +129,10 @@ class Strategy:
     """Deprecated and ignored: every object is validated on its own."""
 
     def of_subresource(self, name: str) -> "Strategy":  # noqa: ARG002 - the base strategy has none
-        """Return the strategy for writes to a subresource that the generic handler serves. `status` has no separate one."""
+        """Return the strategy for writes to a subresource that the generic handler serves.
+
+        `status` has no separate one.
+        """
         return self
 
     def check_name(self, name: str) -> list[str]:
@@ -159,7 +164,10 @@ class Strategy:
         """Complete the status that a subresource writes, for example with timestamps. `now` is in RFC 3339 form."""
 
     def prepare_for_delete(self, obj: Obj) -> None:
-        """Add the finalizers and conditions that a deletion waits for. Called once, when the object is marked deleted."""
+        """Add the finalizers and conditions that a deletion waits for.
+
+        Called once, when the object is marked deleted.
+        """
 
     def keep_cluster_records(self, new: Obj, old: Obj, may_read: Callable[[], bool]) -> None:
         """Copy from `old` what controllers have recorded outside the status, when a PUT without a UID replaces it.
@@ -187,7 +195,10 @@ class Strategy:
         return []
 
     def revalidate(self, new: Obj, old: Obj) -> list[FieldError]:  # noqa: ARG002
-        """Run `validate` for an update. An override may skip what is unchanged, because old errors are accepted anyway."""
+        """Run `validate` for an update.
+
+        An override may skip what is unchanged, because old errors are accepted anyway.
+        """
         return self.validate(new)
 
     def validate_status(self, obj: Obj) -> list[FieldError]:
@@ -219,7 +230,10 @@ class Strategy:
         return {}
 
     def grace_period_seconds(self, obj: Obj, requested: int | None) -> int:  # noqa: ARG002
-        """Return the grace period of a deletion; 0 deletes at once. Called only if the kind has a default grace period."""
+        """Return the grace period of a deletion; 0 deletes at once.
+
+        Called only if the kind has a default grace period.
+        """
         return requested if requested is not None else self.default_grace_period_seconds or 0
 
 
@@ -286,7 +300,10 @@ class KindDefinition:
 
     @classmethod
     def of(cls, resource: Resource, schema: "type[ObjectSchema]", **options: Any) -> "KindDefinition":
-        """Return the definition of a resource. `options` are the other fields. The kind is named after the schema's class."""
+        """Return the definition of a resource.
+
+        `options` are the other fields. The kind is named after the schema's class.
+        """
         kind = options.pop("kind", schema.__name__.removesuffix("Schema"))
         singular = options.pop("singular", kind.lower())
         group, version, plural, namespaced = resource

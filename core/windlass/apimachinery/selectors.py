@@ -62,7 +62,10 @@ class Requirement:
 
 @dataclass(frozen=True, slots=True)
 class LabelSelector:
-    """A parsed label selector. All requirements must match. Without any it selects everything, unless `nothing` is set."""
+    """A parsed label selector.
+
+    All requirements must match. Without any it selects everything, unless `nothing` is set.
+    """
 
     requirements: tuple[Requirement, ...] = ()
     nothing: bool = False
@@ -224,7 +227,10 @@ def format_label_selector(obj: Mapping[str, Any] | None) -> str:
 
 
 def describe_label_selector(obj: Mapping[str, Any] | None) -> str:
-    """Format a selector for a table: `<none>` if it is empty, `<error>` if it is invalid, so that other rows still show."""
+    """Format a selector for a table: `<none>` if it is empty, `<error>` if it is invalid.
+
+    An invalid selector raises no error, so that other rows still show.
+    """
     try:
         return format_label_selector(obj) or "<none>"
     except BadRequestError:

@@ -100,7 +100,8 @@ class Extensions:
         """Add the plugins' routes. Call it after the server's own routes are in place. Raises PluginError.
 
         A first path segment belongs to one registration, so that no route can shadow another, or fall under an
-        authorization rule that was written for another. Third parties come before the built-ins without a reserved name.
+        authorization rule that was written for another. Third parties come before the built-ins without a reserved
+        name.
         """
         owners = dict.fromkeys(app.prefixes, "the API server")
         found = self._plugins.drivers(hookspecs.register_routes).values()
@@ -134,7 +135,10 @@ class Extensions:
         return 0 if is_reserved("routes", owned.value.name) else 2
 
     async def _handle_error(self, req: ApiRequest, resp: falcon.asgi.Response, error: Exception, params: Any) -> None:
-        """Name the plugin whose code raised an unexpected exception outside any guard, as a schema's check or a store can."""
+        """Name the plugin whose code raised an unexpected exception outside any guard.
+
+        A schema's check or a store can raise one.
+        """
         if not isinstance(error, ApiError | falcon.HTTPError) and as_api_error(error).code == 500:
             for frame, _ in reversed(list(traceback.walk_tb(error.__traceback__))):
                 if plugin := self._plugins.owner_of(frame.f_globals.get("__name__", "")):

@@ -58,7 +58,10 @@ async def prepare_store(server: Server) -> None:
 
 
 class Lifespan:
-    """Falcon middleware. `tasks` start once the store is open, and the plugins' controllers once the cache is loaded."""
+    """Falcon middleware.
+
+    `tasks` start once the store is open, and the plugins' controllers once the cache is loaded.
+    """
 
     def __init__(
         self,

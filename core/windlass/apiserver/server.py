@@ -1,6 +1,7 @@
 """`windlass apiserver`: runs the application under gunicorn.
 
-This module runs in the arbiter, which only supervises workers. The application is imported in each worker after the fork.
+This module runs in the arbiter, which only supervises workers. The application is imported in each worker after the
+fork.
 """
 
 import ipaddress

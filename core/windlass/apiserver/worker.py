@@ -100,7 +100,10 @@ def build_server(options: ServerOptions) -> Any:
 
 
 def tune_collector() -> None:
-    """Collect less often than the manager: the cache keeps bytes, and every collection examines the requests in flight."""
+    """Collect garbage less often than the manager.
+
+    The cache keeps bytes, and every collection examines the requests in flight.
+    """
     calm_collector(young_interval_seconds=0.5)
 
 

@@ -1,4 +1,7 @@
-"""The plugin `windlass-auth` of a core that is installed alone. In the whole, `windlass_auth.plugin` takes its place."""
+"""The plugin `windlass-auth` of a core that is installed alone.
+
+In the whole, `windlass_auth.plugin` takes its place.
+"""
 
 from collections.abc import Sequence
 

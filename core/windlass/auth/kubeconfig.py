@@ -17,7 +17,8 @@ def write_kubeconfig(
 ) -> None:
     """Write PATH (owner-only) with one cluster `windlass`, one user (named after the file) and one context.
 
-    In a file that already has this cluster and user, only they are updated, so the user's own contexts and settings are kept.
+    In a file that already has this cluster and user, only they are updated, so the user's own contexts and settings are
+    kept.
     """
     user = path.stem
 

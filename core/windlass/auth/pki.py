@@ -1,7 +1,7 @@
 """The cluster's certificate authority. It is created at the first start, in owner-only files in DATA_DIR/pki.
 
-As in Kubernetes, a certificate's CN is the user and each O is a group. Keys are EC P-256, because a start needs several and
-each takes only a millisecond to generate.
+As in Kubernetes, a certificate's CN is the user and each O is a group. Keys are EC P-256, because a start needs several
+and each takes only a millisecond to generate.
 
 `ca.crt` has every CA that is trusted, which is two during a rotation. The one whose key is in `ca.key` signs.
 
@@ -44,8 +44,11 @@ def _unreadable_is_value_error() -> Iterator[None]:
     try:
         yield
     except (
-        UnsupportedAlgorithm, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType
-    ) as error:  # fmt: skip
+        UnsupportedAlgorithm,
+        x509.InvalidVersion,
+        x509.DuplicateExtension,
+        x509.UnsupportedGeneralNameType,
+    ) as error:
         raise ValueError(str(error)) from error
 
 
@@ -108,7 +111,10 @@ class CertificateAuthority:
 
     @_unreadable_is_value_error()
     def read_request(self, pem: bytes) -> tuple[ec.EllipticCurvePublicKey, str]:
-        """Return a signing request's public key and its hash. Raises ValueError if the request's signature is invalid."""
+        """Return a signing request's public key and its hash.
+
+        Raises ValueError if the request's signature is invalid.
+        """
         request = x509.load_pem_x509_csr(pem)
         key = request.public_key()
         if not isinstance(key, ec.EllipticCurvePublicKey) or not request.is_signature_valid:
@@ -310,7 +316,10 @@ def key_hash(key: ec.EllipticCurvePublicKey) -> str:
 
 
 def certificate_key_hash(pem: bytes) -> str:
-    """Return the hash of a certificate's key. Raises ValueError, also for extra PEM content, which would be trusted too."""
+    """Return the hash of a certificate's key.
+
+    Raises ValueError, also for extra PEM content, which would be trusted too.
+    """
     certificate = x509.load_pem_x509_certificate(pem)
     if pem.split() != certificate.public_bytes(serialization.Encoding.PEM).split():
         raise ValueError("expected exactly one PEM certificate and no other data")

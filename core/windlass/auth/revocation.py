@@ -7,7 +7,8 @@ A commit changes one key, but an agent that could act between the deletion and t
 again. So the record is written first, and takes effect when the Node with its UID is gone. A deletion that fails after
 the record was written revokes nothing.
 
-The record also has the date of the node's newest certificate, so that a deletion covers it after the clock was set back.
+The record also has the date of the node's newest certificate, so that a deletion covers it after the clock was set
+back.
 """
 
 import ssl

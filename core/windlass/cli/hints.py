@@ -1,7 +1,7 @@
 """Lets a built-in group of commands point out that the user may have meant its subcommand of the same name.
 
-The group's name is an entry point in `windlass.hints`, whose target is a module with the functions of `Hints`. No plugin
-is loaded, so a broken one cannot keep `windlass down` from running.
+The group's name is an entry point in `windlass.hints`, whose target is a module with the functions of `Hints`. No
+plugin is loaded, so a broken one cannot keep `windlass down` from running.
 """
 
 from collections.abc import Collection

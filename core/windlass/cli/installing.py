@@ -74,8 +74,8 @@ def _check_contents(command: Sequence[str], target: Path) -> None:
 def _resolve(*command: str) -> None:
     if subprocess.run(command, env=_environment(), check=False).returncode:  # noqa: S603 - the user requested it
         raise PluginError(
-            f"nothing was installed; see the installer's error above. If the plugin does not support Windlass {__version__}, "
-            "install another version of the plugin, or upgrade Windlass from its repository"
+            "nothing was installed; see the installer's error above. If the plugin does not support Windlass "
+            f"{__version__}, install another version of the plugin, or upgrade Windlass from its repository"
         )
 
 

@@ -63,7 +63,7 @@ class WindlassGroup(click.Group):
             raise self._with_pointer(ctx, error, rest[:1]) from None
 
     def _with_pointer(self, ctx: click.Context, error: click.UsageError, words: list[str]) -> click.UsageError:
-        """Add the command line for kubectl, if one of the words is a command that it has and that lacks a feature here."""
+        """Add the command line for kubectl, if one of the words is a command of kubectl that lacks a feature here."""
         from windlass.cli.kubectl import pointer  # noqa: PLC0415 - only an error needs it
 
         arguments = ctx.meta[ARGUMENTS]
@@ -110,7 +110,10 @@ class WindlassGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find the command to run. Its arguments may name its plugin's directory, or name a configuration that disables it."""
+        """Find the command to run.
+
+        Its arguments may name its plugin's directory, or name a configuration that disables it.
+        """
         if command := self._overriding(ctx, args[0]):
             ctx.with_resource(unfiltered_output())
             return args[0], command, args[1:]

@@ -37,7 +37,10 @@ def data_dir_option(function: F, on_choice: Callable[[click.Context, DataDir], N
 
 
 def config_option(function: F, *, sets_options: bool = False) -> F:
-    """Add `--config` and `--plugins-dir`. With `sets_options`, the command's own section of the file sets its options."""
+    """Add `--config` and `--plugins-dir`.
+
+    With `sets_options`, the command's own section of the file sets its options.
+    """
 
     def choose(context: click.Context, _param: click.Parameter, path: Path | None) -> Path | None:
         if sets_options:

@@ -17,14 +17,17 @@ FIRST = ("apply", "create", "delete", "diff", "why")
 """These lead their group, whichever plugin has them. The others follow by plugin."""
 KUBECTL_COMMANDS = """
     annotate api-resources api-versions apply attach auth autoscale certificate cluster-info completion config cordon cp
-    create debug delete describe diff drain edit events exec explain expose get kustomize label logs options patch plugin
+    create debug delete describe diff drain edit events exec explain expose get \
+kustomize label logs options patch plugin
     port-forward proxy replace rollout run scale set taint top uncordon version wait
 """
 CORE_ALONE = "Run an orchestrator on the core of Windlass. Pods, Nodes and their commands need the whole of Windlass."
 WHOLE_COMMANDS = """
-    backup compose config convert cordon create dashboard demote describe diff doctor drain encrypt-secrets erase-history
+    backup compose config convert cordon create dashboard demote describe diff doctor drain \
+encrypt-secrets erase-history
     exec explain fence hello history host hostagent images ingress join logs port-forward queues recover remove replay
-    reset-identity restore rollout rotate-ca run runs scale service storage token top uncordon unfence upgrade usage users volumes why
+    reset-identity restore rollout rotate-ca run runs scale service storage token top \
+uncordon unfence upgrade usage users volumes why
 """
 """The commands that core alone lacks."""
 SYNONYMS = {

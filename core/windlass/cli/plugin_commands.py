@@ -24,7 +24,10 @@ from windlass.plugin.loading.entry_points import has_third_party_entry_points, o
 
 CLUSTER_MANAGER = "windlass-cluster"
 TABLES = "windlass.commands"
-"""The entry point group that lists the built-in plugins' commands. Importing all plugins would triple the start-up time."""
+"""The entry point group that lists the built-in plugins' commands.
+
+Importing all plugins would triple the start-up time.
+"""
 
 
 class Found(NamedTuple):
@@ -164,7 +167,10 @@ def _read_tables(tables: Mapping[str, str]) -> dict[str, Found]:
 
 
 def _load(config: PluginsConfig) -> dict[str, Found]:
-    """Load plugins. The loader imports logging and metrics, which would add a sixth to the start of `windlass status`."""
+    """Load plugins.
+
+    The loader imports logging and metrics, which would add a sixth to the start of `windlass status`.
+    """
     from windlass.plugin import hookspecs  # noqa: PLC0415
     from windlass.plugin.loading.manager import PluginManager  # noqa: PLC0415
 

@@ -21,8 +21,8 @@ def is_interactive() -> bool:
 def confirm(question: str, *, details: str = "", err: bool = True) -> None:
     """Ask a question, and raise `click.Abort` unless the reply on standard input is yes. Blocks.
 
-    The question appears on the terminal even if the output is redirected. `details` is text that the command has already
-    printed on stderr, or without `err` on stdout. It is repeated on the terminal if that stream is redirected.
+    The question appears on the terminal even if the output is redirected. `details` is text that the command has
+    already printed on stderr, or without `err` on stdout. It is repeated on the terminal if that stream is redirected.
     """
     if sys.stdin is None:
         raise click.Abort

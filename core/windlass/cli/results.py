@@ -44,7 +44,10 @@ def show_results(results: "Sequence[ObjectResult]", *, dry_run: bool = False) ->
 
 @contextmanager
 def json_output(results: "Sequence[ObjectResult]", *, dry_run: bool) -> Iterator[None]:
-    """Send a block's messages to stderr. Then print the results that it has collected, and its error, as one document."""
+    """Send a block's messages to stderr.
+
+    Then print the results that it has collected, and its error, as one document.
+    """
     outcome: Obj = {"status": "Failure", "message": "interrupted"}
     try:
         with redirect_stdout(sys.stderr):

@@ -31,7 +31,10 @@ CHOSEN = ("stores/", "runtimes/", "network_drivers/", "service_proxies/", "polic
 
 
 def read_reports(data_dir: DataDir, kubeconfig: Path | None) -> list[Obj]:
-    """Return the reports of the cluster that the options or KUBECONFIG name, else of this machine's cluster if it runs."""
+    """Return the reports of the cluster that the options or KUBECONFIG name.
+
+    If they name none, use this machine's cluster if it runs.
+    """
     try:
         return read_cluster(data_dir, kubeconfig, _read) or []
     except (WindlassError, OSError) as error:

@@ -28,7 +28,10 @@ if TYPE_CHECKING:
     from windlass.client.manifests import ApplySet
 
 BUILT_IN_FORMATS = "windlass.formats"
-"""The entry point group of the built-in plugins that have a format. Importing all plugins would take a quarter of an apply."""
+"""The entry point group of the built-in plugins that have a format.
+
+Importing all plugins would take a quarter of an apply.
+"""
 _STREAM = re.compile(r"/dev/stdin$|/dev/fd/|/proc/")
 _OPTIONS = (
     click.option(
@@ -49,7 +52,10 @@ _OPTIONS = (
 
 @dataclass(frozen=True, slots=True)
 class Submission:
-    """The arguments for `apply_manifests` or `delete_manifests`. `namespace` replaces the context's, unless it is ''."""
+    """The arguments for `apply_manifests` or `delete_manifests`.
+
+    `namespace` replaces the context's, unless it is ''.
+    """
 
     files: Mapping[str, bytes]
     apply_set: "ApplySet | None"
@@ -59,7 +65,10 @@ class Submission:
 
 
 def submission_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add the options that `read_submission` reads: `-O`, `--applyset`, `--delete-data`, `--take-over`, `--plugins-dir`."""
+    """Add the options that `read_submission` reads.
+
+    They are `-O`, `--applyset`, `--delete-data`, `--take-over` and `--plugins-dir`.
+    """
 
     @wraps(command)
     def run(*, options: Sequence[str], applyset: str, delete_data: bool, take_over: bool, **arguments: Any) -> None:  # noqa: ARG001
@@ -196,7 +205,10 @@ def _load_formats() -> Formats:
 
 
 def _read_directory(path: str, formats: Callable[[], Formats], *, recursive: bool) -> Mapping[str, bytes]:
-    """Return a directory's manifests, or the files that a format chooses. Others, such as `package.json`, are not input."""
+    """Return a directory's manifests, or the files that a format chooses.
+
+    Others, such as `package.json`, are not input.
+    """
     directory, listed = Path(path), read_path(path, recursive=recursive)
     manifests = [name for name, content in listed.items() if is_manifest(content)]
     if manifests and (_are_manifests(listed) or not formats().claims(listed)):

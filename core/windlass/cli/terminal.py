@@ -51,7 +51,8 @@ class _Filter:
     def write(self, text: str) -> int:
         shown = text
         if self.unfiltered.isatty():
-            # Libraries send colours to a terminal. They cannot be told from a tenant's, and as escapes they are clutter.
+            # Libraries send colours to a terminal. They cannot be told from a tenant's, and as escapes they are
+            # clutter.
             shown = _SURROGATES.sub(_as_escape, click.unstyle(text))
         self.unfiltered.write(escaped(shown))
         return len(text)
@@ -69,7 +70,10 @@ class _Filter:
 
 
 class _ByteFilter:
-    """A binary stream that writes through the filter. A character that is split between two writes appears as escapes."""
+    """A binary stream that writes through the filter.
+
+    A character that is split between two writes appears as escapes.
+    """
 
     def __init__(self, text: _Filter) -> None:
         self._text = text
@@ -124,7 +128,8 @@ def echo_styled(*parts: str | tuple[str, str], err: bool = False) -> None:
 
         echo_styled(("error:", "red"), " the image was not found")
 
-    A pair is a text and its style: `bold`, `dim` or a colour of `click.style`. Control characters in the texts are escaped.
+    A pair is a text and its style: `bold`, `dim` or a colour of `click.style`. Control characters in the texts are
+    escaped.
     """
     stream = _unfiltered(sys.stderr if err else sys.stdout)  # suspending the filter would affect other threads
     line = "".join(escaped(part) if isinstance(part, str) else _styled(*part) for part in parts)

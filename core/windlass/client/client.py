@@ -233,7 +233,9 @@ class Client:
         return await self.create(_PODS, body, namespace, subresource="binding", name=pod_name)
 
     async def bind_all(self, bindings: Sequence[tuple[Any, ...]]) -> Sequence[ApiError | None]:
-        """Bind many pods in one request. Each item has the arguments of `bind`; each result is None or that pod's error.
+        """Bind many pods in one request.
+
+        Each item has the arguments of `bind`; each result is None or that pod's error.
 
         Raises NotFoundError or ForbiddenError, with nothing bound, if the server is not Windlass or the caller may not
         create `podbindings.windlass.dev`. Use `bind` in that case.

@@ -34,7 +34,10 @@ class DelegatedAccess:
         self._reviewing = 0
 
     async def check(self, authorization: str, attributes: Obj) -> None:
-        """Check an Authorization header against `resourceAttributes` or `nonResourceAttributes`. Raises 401, 403, 503."""
+        """Check an Authorization header against `resourceAttributes` or `nonResourceAttributes`.
+
+        Raises 401, 403, 503.
+        """
         scheme, _, token = authorization.partition(" ")
         if scheme.lower() != "bearer" or not token.strip() or not token.isascii():
             raise UnauthorizedError("a bearer token is required")

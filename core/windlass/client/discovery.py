@@ -30,7 +30,10 @@ class DiscoveredResource:
 
 @dataclass(frozen=True, slots=True)
 class Discovery:
-    """All resources, in the preferred version of each group. `failures` lists the group versions that did not respond."""
+    """All resources, in the preferred version of each group.
+
+    `failures` lists the group versions that did not respond.
+    """
 
     resources: Sequence[DiscoveredResource]
     failures: Mapping[str, str]

@@ -108,7 +108,9 @@ class LeaderElector:
         return self._lease is not None
 
     async def run(self, on_started_leading: Callable[[Client], Awaitable[None]]) -> None:
-        """Acquire the Lease, then run the work with a fenced client. Return when the work finishes or the Lease is lost.
+        """Acquire the Lease, then run the work with a fenced client.
+
+        Return when the work finishes or the Lease is lost.
 
         Losing the Lease cancels the work at once. On exit, the Lease is released if it is still ours. Errors of the
         work propagate.
@@ -175,7 +177,10 @@ class LeaderElector:
             return None
 
     async def _shorten(self, lease: Obj) -> Obj:
-        """Undo an extension. The new `renewTime` restarts the wait of every candidate, because the leader may be alive."""
+        """Undo an extension.
+
+        The new `renewTime` restarts the wait of every candidate, because the leader may be alive.
+        """
         seconds = math.ceil(lease["spec"]["leaseDurationSeconds"] / EXTENSION_FACTOR)
         spec = {**lease["spec"], "leaseDurationSeconds": seconds, "renewTime": rfc3339_micro(self._clock.now())}
         return await self._client.update(LEASES, _with_spec(lease, spec, extended=False))

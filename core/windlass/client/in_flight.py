@@ -1,7 +1,8 @@
 """Limits a client's requests in flight, and with them its connections: HTTP/1.1 needs one for each request.
 
 Requests with the same method and resource form a flow. No flow can take all slots, and waiting flows take turns. So a
-slow webhook for one resource does not stop the others, and a webhook can read through the client whose writes it admits.
+slow webhook for one resource does not stop the others, and a webhook can read through the client whose writes it
+admits.
 """
 
 import asyncio

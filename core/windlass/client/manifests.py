@@ -51,7 +51,10 @@ class ApplySet:
 
 @dataclass(frozen=True, slots=True)
 class ObjectResult:
-    """The outcome for one object. `action` is created, configured, unchanged, deleted, absent, pruned, kept or failed."""
+    """The outcome for one object.
+
+    `action` is created, configured, unchanged, deleted, absent, pruned, kept or failed.
+    """
 
     resource: Resource
     kind: str

@@ -35,7 +35,10 @@ BUSY_ATTEMPTS = 15
 BUSY_CODES = (429, 503, 504)
 MAX_RETRY_SECONDS = 10.0
 OVERDUE_SECONDS = 30.0
-"""There is no pause before an Event that has waited this long. Under steady load, the queue would grow until it is full."""
+"""There is no pause before an Event that has waited this long.
+
+Under steady load, the queue would grow until it is full.
+"""
 PAUSE_PER_WRITE, MAX_PAUSE_SECONDS = 4.0, 1.0
 """The pause after a write, as a multiple of its duration, and its limit. A busy API server thus gets fewer Events."""
 DROPPED = Counter("windlass_events_dropped", "Events that were not written, by reason", ["component", "reason"])

@@ -27,7 +27,10 @@ PROCESS_SECTIONS = ("apiserver", "manager", "hostagent")
 SECTIONS = frozenset({"plugins", *PROCESS_SECTIONS})
 PLUGINS_DIRECTORY = "/etc/windlass/plugins.d"
 PLUGINS_VARIABLE = "WINDLASS_PLUGINS_DIR"
-"""More directories of one-file plugins, written as PATH is. `--plugins-dir` sets it, so that child processes have it."""
+"""More directories of one-file plugins, written as PATH is.
+
+`--plugins-dir` sets it, so that child processes have it.
+"""
 INHERITED_VARIABLE = "WINDLASS_INHERITED_CONFIG"
 """The JSON file in which `windlass join` keeps the sections that it took from the cluster."""
 
@@ -45,27 +48,36 @@ class PluginsConfig:
     allowed: tuple[str, ...] | None = field(
         default=None,
         metadata={
-            "description": "Third-party plugins that may be loaded. `[]` allows none. Built-in plugins are not affected.",
+            "description": (
+                "Third-party plugins that may be loaded. `[]` allows none. Built-in plugins are not affected."
+            ),
             "default": "all",
         },
     )
     built_in: tuple[str, ...] | None = field(
         default=None,
         metadata={
-            "description": "Built-in plugins that are loaded besides the essential ones. `[]` gives a minimal API server.",
+            "description": (
+                "Built-in plugins that are loaded besides the essential ones. `[]` gives a minimal API server."
+            ),
             "default": "all",
         },
     )
     on_contract_error: str = field(
         default="fail",
         metadata={
-            "description": "What happens if a plugin has an unknown hook, a wrong signature, a duplicate name or an unsupported version."
+            "description": (
+                "What happens if a plugin has an unknown hook, a wrong signature, "
+                "a duplicate name or an unsupported version."
+            )
         },
     )
     deadline_seconds: float = field(
         default=10.0,
         metadata={
-            "description": "Timeout for importing a third-party plugin and for each hook call, not counting waits for a CPU."
+            "description": (
+                "Timeout for importing a third-party plugin and for each hook call, not counting waits for a CPU."
+            )
         },
     )
     config: Mapping[str, Mapping[str, Any]] = field(

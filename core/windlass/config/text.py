@@ -1,8 +1,8 @@
 """Decode the text files that users write: manifests, configuration, token files and kubeconfigs.
 
 Editors and shells save the same text in several ways. Notepad adds a byte order mark, `>` in Windows PowerShell writes
-UTF-16, and Git may check files out with CRLF. Every reader of such a file goes through this module, so that all of these
-forms give the same result.
+UTF-16, and Git may check files out with CRLF. Every reader of such a file goes through this module, so that all of
+these forms give the same result.
 """
 
 import codecs

@@ -1,4 +1,7 @@
-"""Cron schedules: five fields, the usual macros and `@every`, in a time zone and with cron's rules for clock changes."""
+"""Cron schedules: five fields, the usual macros and `@every`.
+
+They are evaluated in a time zone and with cron's rules for clock changes.
+"""
 
 import re
 from datetime import UTC, datetime, timedelta
@@ -26,9 +29,12 @@ RANGE = re.compile(r"(?:([*?])(?:-[^/]*)?|\+?(\w{1,9})(?:-\+?(\w{1,9}))?)(?:/\+?
 MONTHS = ("", "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 WEEKDAYS = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
 BOUNDS = (
-    ("minute", 0, 59, ()), ("hour", 0, 23, ()), ("day of month", 1, 31, ()), ("month", 1, 12, MONTHS),
+    ("minute", 0, 59, ()),
+    ("hour", 0, 23, ()),
+    ("day of month", 1, 31, ()),
+    ("month", 1, 12, MONTHS),
     ("day of week", 0, 6, WEEKDAYS),
-)  # fmt: skip
+)
 FIELDS = 5
 START = datetime(2000, 1, 1, tzinfo=UTC)
 

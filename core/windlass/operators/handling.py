@@ -39,7 +39,10 @@ class Handling:
     status: Obj = field(default_factory=dict)
 
     async def own(self, resource: Resource, manifest: ObjView) -> Obj:
-        """Apply an object server-side and return it. It is deleted with `obj`, whose name and namespace are its defaults."""
+        """Apply an object server-side and return it.
+
+        It is deleted with `obj`, whose name and namespace are its defaults.
+        """
         owner = self.obj["metadata"]
         metadata = {"name": owner["name"], **manifest.get("metadata", {})}
         metadata["ownerReferences"] = [*metadata.get("ownerReferences", ()), new_controller_ref(self.obj)]

@@ -1,8 +1,8 @@
 """Turns the states of objects into calls of an operator's handlers.
 
 Events are not reliable: the manager may be down when an object changes. So an annotation on each object has a digest of
-what was last handled, and each reconcile compares with it. A digest, unlike a copy, cannot disclose a Secret's data. The
-object's UID is part of it, so that a copy of an object counts as new.
+what was last handled, and each reconcile compares with it. A digest, unlike a copy, cannot disclose a Secret's data.
+The object's UID is part of it, so that a copy of an object counts as new.
 """
 
 import hashlib

@@ -134,7 +134,10 @@ class Write:
     name: str
     subresource: str
     new: Obj | None
-    """None if the object is removed. On entering, a wrapper may fill in what it has reserved, which is not validated."""
+    """None if the object is removed.
+
+    On entering, a wrapper may fill in what it has reserved, which is not validated.
+    """
     old: ObjView | None
     """None for a creation."""
     user: UserInfo

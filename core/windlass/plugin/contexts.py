@@ -133,7 +133,10 @@ class NodeContext(DriverContext):
 
     node_name: str = ""
     state_dir: Path
-    """A directory of the driver's own, which outlives restarts. Create it before you write to it, but not in `build`."""
+    """A directory of the driver's own, which outlives restarts.
+
+    Create it before you write to it, but not in `build`.
+    """
     image_registries: Mapping[str, Any] = field(default_factory=dict)
     """For a runtime and for prerequisites: the agent's setting `registries`."""
 

@@ -1,4 +1,7 @@
-"""Choose the manifest format of a request's files, and convert them. The `windlass` command and the API server both do."""
+"""Choose the manifest format of a request's files, and convert them.
+
+The `windlass` command and the API server both do.
+"""
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

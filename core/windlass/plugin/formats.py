@@ -38,7 +38,10 @@ class FormatRequest:
     report: Callable[[str], None] = lambda _line: None
     """Shows a line of progress to the user of the command."""
     apply_set: "ApplySet | None" = None
-    """The command's options for the ApplySet, for a dry run before an upload. Its name is '' unless the user gave one."""
+    """The command's options for the ApplySet, for a dry run before an upload.
+
+    Its name is '' unless the user gave one.
+    """
     cleanup: ExitStack | None = None
     """If given, the command closes it once it has applied the objects, and before it waits. It can hold a lock."""
 
@@ -59,8 +62,8 @@ class Conversion:
     """Identifies a project, which is then rejected if it would overwrite another one's objects. All keys are optional.
 
     Two projects are the same if their `content` is equal. Otherwise the first of `name`, `repository` and `directory`
-    that both have decides. `label` is the `KEY=VALUE` of all its objects, and `selector` is `KEY in (...)` for its workloads.
-    If `movable` is `true`, `directory` counts only in a request that deletes data.
+    that both have decides. `label` is the `KEY=VALUE` of all its objects, and `selector` is `KEY in (...)` for its
+    workloads. If `movable` is `true`, `directory` counts only in a request that deletes data.
     """
 
 

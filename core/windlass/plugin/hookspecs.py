@@ -52,7 +52,8 @@ def add_hooks(pluginmanager: pluggy.PluginManager) -> None:
             pluginmanager.add_hookspecs(Hooks)
             Hooks.relay = pluginmanager.hook  # later: Hooks.relay.price_of(node_name="node1")
 
-    Built-in: `windlass_dashboard.plugin`, for the pages in docs/start/dashboard.md. Example: `examples/plugins/require-labels`.
+    Built-in: `windlass_dashboard.plugin`, for the pages in docs/start/dashboard.md. Example:
+    `examples/plugins/require-labels`.
     """
 
 
@@ -380,7 +381,9 @@ def register_node_workers() -> Sequence[DriverRegistration]:
 
 @hookspec
 def register_prerequisites() -> Sequence[DriverRegistration]:
-    """Return builders of `Prerequisites`: what this plugin's drivers need from a machine. Runs in the `windlass` command.
+    """Return builders of `Prerequisites`: what this plugin's drivers need from a machine.
+
+    Runs in the `windlass` command.
 
     Each is named after its driver: `runtimes/NAME`, `network_drivers/NAME`, `stores/SCHEME` or, for `doctor` only,
     `volume_drivers/NAME` and `device_drivers/NAME`. `build` receives a `PrerequisitesContext`.

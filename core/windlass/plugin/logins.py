@@ -1,4 +1,7 @@
-"""The entries of Docker's credential files, which the agent reads from pull Secrets and the runtimes from the node. Pure."""
+"""The entries of Docker's credential files, which the agent reads from pull Secrets and the runtimes from the node.
+
+Pure.
+"""
 
 import base64
 from collections.abc import Mapping

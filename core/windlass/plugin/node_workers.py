@@ -93,7 +93,10 @@ class NodeWorker(Protocol):
 
 
 def holder_pod_spec(claim: str) -> Obj:
-    """Return the spec of a holder pod. It meets Pod Security `restricted`, and is Ready once the volume is published."""
+    """Return the spec of a holder pod.
+
+    It meets Pod Security `restricted`, and is Ready once the volume is published.
+    """
     container = {
         "name": "holder",
         "image": "none.invalid/holder",

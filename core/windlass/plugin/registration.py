@@ -10,7 +10,9 @@ CommandGroup = Literal["applications", "cluster", "plugins", "daemons"]
 
 @dataclass(frozen=True, slots=True)
 class DriverRegistration:
-    """A named driver. `build` receives the context that the hook names, such as a `NodeContext`, and returns the driver.
+    """A named driver.
+
+    `build` receives the context that the hook names, such as a `NodeContext`, and returns the driver.
 
     A name must be unique per driver kind across all plugins. A duplicate is a start-up error that names both plugins.
     `replaces` names the registrations of the same hook that this one turns off. It may reuse such a name.

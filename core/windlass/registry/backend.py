@@ -94,7 +94,10 @@ class CacheReader:
         return _LazilyParsed(found, _parsed if strategy.admission_gets_often else _bare)
 
     def changed(self, resource: str, since: int) -> tuple[int, Iterable[tuple[str, str]] | None]:
-        """Return the number of changes so far, and the names of the objects changed after `since`. None means list again."""
+        """Return the number of changes so far, and the names of the objects changed after `since`.
+
+        None means list again.
+        """
         cache, _ = self._cache_of(resource, self._scheme.revision)
         if cache is None:
             return since, ()
@@ -135,7 +138,9 @@ class Backend:
 
 
 WriterCheck = Callable[[Backend, UserInfo, Target, Obj, Obj | None], Awaitable[None]]
-"""Denies a write, given its new and old object, for which the user lacks a permission. It precedes validating admission.
+"""Denies a write, given its new and old object, for which the user lacks a permission.
+
+It precedes validating admission.
 
 A built-in plugin's module returns its checks from `writer_checks()`. They prevent privilege escalation, so they are not
 registrations, which can be disabled or replaced. Each applies to a whole API group, whichever plugin serves its kinds.

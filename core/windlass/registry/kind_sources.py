@@ -57,7 +57,10 @@ class KindSources:
         return kind
 
     async def refresh(self) -> None:
-        """Sync the scheme with everything committed before the call, or only with the cache if the store is unavailable."""
+        """Sync the scheme with everything committed before the call.
+
+        If the store is unavailable, sync only with the cache.
+        """
         try:
             await self._cache.read_barrier(BARRIER_SECONDS)
         except StoreUnavailableError as error:

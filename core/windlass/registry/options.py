@@ -32,7 +32,8 @@ class RequestContext:
 
     `field_validation`: Strict, Warn or Ignore. `fence`: `lease-namespace/lease-name/holder/transitions` of the leader
     on whose behalf the write is made, '' for none. `manager`: who owns the fields that the write sets. `force`: an
-    apply takes fields from their owners. `authorize_create` raises when the caller may not create what it updates or applies.
+    apply takes fields from their owners. `authorize_create` raises when the caller may not create what it updates or
+    applies.
     `large`: the body or the stored object is large, so the steps of the write are offloaded.
     """
 
@@ -49,7 +50,10 @@ class RequestContext:
 
 @dataclass(slots=True)
 class Body:
-    """A parsed request body. `duplicates` are the paths of keys that occur twice in one object. `large`: see `is_large`."""
+    """A parsed request body.
+
+    `duplicates` are the paths of keys that occur twice in one object. `large`: see `is_large`.
+    """
 
     value: Any
     duplicates: Sequence[str] = ()
@@ -90,7 +94,10 @@ class DeleteOptions:
 
 @dataclass(slots=True)
 class Written:
-    """The result of a write: the object as clients see it, and whether the write `created` it or deleted it (`gone`)."""
+    """The result of a write.
+
+    It holds the object as clients see it, and whether the write `created` it or deleted it (`gone`).
+    """
 
     encoded: bytes
     created: bool = False

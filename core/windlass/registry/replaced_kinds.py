@@ -1,4 +1,7 @@
-"""Give a third party's kind the conventions that clients expect of the built-in resource or API group that it serves."""
+"""Give a third party's kind the conventions that clients expect.
+
+They are those of the built-in resource or API group that it serves.
+"""
 
 from collections.abc import Iterable, Sequence
 
@@ -26,7 +29,10 @@ STATUS_METADATA_BY_GROUP = {
         for group in ("admissionregistration", "apiregistration", "flowcontrol.apiserver", "resource", "storage")
     },
 }
-"""What `status` writes in a third party's kind in one of Kubernetes' groups. Plugins rely on it, so it never changes."""
+"""What `status` writes in a third party's kind in one of Kubernetes' groups.
+
+Plugins rely on it, so it never changes.
+"""
 
 
 def inherit_conventions(kinds: Iterable[KindDefinition], built_in: Sequence[KindDefinition]) -> None:

@@ -52,7 +52,10 @@ def _is_abandoned(connection: socket.socket) -> bool:
 
 
 class Acceptor:
-    """Serves listening sockets from its creation until `close`. `protocol_of` returns the protocol of a new connection."""
+    """Serves listening sockets from its creation until `close`.
+
+    `protocol_of` returns the protocol of a new connection.
+    """
 
     def __init__(
         self,

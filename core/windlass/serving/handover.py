@@ -1,8 +1,9 @@
 """Keeps a server's listening sockets open from one process to the next, so that clients wait instead of being refused.
 
 The server leaves a *keeper* behind: a shell that has the sockets and waits for the server to exit. It uses almost
-no memory, and does not depend on a supervisor. When the server exits or is killed, the shell runs a Python module, which
-lends the sockets to the next server over a Unix socket. A keeper exits once the file of that socket is replaced or deleted.
+no memory, and does not depend on a supervisor. When the server exits or is killed, the shell runs a Python module,
+which lends the sockets to the next server over a Unix socket. A keeper exits once the file of that socket is replaced
+or deleted.
 
 A keeper that one release has left runs the module of the next, so the arguments of those modules must stay compatible.
 """
@@ -51,7 +52,10 @@ def addresses_of(sockets: Iterable[socket.socket]) -> set[tuple[str, int]]:
 def leave_keeper(
     path: Path, sockets: Sequence[socket.socket], module: str = __name__, arguments: Sequence[str] = ()
 ) -> socket.socket:
-    """Start a keeper in place of any earlier one. It wakes when the returned socket is closed. Blocks. Raises OSError."""
+    """Start a keeper in place of any earlier one.
+
+    It wakes when the returned socket is closed. Blocks. Raises OSError.
+    """
     temporary = path.with_name(f".{path.name}.{os.getpid()}")
     own_end, keepers_end = socket.socketpair()
     with keepers_end, socket.socket(socket.AF_UNIX) as listener, ExitStack() as on_failure:

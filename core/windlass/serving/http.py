@@ -34,9 +34,14 @@ HEAD_BYTES = 2 << 20
 JOIN_BYTES = 1 << 16
 """Bodies up to this size are joined with the headers. For larger ones the copy costs more than a second write."""
 PIECE_BYTES = 1 << 19
-"""Longer bodies are written in pieces of this size. A chunk of a stream is not, so that cancellation cannot truncate it."""
+"""Longer bodies are written in pieces of this size.
+
+A chunk of a stream is not, so that cancellation cannot truncate it.
+"""
 WRITE_SECONDS = 30.0
-"""How long a client may leave a full send buffer unread before it is disconnected, unless the response allows pauses."""
+"""How long a client may leave a full send buffer unread before it is disconnected, unless the
+response allows pauses.
+"""
 MAX_PIPELINED = 256
 """The requests that may wait on one connection. Each costs a hundred times its size in memory."""
 NEWLINE, RETURN = b"\n\r"

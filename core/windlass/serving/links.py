@@ -1,8 +1,8 @@
 """Limits on a server's connections and on the memory in their buffers, shared fairly among clients.
 
-A connection belongs to its source address until the application has authenticated a request on it, and to that user from
-then on. When there are too many, the owner with the most loses its oldest one. Rejecting the newest instead would let
-the earliest clients lock out the others.
+A connection belongs to its source address until the application has authenticated a request on it, and to that user
+from then on. When there are too many, the owner with the most loses its oldest one. Rejecting the newest instead would
+let the earliest clients lock out the others.
 """
 
 import asyncio
@@ -25,7 +25,10 @@ BUFFER_BYTES = 256 << 20
 SMALL_BYTES = 16 << 10
 """Smaller buffers are not counted: an open TLS connection costs more than this anyway."""
 RECORD_BYTES = 64 << 10
-"""The TCP transport below TLS takes any one write whole, and hides it. Pieces of this size stay where they can be counted."""
+"""The TCP transport below TLS takes any one write whole, and hides it.
+
+Pieces of this size stay where they can be counted.
+"""
 LOG_INTERVAL_SECONDS = 10.0
 log = get_logger(__name__)
 
@@ -109,9 +112,18 @@ class Link:
     """One connection, from `accept` until its protocol calls `forget`."""
 
     __slots__ = (
-        "__weakref__", "_deadline", "_links", "_received_bytes", "_roster", "allows_pauses", "handshake", "is_exempt",
-        "is_paced", "owner", "transport",
-    )  # fmt: skip
+        "__weakref__",
+        "_deadline",
+        "_links",
+        "_received_bytes",
+        "_roster",
+        "allows_pauses",
+        "handshake",
+        "is_exempt",
+        "is_paced",
+        "owner",
+        "transport",
+    )
 
     def __init__(self, links: Links, address: str) -> None:
         self.owner = address

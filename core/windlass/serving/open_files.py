@@ -3,7 +3,9 @@
 import resource
 
 MAX_OPEN_FILES = 1 << 20
-"""The hard limit can be a billion, and some programs that inherit it close every possible descriptor when they start."""
+"""The hard limit can be a billion, and some programs that inherit it close every possible
+descriptor when they start.
+"""
 PORTABLE_OPEN_FILES = 10_240
 """macOS starts with 256, and may reject more than this although it reports no hard limit."""
 

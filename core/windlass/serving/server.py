@@ -17,7 +17,10 @@ from windlass.serving.links import Link
 
 
 class LimitedServer(uvicorn.Server):
-    """Serves `PeerCertificateProtocol` on the sockets that it is given. New connections use the current certificates."""
+    """Serves `PeerCertificateProtocol` on the sockets that it is given.
+
+    New connections use the current certificates.
+    """
 
     acceptor: Acceptor
 

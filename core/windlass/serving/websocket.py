@@ -46,7 +46,9 @@ def peer_certificate(transport: asyncio.BaseTransport) -> dict[str, Any] | None:
 
 
 class HangUp:
-    """Aborts a connection that the peer has closed. asyncio does not poll a paused transport, so this uses its own epoll.
+    """Aborts a connection that the peer has closed.
+
+    asyncio does not poll a paused transport, so this uses its own epoll.
 
     The application has one second to read what the peer sent before closing. Without epoll, as on macOS, a timer polls.
     """
@@ -165,7 +167,10 @@ class WebSocketPeer:
         await (self._ping or asyncio.Event().wait)()
 
     async def lost(self) -> None:
-        """Return when the connection is lost, even while nothing is receiving. Never returns if the server cannot tell."""
+        """Return when the connection is lost, even while nothing is receiving.
+
+        Never returns if the server cannot tell.
+        """
         await (self._lost or asyncio.Event()).wait()
 
     async def _send_event(self, event: dict[str, Any]) -> None:

@@ -12,7 +12,9 @@ from windlass.serving.slow_readers import PAUSE_SECONDS, probe_peer
 from windlass.serving.websocket import LOST, PEER_CERTIFICATE, PING, HangUp, peer_certificate
 
 PONG_BYTES = 128 << 10
-"""kubectl gives up after a minute without a pong, and the reply to its ping waits behind all buffered output. So the output
+"""kubectl gives up after a minute without a pong, and the reply to its ping waits behind all buffered output.
+
+So the output
 carries a pong at this interval, as RFC 6455 allows in section 5.5.3."""
 
 

@@ -56,7 +56,10 @@ class Change(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """A watch marker: all changes up to this revision were delivered. Emitted at least when the watch reaches a barrier."""
+    """A watch marker: all changes up to this revision were delivered.
+
+    Emitted at least when the watch reaches a barrier.
+    """
 
     revision: int
 
@@ -70,7 +73,10 @@ class Guard:
 
 
 class Page(NamedTuple):
-    """One page of a listing. All items are at least as new as `revision`. `more` is true if items follow the last key."""
+    """One page of a listing.
+
+    All items are at least as new as `revision`. `more` is true if items follow the last key.
+    """
 
     items: Sequence[Stored]
     revision: int

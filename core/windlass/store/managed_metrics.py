@@ -1,4 +1,7 @@
-"""Metrics of an ensemble that Windlass runs, from the file that the local member's keeper rewrites every few seconds."""
+"""Metrics of an ensemble that Windlass runs.
+
+They come from the file that the local member's keeper rewrites every few seconds.
+"""
 
 import json
 import time

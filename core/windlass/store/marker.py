@@ -45,7 +45,10 @@ class StoreMarker:
             log.warning("store_marker_not_written", path=str(self._path), error=str(error))
 
     def check_file(self) -> None:
-        """Raise UnusableStoreError if the SQLite file is lost. Call it before opening the store, which would create one."""
+        """Raise UnusableStoreError if the SQLite file is lost.
+
+        Call it before opening the store, which would create one.
+        """
         if self._name == SQLITE and self.is_set:
             from windlass.store.sqlite.file import FILE_NAME  # noqa: PLC0415 - only where SQLite is the store
 

@@ -1,4 +1,7 @@
-"""The in-memory store: one process, no persistence. It is for tests and is the simplest implementation of the contract."""
+"""The in-memory store: one process, no persistence.
+
+It is for tests and is the simplest implementation of the contract.
+"""
 
 import asyncio
 from collections import deque

@@ -51,7 +51,10 @@ class FakeClock:
         self._elapsed += seconds
 
     def jump(self, seconds: float) -> None:
-        """Set the wall clock forward, or back if `seconds` is negative. Monotonic time and sleepers are not affected."""
+        """Set the wall clock forward, or back if `seconds` is negative.
+
+        Monotonic time and sleepers are not affected.
+        """
         self._start += timedelta(seconds=seconds)
 
     async def advance(self, seconds: float) -> None:
@@ -69,7 +72,10 @@ class FakeClock:
 
     @contextmanager
     def held(self) -> Iterator[None]:
-        """Make `settle` and `advance` wait for a block that spans many loop iterations, and for the work it triggers."""
+        """Make `settle` and `advance` wait for a block that spans many loop iterations.
+
+        They also wait for the work that it triggers.
+        """
         self._holders += 1
         try:
             yield

@@ -191,8 +191,7 @@ class PrivateDockerd:
 
     def import_busybox(self, image: str = "busybox:local") -> None:
         """Import this machine's static busybox as an image. Raises RuntimeError."""
-        done = self._docker("import", "--change", 'CMD ["sh"]', "-", image,
-                            stdin=busybox_layer())  # fmt: skip
+        done = self._docker("import", "--change", 'CMD ["sh"]', "-", image, stdin=busybox_layer())
         if done.returncode != 0:
             raise RuntimeError(f"docker import: {done.stderr.decode()}")
 

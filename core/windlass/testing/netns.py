@@ -16,7 +16,10 @@ _private: set[Path] = set()
 
 @contextmanager
 def private_network() -> Iterator[str]:
-    """Move the calling thread, and the processes that it starts, into a new namespace for the context. Yield its path."""
+    """Move the calling thread, and the processes that it starts, into a new namespace for the context.
+
+    Yield its path.
+    """
     home = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
     try:
         checked(libc.unshare(CLONE_NEWNET), "network namespace")

@@ -27,8 +27,8 @@ def compare_policies(  # noqa: PLR0913 - the command's options, each by keyword
 ) -> dict[str, Obj]:
     """Replay a workload or trace files, and return each policy's metrics as in the JSON of `windlass replay`.
 
-    Only the built-in plugins and `plugins` (modules or installed names) are loaded. `config` has their sections by name.
-    Raises PluginError if a plugin fails. It runs its own event loop, so call it from a test that is not `async`.
+    Only the built-in plugins and `plugins` (modules or installed names) are loaded. `config` has their sections by
+    name. Raises PluginError if a plugin fails. It runs its own event loop, so call it from a test that is not `async`.
     """
     found = metadata.entry_points(group="windlass.testing")  # core may not import an add-on
     if "compare-policies" not in found.names:

@@ -16,10 +16,27 @@ from windlass.testing.ports import free_ports
 JARS = Path("/usr/share/java")
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 NAMES = (
-    "zookeeper", "zookeeper-jute", "slf4j-api", "slf4j-nop", "netty-all", "netty-buffer", "netty-codec", "netty-common",
-    "netty-handler", "netty-transport", "netty-resolver", "snappy-java", "metrics-core", "jackson-core",
-    "jackson-databind", "jackson-annotations", "commons-cli", "json-simple", "jline2", "log4j-1.2",
-)  # fmt: skip
+    "zookeeper",
+    "zookeeper-jute",
+    "slf4j-api",
+    "slf4j-nop",
+    "netty-all",
+    "netty-buffer",
+    "netty-codec",
+    "netty-common",
+    "netty-handler",
+    "netty-transport",
+    "netty-resolver",
+    "snappy-java",
+    "metrics-core",
+    "jackson-core",
+    "jackson-databind",
+    "jackson-annotations",
+    "commons-cli",
+    "json-simple",
+    "jline2",
+    "log4j-1.2",
+)
 YOUNG_MB = 16
 START_SECONDS = 60.0
 ANSWER_SECONDS = 10.0
@@ -44,12 +61,14 @@ class Server:
     def start(self) -> None:
         """Start the JVM; does not wait for it."""
         classpath = ":".join(str(JARS / f"{name}.jar") for name in NAMES)
-        # The optimizing compiler takes half of the servers' CPU time in their first minute. Written data is long-lived and
-        # is copied once in a GC pause, so a small young generation keeps the pauses short.
+        # The optimizing compiler takes half of the servers' CPU time in their first minute. Written data is long-lived
+        # and is copied once in a GC pause, so a small young generation keeps the pauses short.
         command = [
             "java", f"-Xmx{max(256, self.heap_mb)}m", f"-Xms{self.heap_mb}m", f"-Xmn{YOUNG_MB}m", "-XX:+UseSerialGC",
             "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false",
-            "-Dzookeeper.4lw.commands.whitelist=*", "-Dzookeeper.serverCnxnFactory=org.apache.zookeeper.server.NIOServerCnxnFactory",
+            "-Dzookeeper.4lw.commands.whitelist=*", (
+"-Dzookeeper.serverCnxnFactory=org.apache.zookeeper.server.NIOServerCnxnFactory"
+),
             "-cp", classpath, MAIN, str(self.directory / "zoo.cfg"),
         ]  # fmt: skip
         with (self.directory / "log").open("ab") as log:
@@ -98,11 +117,19 @@ class Ensemble:
             (home / "data").mkdir(parents=True)
             (home / "data" / "myid").write_text(str(number))
             settings = [
-                f"tickTime={tick_ms}", "initLimit=20", "syncLimit=10", f"dataDir={home / 'data'}",
-                "clientPortAddress=127.0.0.1", f"clientPort={ports[number - 1]}", "maxClientCnxns=0",
-                "autopurge.purgeInterval=1", "autopurge.snapRetainCount=3", "standaloneEnabled=true",
-                "minSessionTimeout=1000", "maxSessionTimeout=60000",
-            ]  # fmt: skip
+                f"tickTime={tick_ms}",
+                "initLimit=20",
+                "syncLimit=10",
+                f"dataDir={home / 'data'}",
+                "clientPortAddress=127.0.0.1",
+                f"clientPort={ports[number - 1]}",
+                "maxClientCnxns=0",
+                "autopurge.purgeInterval=1",
+                "autopurge.snapRetainCount=3",
+                "standaloneEnabled=true",
+                "minSessionTimeout=1000",
+                "maxSessionTimeout=60000",
+            ]
             (home / "zoo.cfg").write_text("\n".join([*settings, *(peers if size > 1 else ())]) + "\n")
             self.servers.append(Server(number, home, ports[number - 1], heap_mb))
 

@@ -98,7 +98,8 @@ class Discovery:
         versions: dict[str, Versions] = {group: dict(by_version) for group, by_version in own.items()}
         for one in remote:
             versions.setdefault(one.group, {})[one.version] = one
-        # Clients resolve a bare name, such as `queues`, to the first group that has it. A third party's kind may be older.
+        # Clients resolve a bare name, such as `queues`, to the first group that has it. A third party's kind may be
+        # older.
         versions = dict(sorted(versions.items(), key=lambda item: item[0].endswith(".windlass.dev")))
         addresses = [{"clientCIDR": "0.0.0.0/0", "serverAddress": address}]
         self._add("/api", {"kind": "APIVersions", "versions": list(core), "serverAddressByClientCIDRs": addresses})

@@ -119,7 +119,10 @@ class Authentication:
 
 
 def _may_be_anonymous(req: ApiRequest) -> bool:
-    """Return whether a request without valid credentials proceeds to authorization. Clients test theirs with `/version`."""
+    """Return whether a request without valid credentials proceeds to authorization.
+
+    Clients test theirs with `/version`.
+    """
     if req.path == "/version":
         return not req.header(b"authorization")
     return f"{req.path}/".startswith(ANONYMOUS_PATHS)

@@ -23,7 +23,10 @@ class MediaRequest(ApiRequest):
         return falcon.asgi.BoundedStream(self.connection, content_length=0) if self.is_websocket else super().stream
 
     async def get_media(self, default_when_empty: Any = REQUIRED) -> Any:
-        """Return the parsed body. On a resource path it is a new copy, from JSON, YAML, protobuf or a patch, gzipped or not."""
+        """Return the parsed body.
+
+        On a resource path it is a new copy, from JSON, YAML, protobuf or a patch, gzipped or not.
+        """
         if not self.parsed_path.plural or self.parsed_path.subresource == "proxy":
             return await super().get_media(*(() if default_when_empty is REQUIRED else (default_when_empty,)))
         media_type, raw = media_type_of(self.header(b"content-type")), await read_bytes(self)

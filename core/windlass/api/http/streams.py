@@ -1,4 +1,7 @@
-"""Sends a handler's result through Falcon, including the two that Falcon cannot serve itself: streams and WebSockets."""
+"""Sends a handler's result through Falcon.
+
+This includes the two that Falcon cannot serve itself: streams and WebSockets.
+"""
 
 from collections.abc import AsyncIterator, Callable
 from functools import partial
@@ -66,7 +69,10 @@ async def _push(stream: Stream, connection: Connection, *, is_resumable: bool) -
 
 
 class Handshake:
-    """Presents a WebSocket or SPDY handshake to Falcon as an HTTP request, and turns the response into accept or reject."""
+    """Presents a WebSocket or SPDY handshake to Falcon as an HTTP request.
+
+    It turns the response into accept or reject.
+    """
 
     def __init__(self, scope: dict[str, Any], receive: Receive, send: Send) -> None:
         self.peer = WebSocketPeer(scope, receive, send)
@@ -96,7 +102,10 @@ async def _no_body() -> dict[str, Any]:
 
 
 def _upgraded(req: ApiRequest, result: Response) -> Upgraded:
-    """Return the WebSocket for a result. As in Kubernetes, logs are binary messages, and each watch event is a text message."""
+    """Return the WebSocket for a result.
+
+    As in Kubernetes, logs are binary messages, and each watch event is a text message.
+    """
     if isinstance(result, Upgraded):
         return result
     if req.is_spdy:

@@ -153,7 +153,8 @@ class ResourceHandler:
     def _subresource_handler(self, path: ParsedPath, kind: KindDefinition, verb: str) -> Handle | None:
         """Return None for a verb that is not served. Raises 404 for an unknown subresource.
 
-        One that the kind lists but no plugin serves is 405, because clients take a 404 to mean that the object is deleted.
+        One that the kind lists but no plugin serves is 405, because clients take a 404 to mean that the object is
+        deleted.
         """
         attached = self._attached.get((path.group, path.version, path.plural, path.subresource))
         if attached is not None:

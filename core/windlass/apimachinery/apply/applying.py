@@ -111,7 +111,10 @@ def apply(  # noqa: PLR0913 - most are keyword-only
 
 
 def _before_first_apply(shape: FieldsShape, live: Obj, writer: Writer, now: str) -> list[Entry]:
-    """Assign the existing fields to a placeholder manager, so that conflicts are detected although their owner is unknown."""
+    """Assign the existing fields to a placeholder manager.
+
+    Conflicts are then detected although their owner is unknown.
+    """
     fields = shape.created(live)
     return [Writer(BEFORE_FIRST_APPLY, UPDATE, writer.api_version).entry(fields, now)] if fields else []
 

@@ -1,4 +1,7 @@
-"""The rules for applying the objects of manifest files. The manifests endpoint and the `windlass` command share them."""
+"""The rules for applying the objects of manifest files.
+
+The manifests endpoint and the `windlass` command share them.
+"""
 
 import re
 from collections.abc import Collection, Iterable, Mapping

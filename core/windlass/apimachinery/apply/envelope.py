@@ -88,10 +88,12 @@ def parse_as_sent(encoded: bytes) -> Envelope:
 
 
 class SharingParser:
-    """A parser for informers: objects whose text before `status` is equal, such as pods of one template, share that part.
+    """A parser for informers that shares equal parts of objects.
 
-    It saves about a third of the parse time and a tenth of the memory per cached pod. Only `status` and `metadata` of an
-    object belong to the caller; the rest must never be changed. `prepare` may modify each newly parsed piece.
+    Objects whose text before `status` is equal, such as pods of one template, share that part.
+
+    It saves about a third of the parse time and a tenth of the memory per cached pod. Only `status` and `metadata` of
+    an object belong to the caller; the rest must never be changed. `prepare` may modify each newly parsed piece.
     """
 
     def __init__(self, prepare: Callable[[dict[str, Any]], dict[str, Any]] = lambda piece: piece) -> None:

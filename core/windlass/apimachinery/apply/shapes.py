@@ -3,8 +3,8 @@
 `kinds` compiles schemas to shapes. `None` is the shape of atomic values: scalars, atomic lists and atomic maps. Every
 other shape has the four operations that field tracking and apply need:
 
-- `extract`: the fields that a value has. `added` also counts an object or list itself as a field, as an update that creates it
-  does; an applier owns only its keys or items.
+- `extract`: the fields that a value has. `added` also counts an object or list itself as a field, as an update that
+  creates it does; an applier owns only its keys or items.
 - `compare`: which fields differ between two values: changed or new ones, and removed ones.
 - `merge`: the applied value merged into the live one (structured merge).
 - `prune`: a value without some of its fields.
@@ -85,7 +85,10 @@ class FieldsShape:
     """The fields that every object of the kind has, and that its creator therefore does not own."""
 
     def __init__(self, fields: Mapping[str, Typed], nullable: Iterable[str] = ()) -> None:
-        """Take the fields' shapes. An applied null leaves the parts of a field to their owners, unless it is `nullable`."""
+        """Take the fields' shapes.
+
+        An applied null leaves the parts of a field to their owners, unless it is `nullable`.
+        """
         self._nullable = frozenset(nullable)
         self._steps: dict[str, tuple[str, Typed]] = {name: (FIELD + name, shape) for name, shape in fields.items()}
 
@@ -372,7 +375,10 @@ def _set_child(node: FieldSet, step: str, below: FieldSet | None) -> None:
 
 
 def _order(ours: list[str], theirs: list[str]) -> list[str]:
-    """Merge two orders. Items of the second keep their order, and items only in the first stay before their successors."""
+    """Merge two orders.
+
+    Items of the second keep their order, and items only in the first stay before their successors.
+    """
     first, second = set(ours), set(theirs)
     shared = [step for step in theirs if step in first]
     merged: list[str] = []

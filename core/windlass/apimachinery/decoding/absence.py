@@ -58,7 +58,10 @@ def _is_container(value: Any) -> bool:
 
 
 def _missing(name: str, zero: Any) -> Filler:
-    """Report the field. It gets its zero value, because an update is accepted if the stored object has the same error."""
+    """Report the field.
+
+    It gets its zero value, because an update is accepted if the stored object has the same error.
+    """
     fill = None if zero is None else _constant(name, zero)
 
     def report_missing(decoded: Obj, report: Report, node: Node) -> None:

@@ -14,7 +14,8 @@ from windlass.apimachinery.types import Obj
 def normal_status(obj: Mapping[str, Any], status: Mapping[str, Any]) -> Obj:
     """Return `status` as the API server would store it in `obj`, so that it can be compared with `obj["status"]`.
 
-    Built-in kinds omit most zeros and empty lists, and always have some fields. For other kinds, the result equals `status`.
+    Built-in kinds omit most zeros and empty lists, and always have some fields. For other kinds, the result equals
+    `status`.
     """
     field = json_fields(struct_of_kind(obj.get("apiVersion", ""), obj.get("kind", ""))).get("status")
     return dict(status) if field is None else dict(normalized(field.type, dict(status)))

@@ -1,8 +1,8 @@
 """The fields that Go's encoder writes as null when they are unset: times, and lists and pointers without `omitempty`.
 
-Python clients index the raw JSON, as in `event["lastTimestamp"]`, so these fields must be present on the wire. In memory
-they are absent like every other unset field, so that validators, controllers and plugins see one form. Nulls are added
-where a built-in object is encoded, and dropped where one is parsed.
+Python clients index the raw JSON, as in `event["lastTimestamp"]`, so these fields must be present on the wire. In
+memory they are absent like every other unset field, so that validators, controllers and plugins see one form. Nulls are
+added where a built-in object is encoded, and dropped where one is parsed.
 
 A field with `omitzero`, such as `creationTimestamp`, gets no null, but loses one: earlier releases have stored it in
 templates, and a null that reached a controller would change the template's hash and restart its pods.

@@ -94,7 +94,7 @@ def _decode_partial(inner: ObjectDecoder, value: dict[str, Any], report: Report,
 
 
 class _Load:
-    """One call of `Schema.load`, in which the compiled decoder takes the place of marshmallow's loop over the fields."""
+    """One call of `Schema.load`, in which the compiled decoder replaces marshmallow's loop over the fields."""
 
     def __init__(self, schema: type[ObjectSchema], inner: ObjectDecoder, report: Report, node: Node) -> None:
         self._schema, self._inner, self._report, self._node = schema, inner, report, node
@@ -130,7 +130,10 @@ class _Load:
         return loaded_object(self._schema, decoded, invalid)
 
     def _rejected(self, value: dict[str, Any], error: Exception) -> Any:
-        """Report a hook's error. The registry decodes the result again, so it keeps the fields that may be the cause."""
+        """Report a hook's error.
+
+        The registry decodes the result again, so it keeps the fields that may be the cause.
+        """
         decoded = self._inner(value, self._report, self._node) if self._decoded is None else self._decoded
         messages = error.messages if isinstance(error, marshmallow.ValidationError) else None
         if isinstance(messages, dict) and messages.keys() == {_ALREADY_REPORTED}:
@@ -201,7 +204,10 @@ def _member_errors(
 
 
 def _comparable(value: Any, node: Node) -> Any:
-    """Return a value for a message. Ratcheting compares messages, so the order of keys and the metadata must not show."""
+    """Return a value for a message.
+
+    Ratcheting compares messages, so the order of keys and the metadata must not show.
+    """
     if node is None and type(value) is dict:
         value = {key: item for key, item in value.items() if key not in ("apiVersion", "kind", "metadata", "status")}
     return orjson.loads(orjson.dumps(value, default=str, option=orjson.OPT_SORT_KEYS))

@@ -1,7 +1,7 @@
 """Encodes an OpenAPI v2 document as the protobuf message `openapi.v2.Document` of gnostic, which client-go reads. Pure.
 
-The tables give the field numbers of `OpenAPIv2.proto` for the parts of Swagger 2.0 that Kubernetes publishes. An encoder
-takes a field number and a JSON value, and returns that field on the wire.
+The tables give the field numbers of `OpenAPIv2.proto` for the parts of Swagger 2.0 that Kubernetes publishes. An
+encoder takes a field number and a JSON value, and returns that field on the wire.
 """
 
 import struct
@@ -96,15 +96,34 @@ def _parameter(number: int, value: Mapping[str, Any]) -> bytes:
 _TEXTS = _repeated(_text)
 _SCHEMAS = _inside(1, _named(_schema))
 _SCHEMA: Fields = {
-    "$ref": (1, _text), "format": (2, _text), "title": (3, _text), "description": (4, _text), "default": (5, _any),
-    "multipleOf": (6, _double), "maximum": (7, _double), "exclusiveMaximum": (8, _integer), "minimum": (9, _double),
-    "exclusiveMinimum": (10, _integer), "maxLength": (11, _integer), "minLength": (12, _integer), "pattern": (13, _text),
-    "maxItems": (14, _integer), "minItems": (15, _integer), "uniqueItems": (16, _integer), "maxProperties": (17, _integer),
-    "minProperties": (18, _integer), "required": (19, _TEXTS), "enum": (20, _repeated(_any)),
-    "additionalProperties": (21, _schema_or_boolean), "type": (22, _inside(1, _text)), "items": (23, _inside(1, _schema)),
-    "allOf": (24, _repeated(_schema)), "properties": (25, _SCHEMAS),
-    "externalDocs": (29, _message({"description": (1, _text), "url": (2, _text)}, 3)), "example": (30, _any),
-}  # fmt: skip
+    "$ref": (1, _text),
+    "format": (2, _text),
+    "title": (3, _text),
+    "description": (4, _text),
+    "default": (5, _any),
+    "multipleOf": (6, _double),
+    "maximum": (7, _double),
+    "exclusiveMaximum": (8, _integer),
+    "minimum": (9, _double),
+    "exclusiveMinimum": (10, _integer),
+    "maxLength": (11, _integer),
+    "minLength": (12, _integer),
+    "pattern": (13, _text),
+    "maxItems": (14, _integer),
+    "minItems": (15, _integer),
+    "uniqueItems": (16, _integer),
+    "maxProperties": (17, _integer),
+    "minProperties": (18, _integer),
+    "required": (19, _TEXTS),
+    "enum": (20, _repeated(_any)),
+    "additionalProperties": (21, _schema_or_boolean),
+    "type": (22, _inside(1, _text)),
+    "items": (23, _inside(1, _schema)),
+    "allOf": (24, _repeated(_schema)),
+    "properties": (25, _SCHEMAS),
+    "externalDocs": (29, _message({"description": (1, _text), "url": (2, _text)}, 3)),
+    "example": (30, _any),
+}
 _NON_BODY: Fields = {"required": (1, _integer), "in": (2, _text), "description": (3, _text), "name": (4, _text)}
 _BODY: Fields = {
     "description": (1, _text),
@@ -120,10 +139,19 @@ _PARAMETERS: Mapping[str, Encoder] = {
 }
 _PARAMETER_LIST = _repeated(_inside(1, _parameter))
 _RESPONSE = _inside(1, _message({"description": (1, _text), "schema": (2, _inside(1, _schema))}, 5))
-_OPERATION = _message({
-    "tags": (1, _TEXTS), "description": (3, _text), "operationId": (5, _text), "produces": (6, _TEXTS), "consumes": (7, _TEXTS),
-    "parameters": (8, _PARAMETER_LIST), "responses": (9, _inside(1, _named(_RESPONSE))), "schemes": (10, _TEXTS),
-}, 13)  # fmt: skip
+_OPERATION = _message(
+    {
+        "tags": (1, _TEXTS),
+        "description": (3, _text),
+        "operationId": (5, _text),
+        "produces": (6, _TEXTS),
+        "consumes": (7, _TEXTS),
+        "parameters": (8, _PARAMETER_LIST),
+        "responses": (9, _inside(1, _named(_RESPONSE))),
+        "schemes": (10, _TEXTS),
+    },
+    13,
+)
 _METHODS = ("get", "put", "post", "delete", "options", "head", "patch")
 _PATH = _message(
     {"parameters": (9, _PARAMETER_LIST), **{name: (number, _OPERATION) for number, name in enumerate(_METHODS, 2)}}, 10

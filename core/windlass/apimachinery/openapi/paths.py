@@ -119,7 +119,10 @@ class PathBuilder:
     def _connections(
         self, kind: KindDefinition, path: str, subresource: str, described: Description
     ) -> dict[str, Json]:
-        """Return the paths of a subresource that connects to a container or node instead of reading or writing an object."""
+        """Return the paths of a subresource that connects to a container or node.
+
+        It does so instead of reading or writing an object.
+        """
         group_version = f"{_group_name(kind.group)}{kind.version.capitalize()}"
         tag = f"{_group_name(kind.group).lower()}_{kind.version}"
         assert described.connect is not None

@@ -209,7 +209,8 @@ def _checked(manifest: Manifest) -> Manifest:
             raise BadRequestError(f"{manifest.locate(field)}: {field} must be a string; put it in quotes")
     if not _API_VERSION.fullmatch(manifest.api_version):
         raise BadRequestError(
-            f"{manifest.locate('apiVersion')}: apiVersion {manifest.api_version[:100]!r} is not of the form v1 or apps/v1"
+            f"{manifest.locate('apiVersion')}: "
+            f"apiVersion {manifest.api_version[:100]!r} is not of the form v1 or apps/v1"
         )
     for field in ("apiVersion", "kind", "metadata"):
         if field in manifest.duplicates:  # the last value would win, and a whole object would be dropped

@@ -1,7 +1,7 @@
 """The values of YAML scalars, as kubectl's YAML library reads them.
 
-That is neither YAML 1.2 nor PyYAML's 1.1: `no` is false, `012` is ten, `1e3` is 1000, and `1:30`, dates and numbers that
-overflow a float, such as the commit hash `12e3456`, are strings.
+That is neither YAML 1.2 nor PyYAML's 1.1: `no` is false, `012` is ten, `1e3` is 1000, and `1:30`, dates and numbers
+that overflow a float, such as the commit hash `12e3456`, are strings.
 """
 
 import base64

@@ -31,7 +31,10 @@ _BACKSLASH = "\ue000"
 
 
 class CharacterError(BadRequestError):
-    """A stream has a control character. The parser reads ahead, so it may be in a later document than the current one."""
+    """A stream has a control character.
+
+    The parser reads ahead, so it may be in a later document than the current one.
+    """
 
 
 class Position(NamedTuple):

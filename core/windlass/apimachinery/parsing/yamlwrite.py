@@ -1,6 +1,7 @@
 """Write objects as YAML that `windlass apply` and kubectl read back unchanged.
 
-Control characters are written as escapes. The text is then safe on a terminal, and the output filter has nothing to change.
+Control characters are written as escapes. The text is then safe on a terminal, and the output filter has nothing to
+change.
 """
 
 import re

@@ -1,7 +1,8 @@
 """JSON Patch (RFC 6902) and JSON Merge Patch (RFC 7386), atomic and with size limits.
 
 Kubernetes' JSON Patch is more lenient than the RFC, and clients rely on that, so a conforming library does not fit. An
-absent member of an object counts as null for `replace`, `test` and `copy`. A negative index counts from the end of a list.
+absent member of an object counts as null for `replace`, `test` and `copy`. A negative index counts from the end of a
+list.
 """
 
 import re

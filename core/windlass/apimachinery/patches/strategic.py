@@ -193,7 +193,10 @@ def _merge_in_order(merged: dict[str, Any], name: str, field: ApiField | None, p
 
 
 def _refilled(live: list[Any], patch: list[Any], key: str) -> list[Any]:
-    """Return the live list as Kubernetes orders by it: for each item that the patch deletes, a new one is at the end."""
+    """Return the live list as Kubernetes orders by it.
+
+    For each item that the patch deletes, a new one is at the end.
+    """
     if any(_has_directive(item) and _replaces(item) for item in patch):
         return _undeleted(live, patch, key)
     kept = _undeleted(live, patch, key)

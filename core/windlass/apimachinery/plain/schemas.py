@@ -159,7 +159,10 @@ def _has_load_hooks(schema: type[marshmallow.Schema]) -> bool:
 
 
 def _chosen_unknown(schema: marshmallow.Schema) -> Any:
-    """Return what to do with unknown fields. marshmallow's default, RAISE, gives way to the request's `fieldValidation`."""
+    """Return what to do with unknown fields.
+
+    marshmallow's default, RAISE, gives way to the request's `fieldValidation`.
+    """
     is_default = schema.unknown == marshmallow.RAISE and not hasattr(schema.Meta, "unknown")
     return marshmallow.EXCLUDE if is_default else schema.unknown
 

@@ -14,8 +14,8 @@ _CHILDREN = ("items", "additionalProperties")
 def published(schema: Schema, *, v3: bool) -> Json:
     """Return a schema node as it is published in OpenAPI v2 or v3.
 
-    Clients validate against version 2, which has no null and no choice of types. As in Kubernetes, a node is left untyped
-    there if they would otherwise reject a valid value or, for an array without items, the whole document.
+    Clients validate against version 2, which has no null and no choice of types. As in Kubernetes, a node is left
+    untyped there if they would otherwise reject a valid value or, for an array without items, the whole document.
     """
     if not v3 and schema.get(KEEPS_UNKNOWN):
         return {key: schema[key] for key in ("description", KEEPS_UNKNOWN) if key in schema}

@@ -39,10 +39,13 @@ class LeaseStrategy(Strategy):
     allow_unconditional_update = False
     allow_create_on_update = True
     columns = (
-        Column("Holder", lambda obj, _now: (obj.get("spec") or {}).get("holderIdentity") or "",
-               description="Identity of the holder."),
+        Column(
+            "Holder",
+            lambda obj, _now: (obj.get("spec") or {}).get("holderIdentity") or "",
+            description="Identity of the holder.",
+        ),
         AGE,
-    )  # fmt: skip
+    )
 
     def default(self, obj: Obj) -> None:
         """Drop the fields of coordinated leader election, as Kubernetes does while that feature is disabled."""

@@ -89,10 +89,12 @@ class ObjectMeta(MetaSchema):
     creation_timestamp = Time("CreationTimestamp is a timestamp that the server sets when it creates the object.")
     deletion_grace_period_seconds = Int("Grace period of a pending deletion, in seconds. Set by the server.", bits=64)
     deletion_timestamp = Time(
-        "Set by the server when deletion is requested, to the end of the grace period. Finalizers can delay the removal."
+        "Set by the server when deletion is requested, to the end of the grace period. "
+        "Finalizers can delay the removal."
     )
     finalizers = ListOf(
-        "Keys that block deletion. Each controller removes its key after cleanup; the object is deleted when none is left.",
+        "Keys that block deletion. Each controller removes its key after cleanup; "
+        "the object is deleted when none is left.",
         Str("Name of a finalizer."),
         list_type="set",
         patch_strategy="merge",
@@ -183,14 +185,16 @@ class DeleteOptions(TypeMeta):
         "Grace period in seconds. 0 deletes immediately. The default depends on the kind.", bits=64
     )
     ignore_store_read_error_with_cluster_breaking_potential = Bool(
-        "Whether to delete an object that cannot be read from storage. This skips its finalizers and can break workloads."
+        "Whether to delete an object that cannot be read from storage. "
+        "This skips its finalizers and can break workloads."
     )
     orphan_dependents = Bool(
         "Deprecated; use `propagationPolicy`. If true, dependents are orphaned instead of deleted."
     )
     preconditions = Nested("Preconditions that the object must meet to be deleted.", Preconditions)
     propagation_policy = Str(
-        "How dependents are handled: Orphan keeps them, Background deletes them afterwards, Foreground deletes them first."
+        "How dependents are handled: Orphan keeps them, Background deletes them afterwards, "
+        "Foreground deletes them first."
     )
 
 

@@ -1,4 +1,7 @@
-"""Publishes this API server's PluginReport, and deletes those of API servers and managers that stopped renewing theirs."""
+"""Publishes this API server's PluginReport.
+
+It also deletes those of API servers and managers that stopped renewing theirs.
+"""
 
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,7 @@
 """The ES256 key that signs service account tokens, stored in DATA_DIR/pki.
 
-The keys in `service-account-*` files verify tokens too. During `windlass rotate-ca`, the next key signs only the tokens that
-are bound to pods. Any other token that the holder of a leaked key requests meanwhile ends with the rotation.
+The keys in `service-account-*` files verify tokens too. During `windlass rotate-ca`, the next key signs only the tokens
+that are bound to pods. Any other token that the holder of a leaked key requests meanwhile ends with the rotation.
 """
 
 import base64

@@ -51,23 +51,42 @@ from windlass.version import needs_whole
 
 PROCESSES = APISERVER, MANAGER = "apiserver", "manager"
 CHANGEABLE_BY_RESTART = frozenset({"config", "plugins_dirs"})
-CREATED_ENTRIES = frozenset({
-    *CORE_ENTRIES, "run", "rollouts", "state.db", "state.db-wal", "state.db-shm", ".state.db.lock", "state.key",
-    "admin.kubeconfig", "manager.kubeconfig", MARKER_FILE, PREEXISTING, api_access.FILE,
-})  # fmt: skip
+CREATED_ENTRIES = frozenset(
+    {
+        *CORE_ENTRIES,
+        "run",
+        "rollouts",
+        "state.db",
+        "state.db-wal",
+        "state.db-shm",
+        ".state.db.lock",
+        "state.key",
+        "admin.kubeconfig",
+        "manager.kubeconfig",
+        MARKER_FILE,
+        PREEXISTING,
+        api_access.FILE,
+    }
+)
 """What a control plane creates in its data directory. `--purge` leaves everything else."""
 
 
 @click.command()
 @click.option(
     "--store",
-    help="Storage backend: sqlite, memory, zookeeper://host:port,.../chroot, or a plugin's SCHEME://...  [default: sqlite]",
+    help=(
+        "Storage backend: sqlite, memory, zookeeper://host:port,.../chroot, or a plugin's SCHEME://... "
+        " [default: sqlite]"
+    ),
 )
 @click.option("--port", type=click.IntRange(1, 65535), help="Port of the API server.  [default: 6443]")
 @click.option(
     "--node-ip",
     callback=lambda context, param, value: value and check_address(context, param, value),
-    help="Address of the API server. Give a LAN address to let other machines connect.  [default: auto, which is loopback]",
+    help=(
+        "Address of the API server. Give a LAN address to let other machines connect.  [default: "
+        "auto, which is loopback]"
+    ),
 )
 @data_dir_option
 @config_option
@@ -150,7 +169,8 @@ def status(data_dir: DataDir, output: str) -> None:
 def restart(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None) -> None:
     """Restart the API server and then the manager, or only PROCESS.
 
-    This applies a changed configuration file, a new plugin or a new release. The file and the plugins are checked first.
+    This applies a changed configuration file, a new plugin or a new release. The file and the plugins are
+    checked first.
     """
     check_not_moved_live(data_dir)
     known, processes = _open(data_dir)
@@ -161,7 +181,8 @@ def restart(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None)
         cluster = _plan(context, known)
     if fixed := changed_options(known, cluster) - CHANGEABLE_BY_RESTART:
         raise ConfigError(
-            f"the configuration changes {_names(fixed)}, which a restart cannot do; run `windlass down` and `windlass up`"
+            f"the configuration changes {_names(fixed)}, which a restart cannot do; "
+            "run `windlass down` and `windlass up`"
         )
     issue_control_plane(data_dir, cluster)
     cluster.save(data_dir)

@@ -73,7 +73,8 @@ def delete(  # noqa: PLR0913 - one per option
 ) -> None:
     """Delete objects by name, by label, or as manifest files list them.
 
-    With -f, an object that does not exist is not an error. The volumes of a Compose file are kept without --delete-data.
+    With -f, an object that does not exist is not an error. The volumes of a Compose file are kept
+    without --delete-data.
     """
     is_selecting = everything or bool(selector or field_selector)
     if paths and (arguments or is_selecting or not scope.namespace):
@@ -90,7 +91,8 @@ def delete(  # noqa: PLR0913 - one per option
         )
     if only_created and (not uses_endpoint or given["take_over"]):
         raise click.UsageError(
-            "--only-created needs -f, and cannot be combined with --take-over, --grace-period, --now, --force or --cascade"
+            "--only-created needs -f, and cannot be combined with --take-over, --grace-period, --now, "
+            "--force or --cascade"
         )
     if uses_endpoint:
         results = _delete_files(scope, paths, recursive=recursive, dry_run=dry_run, only_created=only_created)

@@ -184,7 +184,8 @@ def info(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | None, n
 def check(config_path: Path | None) -> None:
     """Load all plugins, call every hook and validate the configuration. Exits with 1 on any error.
 
-    Third-party drivers, controllers and scheduler plugins are built and checked against their Protocols. None is started.
+    Third-party drivers, controllers and scheduler plugins are built and checked against their Protocols.
+    None is started.
     """
     manager = _loaded(config_path)
     problems = find_problems(manager)

@@ -12,7 +12,10 @@ FILE = "api-access.json"
 
 @dataclass(frozen=True, slots=True)
 class ApiAccess:
-    """`address` is the shared one, or ''. `servers` are the URLs of all control planes, or none if there is only one URL."""
+    """`address` is the shared one, or ''.
+
+    `servers` are the URLs of all control planes, or none if there is only one URL.
+    """
 
     address: str = ""
     servers: tuple[str, ...] = ()

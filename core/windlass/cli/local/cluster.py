@@ -24,7 +24,8 @@ class LocalCluster:
     """The options of `windlass up` or `join`. Fields that are not compared may change while the cluster runs.
 
     `runtime`: '' for a control plane without a host agent.
-    `nodes`: the number of simulated hosts on the range `underlay`, named node1 and so on; 0 if this machine is the node.
+    `nodes`: the number of simulated hosts on the range `underlay`, named node1 and so on; 0 if this machine is the
+    node.
     `ingress`: the ports of HTTP and HTTPS, as in 80:443; '' for none.
     `joined`: the API server's URL, if `windlass join` added this machine to a cluster elsewhere.
     `plugins_dirs`: those of `--plugins-dir`, separated as in PATH.
@@ -125,7 +126,8 @@ class LocalCluster:
             return None
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise ConfigError(
-                f"{data_dir.cluster_file} is damaged ({error!r}); delete it and run `windlass up` with the cluster's options"
+                f"{data_dir.cluster_file} is damaged ({error!r}); "
+                "delete it and run `windlass up` with the cluster's options"
             ) from error
 
     @staticmethod

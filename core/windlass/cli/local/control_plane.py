@@ -45,7 +45,8 @@ def listen_addresses(cluster: LocalCluster, held: Collection[tuple[str, int]] = 
     for address in addresses:
         if not is_free(address):
             raise ConfigError(
-                f"cannot listen on {address}:{cluster.port}: the port is in use or privileged; choose another with --port"
+                f"cannot listen on {address}:{cluster.port}: the port is in use or privileged; "
+                "choose another with --port"
             )
     # With --node-ip, loopback keeps earlier kubeconfigs working. It is optional: another cluster may have it.
     if not cluster.nodes and LOOPBACK not in addresses and is_free(LOOPBACK):

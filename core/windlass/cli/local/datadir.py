@@ -13,9 +13,19 @@ PREEXISTING = "foreign.json"
 CORE_ENTRIES = frozenset({"cluster.json", "pki", "logs", "agent"})
 """A directory with all of these is a data directory, even without `run`."""
 OWN_ENTRIES = (
-    *CORE_ENTRIES, "docker", "ingress", "state.db", "state.db-wal", "state.db-shm", ".state.db.lock", "used-stores",
-    "zookeeper.credentials", "admin.kubeconfig", "manager.kubeconfig", "node-*.kubeconfig",
-)  # fmt: skip
+    *CORE_ENTRIES,
+    "docker",
+    "ingress",
+    "state.db",
+    "state.db-wal",
+    "state.db-shm",
+    ".state.db.lock",
+    "used-stores",
+    "zookeeper.credentials",
+    "admin.kubeconfig",
+    "manager.kubeconfig",
+    "node-*.kubeconfig",
+)
 
 
 def default_data_dir() -> Path:
@@ -126,7 +136,10 @@ class DataDir:
         return recorded
 
     def prepare(self) -> None:
-        """Create the directories, accessible only to their owner. The first call records the entries that already exist."""
+        """Create the directories, accessible only to their owner.
+
+        The first call records the entries that already exist.
+        """
         if self.root.is_dir() and not self.run.exists() and not (self.root / PREEXISTING).exists():
             names = [entry.name for entry in self.root.iterdir()]
             if not CORE_ENTRIES.issubset(names):

@@ -28,8 +28,8 @@ def check_store_url(plugins: PluginManager, url: str) -> None:
     scheme, _, rest = url.partition("://")
     if scheme not in installed or (scheme in ("sqlite", "memory") and rest) or url == "zookeeper://":
         raise click.BadParameter(
-            "expected sqlite, memory, zookeeper, zookeeper://host:port[,host:port...][/chroot], or a plugin's SCHEME://...; "
-            f"installed: {', '.join(sorted(installed))}",
+            "expected sqlite, memory, zookeeper, zookeeper://host:port[,host:port...][/chroot], "
+            f"or a plugin's SCHEME://...; installed: {', '.join(sorted(installed))}",
             param_hint="'--store'",
         )
 

@@ -14,7 +14,10 @@ from windlass.plugin.hostfs import mounts, trees
 def purge_data_dir(
     cluster: LocalCluster, data_dir: DataDir, keep: Collection[Path], others: str = "files that predate the cluster"
 ) -> None:
-    """Remove the data directory except `keep`, and report what remains. `others` describes the files that are not ours."""
+    """Remove the data directory except `keep`, and report what remains.
+
+    `others` describes the files that are not ours.
+    """
     credentials = data_dir.zookeeper_credentials
     kept = _remove_own_entries(data_dir, keep)
     if names := [name for name in kept if name != credentials.name]:

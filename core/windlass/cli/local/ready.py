@@ -33,7 +33,10 @@ class LeaseRenewal:
         self._first_seen = ""
 
     def has_happened(self) -> bool:
-        """Return whether the Lease is held, and is dated between `since` and now or has changed since the first call."""
+        """Return whether the Lease is held and fresh.
+
+        It is fresh if it is dated between `since` and now or has changed since the first call.
+        """
         spec = self._api.get(self._path).get("spec", {})
         if not (spec.get("holderIdentity") and (renewed := spec.get("renewTime"))):
             return False
@@ -74,7 +77,8 @@ def wait_until(
     """Wait until a probe is true, while the process of that name runs. Raises NotReadyError.
 
     A process that is only slow gets START_SECONDS, and its `goal` is printed. Once `problem` returns a reason why it is
-    not ready, the reason is printed and the process has PROBLEM_SECONDS left. Another reason is progress, and restarts them.
+    not ready, the reason is printed and the process has PROBLEM_SECONDS left. Another reason is progress, and restarts
+    them.
     """
     began, reported, announced = time.monotonic(), "", ""
     deadline = began + START_SECONDS

@@ -33,7 +33,10 @@ def plugins_dirs_now() -> str:
 
 
 def recall_plugins(data_dir: DataDir, config_path: Path | None = None) -> Path | None:
-    """Use the local cluster's plugins in this process, unless others are configured. Return the configuration's path."""
+    """Use the local cluster's plugins in this process, unless others are configured.
+
+    Return the configuration's path.
+    """
     options = recorded_options(data_dir)
     if options.get("plugins_dirs") and not plugins_dirs_now():
         os.environ[PLUGINS_VARIABLE] = options["plugins_dirs"]

@@ -7,7 +7,10 @@ from windlass.files import make_directories, write_atomically
 
 
 class Default(StrEnum):
-    """Whether a machine accepts rollouts if its configuration is silent. A new one adopts the cluster's choice, once."""
+    """Whether a machine accepts rollouts if its configuration is silent.
+
+    A new one adopts the cluster's choice, once.
+    """
 
     ACCEPT = "accept"
     REJECT = "reject"

@@ -1,4 +1,7 @@
-"""Makes a click command behave like one of kubectl's: its spellings of options, and a quiet end when it is interrupted."""
+"""Makes a click command behave like one of kubectl's.
+
+It accepts kubectl's spellings of options, and exits quietly when it is interrupted.
+"""
 
 import functools
 import os

@@ -1,6 +1,7 @@
 """Apply or delete manifests with one request per object, for a server without the manifests endpoint.
 
-Nothing records which files created an object, so there is no pruning. No object is written until all have passed a dry run.
+Nothing records which files created an object, so there is no pruning. No object is written until all have passed a dry
+run.
 """
 
 from collections.abc import Awaitable, Callable, Sequence

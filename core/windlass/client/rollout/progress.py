@@ -9,7 +9,10 @@ from windlass.apis.rollout_gates import FAILED, WAITING, is_gated
 
 
 class Progress(NamedTuple):
-    """The state of a rollout. `failed` means that it will never be `done`, and `runs` that it has pods that may yet crash."""
+    """The state of a rollout.
+
+    `failed` means that it will never be `done`, and `runs` that it has pods that may yet crash.
+    """
 
     message: str
     done: bool = False

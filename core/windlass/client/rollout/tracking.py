@@ -86,7 +86,8 @@ class Rollout:
     def _update_baseline(self, problem: Obj, now: float, *, others_starting: bool) -> None:
         key = _key(problem)
         if (restarts := problem.get("restarts")) is not None:
-            # The container must crash once more: this apply, or a workload that has just started, may have fixed the cause.
+            # The container must crash once more: this apply, or a workload that has just started, may have fixed the
+            # cause.
             if key not in self._restarts or (others_starting and restarts < MAX_RESTARTS):
                 self._restarts[key] = restarts
         elif others_starting and (problem.get("graceSeconds") or 0) > INDEPENDENT_SECONDS:

@@ -75,7 +75,10 @@ class NamespaceController(KeyedController):
         return min(MAX_AGAIN_SECONDS, AGAIN_SECONDS * rounds)
 
     async def sweep(self, key: str) -> float | None:
-        """Delete objects created after a namespace was emptied. The key is its name, a slash and the sweep's identifier."""
+        """Delete objects created after a namespace was emptied.
+
+        The key is its name, a slash and the sweep's identifier.
+        """
         name, retries = key.partition("/")[0], self._sweep_retries.pop(key, 0)
         failures = await self._sweep_once(name)
         if not failures:
@@ -118,7 +121,10 @@ class NamespaceController(KeyedController):
         return await self._client.update(NAMESPACES, {**namespace, "status": status}, subresource="status")
 
     async def _empty(self, namespace: str) -> DeletionPass:
-        """Delete the pods and, once they are gone, the rest. No pod then runs without its NetworkPolicies or Secrets."""
+        """Delete the pods and, once they are gone, the rest.
+
+        No pod then runs without its NetworkPolicies or Secrets.
+        """
         discovery = await self._served.get()
         found = DeletionPass(discovery_failures=discovery.failures)
         for item in sorted(filter(_is_content, discovery.resources), key=lambda served: served.resource != PODS):

@@ -1,7 +1,7 @@
 """What a runtime must apply for devices that are named as in the Container Device Interface (CDI).
 
-Device nodes, mounts, variables and groups arrive in the usual fields of `ContainerConfig`, so every runtime applies them.
-The rest is in `ContainerConfig.cdi`, which only a runtime with the feature `cdi` receives.
+Device nodes, mounts, variables and groups arrive in the usual fields of `ContainerConfig`, so every runtime applies
+them. The rest is in `ContainerConfig.cdi`, which only a runtime with the feature `cdi` receives.
 """
 
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,7 @@
-"""Reads the kernel's files about cgroups, version 1 or 2. A process or a group may vanish at any time, so nothing raises."""
+"""Reads the kernel's files about cgroups, version 1 or 2.
+
+A process or a group may vanish at any time, so nothing raises.
+"""
 
 import os
 from pathlib import Path

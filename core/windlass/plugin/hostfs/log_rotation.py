@@ -1,7 +1,7 @@
 """Rotates the logs of running processes.
 
-A process writes to its log directly, so that it does not depend on whatever rotates it. The file is therefore copied and
-truncated instead of renamed. Only a line written between the last read and the truncation is lost.
+A process writes to its log directly, so that it does not depend on whatever rotates it. The file is therefore copied
+and truncated instead of renamed. Only a line written between the last read and the truncation is lost.
 """
 
 import os

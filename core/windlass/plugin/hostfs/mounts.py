@@ -85,7 +85,10 @@ def _real_path(path: str) -> str:
 
 
 def _is_link(path: str) -> bool:
-    """Return whether a path is a symlink. Unlike `Path.is_symlink`, it sends no request to a file server mounted there."""
+    """Return whether a path is a symlink.
+
+    Unlike `Path.is_symlink`, it sends no request to a file server mounted there.
+    """
     try:
         Path(path).readlink()
     except OSError:

@@ -1,7 +1,8 @@
 """What this process is permitted to do on its host.
 
-The user ID does not show it: root in a container lacks most capabilities. Nor do the capabilities alone, because a seccomp
-filter, a user namespace or a read-only mount can make them useless. So the kernel is queried, with calls that change nothing.
+The user ID does not show it: root in a container lacks most capabilities. Nor do the capabilities alone, because a
+seccomp filter, a user namespace or a read-only mount can make them useless. So the kernel is queried, with calls that
+change nothing.
 """
 
 import ctypes
@@ -50,7 +51,8 @@ class Ability(Flag):
     - `SWITCH_USER`: run as another user.
     - `CHROOT`: change the root directory.
 
-    `CONTAINERS` is what isolating a container takes, `POD_NETWORK` what connecting a pod takes, and `NODE` all that a node uses.
+    `CONTAINERS` is what isolating a container takes, `POD_NETWORK` what connecting a pod takes, and `NODE` all that a
+    node uses.
     """
 
     MOUNT = auto()
@@ -75,7 +77,10 @@ def can(abilities: Ability) -> bool:
 
 
 def lacking(abilities: Ability) -> str:
-    """Return what this process lacks for the abilities, or ''. It is `root`, or a list such as `CAP_NET_ADMIN and ...`."""
+    """Return what this process lacks for the abilities, or ''.
+
+    It is `root`, or a list such as `CAP_NET_ADMIN and ...`.
+    """
     missing = _missing(abilities)
     if not missing:
         return ""

@@ -194,7 +194,10 @@ def remove(path: str) -> None:
 
 
 def _remove_unless_mounted(path: Path) -> None:
-    """Remove a tree without a table of mounts. `rmdir` fails with EBUSY at a mount point, before anything in it is deleted."""
+    """Remove a tree without a table of mounts.
+
+    `rmdir` fails with EBUSY at a mount point, before anything in it is deleted.
+    """
     if not stat.S_ISDIR(path.lstat().st_mode):
         path.unlink()
         return

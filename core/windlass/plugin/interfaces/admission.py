@@ -9,7 +9,10 @@ from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader,
 
 @dataclass(slots=True)
 class AdmissionRequest:
-    """A write under admission. `obj` is a private copy (None on DELETE); `old` is the stored object (None on CREATE)."""
+    """A write under admission.
+
+    `obj` is a private copy (None on DELETE); `old` is the stored object (None on CREATE).
+    """
 
     operation: str
     group: str
@@ -38,11 +41,12 @@ class AdmissionPlugin(Protocol):
 
     Optional class attributes:
 
-    - `admits = ("pods", "pods/binding", "jobs.batch")` and `validates = ()` limit the resources that each method is called
-      for. A name includes its API group, unless that is the core group. A third-party plugin must also set `only_listed = True`.
-    - `keeps_schema = True` declares that `admit` leaves the object valid and defaulted. The API server then does not decode
-      it again, and calls its synchronous `admit` a second time if others have changed the object. It only takes effect for
-      built-in plugins.
+    - `admits = ("pods", "pods/binding", "jobs.batch")` and `validates = ()` limit the resources that each method is
+      called for. A name includes its API group, unless that is the core group. A third-party plugin must also set
+      `only_listed = True`.
+    - `keeps_schema = True` declares that `admit` leaves the object valid and defaulted. The API server then does not
+      decode it again, and calls its synchronous `admit` a second time if others have changed the object. It only takes
+      effect for built-in plugins.
     """
 
     name: str

@@ -9,7 +9,10 @@ from windlass.apimachinery.scheme import Resource
 
 @dataclass(frozen=True, slots=True)
 class UserInfo:
-    """An authenticated user. `audiences` are the requested audiences for which the credential is valid; empty if it has none."""
+    """An authenticated user.
+
+    `audiences` are the requested audiences for which the credential is valid; empty if it has none.
+    """
 
     name: str
     groups: Sequence[str] = ()
@@ -45,7 +48,10 @@ class Authenticator(Protocol):
 
 
 class Attributes(NamedTuple):
-    """The attributes of a request, for authorization and audit. `verb` is a Kubernetes verb: get, list, watch, create, ..."""
+    """The attributes of a request, for authorization and audit.
+
+    `verb` is a Kubernetes verb: get, list, watch, create, ...
+    """
 
     user: UserInfo
     verb: str
@@ -69,7 +75,10 @@ class Decision:
 
 @dataclass(frozen=True, slots=True)
 class Rules:
-    """A user's permissions, as a SelfSubjectRulesReview lists them. `incomplete` gives the reason why there may be more."""
+    """A user's permissions, as a SelfSubjectRulesReview lists them.
+
+    `incomplete` gives the reason why there may be more.
+    """
 
     resource: Sequence[Mapping[str, Sequence[str]]] = ()
     non_resource: Sequence[Mapping[str, Sequence[str]]] = ()
@@ -77,10 +86,16 @@ class Rules:
 
 
 class ObjectReader(Protocol):
-    """Synchronous access to the API server's caches, for authorizers and admission. Results are shared: never modify them."""
+    """Synchronous access to the API server's caches, for authorizers and admission.
+
+    Results are shared: never modify them.
+    """
 
     def get(self, resource: str, namespace: str, name: str) -> Mapping[str, Any] | None:
-        """Return the latest cached object, or None. The resource is `pods`, or `plural.group` outside the core group."""
+        """Return the latest cached object, or None.
+
+        The resource is `pods`, or `plural.group` outside the core group.
+        """
         ...
 
     def list(self, resource: str, namespace: str = "", field_selector: str = "") -> Sequence[Mapping[str, Any]]:

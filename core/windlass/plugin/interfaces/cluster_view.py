@@ -305,7 +305,10 @@ class Placement(NamedTuple):
 
 
 class Simulation(Protocol):
-    """Trial placements with the scheduler's own plugins. Call it on the event loop, and never await inside a `trial`."""
+    """Trial placements with the scheduler's own plugins.
+
+    Call it on the event loop, and never await inside a `trial`.
+    """
 
     def find(self, uid: str) -> Placement | None:
         """Return a pod that is on a node, or one that `pre_enqueue` holds back, with an empty `node_name`."""
@@ -349,6 +352,7 @@ class Simulation(Protocol):
     def bind(self, placements: Sequence[Placement]) -> str:
         """Reserve the nodes for all of these held pods, and start binding them. Call it outside a trial.
 
-        If a filter or `reserve` rejects one, bind none and return why. A pod whose binding fails later is retried as usual.
+        If a filter or `reserve` rejects one, bind none and return why. A pod whose binding fails later is retried as
+        usual.
         """
         ...

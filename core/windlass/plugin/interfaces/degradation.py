@@ -22,7 +22,10 @@ class DegradedCondition(StrEnum):
 
 @dataclass(frozen=True, slots=True, order=True)
 class Degradation:
-    """One degraded state. `reason` is a CamelCase word; `message` gives the consequence and the fix, in full sentences."""
+    """One degraded state.
+
+    `reason` is a CamelCase word; `message` gives the consequence and the fix, in full sentences.
+    """
 
     condition: DegradedCondition
     reason: str
@@ -36,6 +39,7 @@ class DegradationReporting(Protocol):
     async def degradations(self) -> Sequence[Degradation]:
         """Return the driver's current degraded states.
 
-        The agent calls this every few seconds, also before `setup`. Return what is already known; do not probe the host.
+        The agent calls this every few seconds, also before `setup`. Return what is already known; do not probe the
+        host.
         """
         ...

@@ -28,7 +28,8 @@ class DeviceInfo:
 
     `count` is the number of units that it provides. With more than one, several pods share the device.
     `attributes` describe it to users, who see the key `model`. `numa_nodes` are reported to monitoring agents.
-    `preview` is what `allocate` would return for it, if known. The device is unhealthy while the node cannot apply that.
+    `preview` is what `allocate` would return for it, if known. The device is unhealthy while the node cannot apply
+    that.
     """
 
     id: str
@@ -45,8 +46,8 @@ class DeviceAllocation:
     """What a container gets. Its own variables and mounts take precedence.
 
     `cdi_devices` are qualified CDI names, such as `example.com/gpu=0`. `annotations` are passed to the runtime.
-    `cdi_fallbacks` are CDI names of devices that only a vendor's OCI runtime would add, each with a part of that runtime's
-    name, such as `nvidia`. They apply on every other OCI runtime.
+    `cdi_fallbacks` are CDI names of devices that only a vendor's OCI runtime would add, each with a part of that
+    runtime's name, such as `nvidia`. They apply on every other OCI runtime.
     """
 
     devices: Sequence[Device] = ()
@@ -58,7 +59,10 @@ class DeviceAllocation:
 
 
 class DeviceDriver(Protocol):
-    """The devices of one node. Each call has ten seconds, must not block the event loop, and may raise RuntimeDriverError."""
+    """The devices of one node.
+
+    Each call has ten seconds, must not block the event loop, and may raise RuntimeDriverError.
+    """
 
     async def list_devices(self) -> Mapping[str, Sequence[DeviceInfo]]:
         """Return the devices by resource name, such as `example.com/gpu`. Called at start and every five seconds.
@@ -68,7 +72,10 @@ class DeviceDriver(Protocol):
         ...
 
     async def allocate(self, resource: str, device_ids: Sequence[str]) -> DeviceAllocation:
-        """Prepare distinct healthy devices for a container. Called before each creation of it, so it must be idempotent."""
+        """Prepare distinct healthy devices for a container.
+
+        Called before each creation of it, so it must be idempotent.
+        """
         ...
 
 
@@ -77,7 +84,10 @@ class DeviceWatching(Protocol):
     """Optional: reports changes, so that the agent need not poll."""
 
     def watch_devices(self) -> AsyncIterator[None]:
-        """Yield to make the agent call `list_devices`. The agent polls only while a call fails or after this has ended."""
+        """Yield to make the agent call `list_devices`.
+
+        The agent polls only while a call fails or after this has ended.
+        """
         ...
 
 
@@ -88,7 +98,9 @@ class DevicePreferring(Protocol):
     async def preferred_devices(
         self, resource: str, available: Sequence[str], required: Sequence[str], count: int
     ) -> Sequence[str]:
-        """Return `count` of the `available` ids for a container. It gets the `required` ones, which are among them, anyway.
+        """Return `count` of the `available` ids for a container.
+
+        It gets the `required` ones, which are among them, anyway.
 
         The agent ignores other ids, and completes a result that is too short.
         """
@@ -132,7 +144,10 @@ class FallbackOffering(Protocol):
 
 @runtime_checkable
 class CdiResolving(Protocol):
-    """Optional: applies the `cdi_devices` of all drivers. The agent uses the first such driver. Simulated nodes have none."""
+    """Optional: applies the `cdi_devices` of all drivers.
+
+    The agent uses the first such driver. Simulated nodes have none.
+    """
 
     async def add_cdi_devices(self, config: ContainerConfig, names: Sequence[str], user: str) -> ContainerConfig:
         """Return a configuration with the devices' edits. `user` is the container's name or ID, or empty for root."""
@@ -200,7 +215,10 @@ class DeviceBroker(Protocol):
         ...
 
     async def prepare_pod(self, pod: Obj) -> None:
-        """Prepare the node for a pod with a hostPath volume, before each of its sandboxes. Raises RuntimeDriverError."""
+        """Prepare the node for a pod with a hostPath volume, before each of its sandboxes.
+
+        Raises RuntimeDriverError.
+        """
         ...
 
 
@@ -216,11 +234,17 @@ class ClaimPreparing(Protocol):
         ...
 
     def claimed_devices(self, pod: Obj, container: Obj) -> Sequence[ClaimedDevice]:
-        """Return a container's devices, also after a restart of the agent. Raises RuntimeDriverError if they are not prepared."""
+        """Return a container's devices, also after a restart of the agent.
+
+        Raises RuntimeDriverError if they are not prepared.
+        """
         ...
 
     async def unprepare_claims(self, pod_uid: str) -> None:
-        """Release the claims of a pod whose containers will not run again. The pod ends only after this has succeeded."""
+        """Release the claims of a pod whose containers will not run again.
+
+        The pod ends only after this has succeeded.
+        """
         ...
 
     def claiming_pods(self) -> Collection[str]:

@@ -1,7 +1,7 @@
 """Cluster DNS drivers. A node has one, which resolves the names of Services for the node's pods.
 
-The agent watches Services and EndpointSlices, and gives the driver a view of them. The driver reports the name servers that
-the agent writes into the resolv.conf of new containers.
+The agent watches Services and EndpointSlices, and gives the driver a view of them. The driver reports the name servers
+that the agent writes into the resolv.conf of new containers.
 
 After a restart of the agent, pods wait up to ten seconds for the driver's name servers, and then get the host's
 resolver. If `serve` raises or returns, the agent calls it again after five seconds, and meanwhile the Node has
@@ -20,8 +20,8 @@ from windlass.apimachinery.types import ObjView
 class NodeDnsConfig:
     """What a node serves. `addresses` are the node's own that pods reach, and are empty with some network drivers.
 
-    The Service `kube-dns` leads to `addresses`. `resolv_conf` names the servers for other domains. `port` is 53, except in tests.
-    With `forwards_all_ports`, the node's proxy obeys the annotation `windlass.dev/all-ports`.
+    The Service `kube-dns` leads to `addresses`. `resolv_conf` names the servers for other domains. `port` is 53, except
+    in tests. With `forwards_all_ports`, the node's proxy obeys the annotation `windlass.dev/all-ports`.
     """
 
     addresses: Sequence[str]
@@ -34,7 +34,10 @@ class NodeDnsConfig:
 
 
 class ServiceView(Protocol):
-    """The agent's cache of Services and EndpointSlices. Use it on the event loop only, and do not modify its objects."""
+    """The agent's cache of Services and EndpointSlices.
+
+    Use it on the event loop only, and do not modify its objects.
+    """
 
     def ready(self) -> bool:
         """Return whether the cache has been filled. Until then, a missing Service may exist."""

@@ -16,7 +16,10 @@ from windlass.plugin.interfaces.runtime import ContainerStatus
 
 
 class ContainerEventType(StrEnum):
-    """A container's events, in order. One that cannot start has no STARTED, and one killed with its sandbox no EXITED."""
+    """A container's events, in order.
+
+    One that cannot start has no STARTED, and one killed with its sandbox no EXITED.
+    """
 
     STARTED = "started"
     EXITED = "exited"
@@ -27,7 +30,8 @@ class ContainerEventType(StrEnum):
 class ContainerEvent:
     """One event. `container` is the last known status, and each restart is a container with a new id.
 
-    `pod` is the listener's own copy. It has only a name, namespace and uid if it was deleted while the agent was not running.
+    `pod` is the listener's own copy. It has only a name, namespace and uid if it was deleted while the agent was not
+    running.
     """
 
     type: ContainerEventType

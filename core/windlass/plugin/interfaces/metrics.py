@@ -23,7 +23,10 @@ class MetricQuery:
 
 
 class MetricsSource(Protocol):
-    """A source of metrics. Return None for an unknown metric. An exception is reported in the autoscaler's condition."""
+    """A source of metrics.
+
+    Return None for an unknown metric. An exception is reported in the autoscaler's condition.
+    """
 
     async def pods_metric(self, query: MetricQuery, pods: Sequence[Mapping[str, Any]]) -> Mapping[str, float] | None:
         """Return the value for each pod, by name (type Pods). Omit pods that have no value."""

@@ -36,7 +36,10 @@ class Attachment:
 
 
 class NetworkDriver(Protocol):
-    """The pod network of one node. Every method is idempotent and crash-safe, and raises NetworkDriverError on failure."""
+    """The pod network of one node.
+
+    Every method is idempotent and crash-safe, and raises NetworkDriverError on failure.
+    """
 
     async def setup(self, config: NodeNetworkConfig) -> None:
         """Set up the node (bridge, routes, firewall rules). Called before any pod is attached.

@@ -67,7 +67,10 @@ class PolicyState:
 
 
 class PolicyDriver(Protocol):
-    """Enforces policies on one node. Every method is idempotent and crash-safe, and raises NetworkDriverError on failure."""
+    """Enforces policies on one node.
+
+    Every method is idempotent and crash-safe, and raises NetworkDriverError on failure.
+    """
 
     async def setup(self) -> None:
         """Prepare the node. If policies cannot be enforced here, raise an error that says how to fix it."""
@@ -78,7 +81,10 @@ class PolicyDriver(Protocol):
         ...
 
     async def apply(self, changes: Mapping[PolicyKey, PolicyState | None]) -> None:
-        """Update these policies atomically; None deletes one. Called after `sync`. The cost is proportional to the change."""
+        """Update these policies atomically; None deletes one.
+
+        Called after `sync`. The cost is proportional to the change.
+        """
         ...
 
     async def check(self) -> None:

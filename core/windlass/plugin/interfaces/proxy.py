@@ -65,8 +65,8 @@ class NodeProxyConfig:
 class ServiceState:
     """A Service and its EndpointSlices, in wire form. Never mutate them.
 
-    `zone` is this node's zone, or ''. A proxy should prefer the ready endpoints whose `hints` name its node, or else its
-    zone, provided that every ready endpoint has a hint of that sort. A traffic policy `Local` takes precedence.
+    `zone` is this node's zone, or ''. A proxy should prefer the ready endpoints whose `hints` name its node, or else
+    its zone, provided that every ready endpoint has a hint of that sort. A traffic policy `Local` takes precedence.
 
     While `is_held`, the pods are being replaced, and new TCP connections should wait instead of reaching any endpoint.
     """
@@ -89,7 +89,10 @@ Served: TypeAlias = ServiceState | PodPorts
 
 @dataclass(frozen=True, slots=True)
 class ProxyProblem:
-    """A part of a Service or pod that is not served, such as a rejected address or a port in use. It becomes an Event."""
+    """A part of a Service or pod that is not served, such as a rejected address or a port in use.
+
+    It becomes an Event.
+    """
 
     service: ServiceKey
     reason: str
@@ -142,7 +145,10 @@ class AddressAnnouncing(Protocol):
 
 @runtime_checkable
 class AddressQuerying(Protocol):
-    """Optional for a driver that announces addresses. With it, a standby node takes over those of an unreachable node."""
+    """Optional for a driver that announces addresses.
+
+    With it, a standby node takes over those of an unreachable node.
+    """
 
     async def claimed_by_others(self, addresses: Sequence[str]) -> Collection[str]:
         """Return the addresses for which another machine responds on the node's link. Wait less than a second."""

@@ -1,4 +1,4 @@
-"""The progress of image pulls, the inspection of images, and providers that take the place of the runtime's own pull."""
+"""The progress of image pulls, the inspection of images, and providers that replace the runtime's own pull."""
 
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
@@ -25,7 +25,10 @@ class PullProgress:
 
 @runtime_checkable
 class PullReporting(Protocol):
-    """Optional for a runtime: the progress of a long pull, which the agent reports in the Events of the waiting pods."""
+    """Optional for a runtime: the progress of a long pull.
+
+    The agent reports it in the Events of the waiting pods.
+    """
 
     async def pull_progress(self, image: str) -> PullProgress | None:
         """Return the progress of a running `pull_image`, or None if it is not known."""
@@ -37,7 +40,10 @@ class ImageInspecting(Protocol):
     """Optional for a runtime: what an image declares, such as its volumes and its health check."""
 
     async def inspect_image(self, image: str) -> Obj | None:
-        """Return `Config` and `RepoDigests` of a local image as `docker inspect` does, or None if they are not known."""
+        """Return `Config` and `RepoDigests` of a local image as `docker inspect` does.
+
+        Return None if they are not known.
+        """
         ...
 
 

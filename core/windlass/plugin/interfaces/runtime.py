@@ -1,6 +1,7 @@
 """Container runtimes, with the operations of CRI.
 
-A runtime runs pod sandboxes, which hold a pod's shared namespaces, and containers inside them. The calls for one pod are:
+A runtime runs pod sandboxes, which hold a pod's shared namespaces, and containers inside them. The calls for one pod
+are:
 
 1. `run_pod_sandbox`. The network driver then attaches the sandbox.
 2. For each container, `pull_image`, `create_container` and `start_container`.
@@ -23,7 +24,10 @@ HOST_IMAGE = "host"
 
 
 def is_host_image(image: str) -> bool:
-    """Return whether an image name means the node's file system, in runtimes that support it. Pod Security `baseline` rejects it."""
+    """Return whether an image name means the node's file system, in runtimes that support it.
+
+    Pod Security `baseline` rejects it.
+    """
     return image.partition(":")[0] == HOST_IMAGE and "/" not in image
 
 
@@ -38,7 +42,10 @@ class ContainerState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class ContainerResources:
-    """Cgroup limits; 0 means no limit. CPU is in millicores, memory in bytes, and `oom_score_adj` is the kernel's value."""
+    """Cgroup limits; 0 means no limit.
+
+    CPU is in millicores, memory in bytes, and `oom_score_adj` is the kernel's value.
+    """
 
     cpu_request_millis: int = 0
     cpu_limit_millis: int = 0
@@ -147,7 +154,8 @@ class ContainerConfig:
     - `ulimits`: soft and hard limits by names such as `nofile`. -1 is unlimited.
     - `annotations`: the pod's. `device_annotations` are those of device drivers, for the OCI runtime.
     - `oom_group`: set `memory.oom.group`, so that an OOM kill stops all processes. It is true only on cgroup v2.
-    - `allows_readonly_submounts`: a runtime that makes all read-only mounts recursive by default, as Docker does, may do so.
+    - `allows_readonly_submounts`: a runtime that makes all read-only mounts recursive by default, as Docker does, may
+      do so.
     - `selinux_options`: as for the sandbox. If it is empty, the container has the sandbox's label.
     """
 
@@ -197,7 +205,8 @@ class ContainerStatus:
     `ContainerConfig.log_path`. `user` is the numeric `uid:gid` that the container starts with, and `groups` are all of
     its groups. Both are empty if the runtime does not know them.
 
-    `image_id` is the `id` of an `Image`. `image_ref` is `REPOSITORY@DIGEST` for a pulled image, and becomes the `imageID`.
+    `image_id` is the `id` of an `Image`. `image_ref` is `REPOSITORY@DIGEST` for a pulled image, and becomes the
+    `imageID`.
     """
 
     id: str
@@ -260,7 +269,10 @@ class LogLine:
 
 @dataclass(frozen=True, slots=True)
 class ExecResult:
-    """The result of a command in a container. `output` is stdout and stderr interleaved, truncated at the requested limit."""
+    """The result of a command in a container.
+
+    `output` is stdout and stderr interleaved, truncated at the requested limit.
+    """
 
     exit_code: int
     output: bytes
@@ -416,7 +428,10 @@ class RuntimeDriver(Protocol):
     def container_logs(
         self, container_id: str, *, follow: bool, since: float = 0.0, tail: int = -1
     ) -> AsyncIterator[LogLine]:
-        """Yield a container's output; with `follow`, until it exits. `since` is in Unix seconds. `tail=-1` means all."""
+        """Yield a container's output; with `follow`, until it exits.
+
+        `since` is in Unix seconds. `tail=-1` means all.
+        """
         ...
 
     async def exec_sync(
@@ -514,5 +529,8 @@ class ConnectionSimulating(Protocol):
     """Optional for a runtime whose pods have no network. The agent calls it instead of connecting to a pod."""
 
     async def simulate_connection(self, container_id: str, purpose: str) -> str:
-        """Return why a request fails, or ''. `purpose` is `startup-probe`, `liveness-probe`, `readiness-probe` or `http-hook`."""
+        """Return why a request fails, or ''.
+
+        `purpose` is `startup-probe`, `liveness-probe`, `readiness-probe` or `http-hook`.
+        """
         ...

@@ -76,7 +76,9 @@ class FeatureReporting(Protocol):
     """Optional for a runtime: its features. Without this method, it is only given recursive read-only mounts."""
 
     async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
-        """Return the features by handler. The empty name is the default handler, and stands for those that are not listed.
+        """Return the features by handler.
+
+        The empty name is the default handler, and stands for those that are not listed.
 
         The agent calls this after `start`, and then every ten seconds.
         """
@@ -85,7 +87,10 @@ class FeatureReporting(Protocol):
 
 @runtime_checkable
 class CdiChecking(Protocol):
-    """Optional for a runtime with the feature `cdi` that rejects some edits, so that the node does not offer such devices."""
+    """Optional for a runtime with the feature `cdi` that rejects some edits.
+
+    The node then does not offer such devices.
+    """
 
     async def check_cdi(self, config: ContainerConfig) -> None:
         """Raise RuntimeDriverError if `create_container` would reject `config.cdi`. Called every few seconds."""
@@ -104,7 +109,10 @@ class Resizing(Protocol):
         ...
 
     async def update_pod_sandbox_resources(self, sandbox_id: str, resources: ContainerResources) -> None:
-        """Change the values of a pod's cgroup. Raise RuntimeDriverError if the pod uses more than the new memory limit."""
+        """Change the values of a pod's cgroup.
+
+        Raise RuntimeDriverError if the pod uses more than the new memory limit.
+        """
         ...
 
 

@@ -76,7 +76,10 @@ class Code(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class PluginStatus:
-    """A plugin's result: a code and, except for SUCCESS and SKIP, a message for users. The framework adds the plugin's name."""
+    """A plugin's result: a code and, except for SUCCESS and SKIP, a message for users.
+
+    The framework adds the plugin's name.
+    """
 
     code: Code = Code.SUCCESS
     message: str = ""
@@ -122,7 +125,10 @@ class SchedulerHandle:
     is_read_only: bool = False
     """True in `windlass explain`, which places no pod. A plugin then finishes work that it would otherwise defer."""
     simulation: Callable[[str], Awaitable[Simulation]] | None = None
-    """Given a plugin's name, return a simulation that ignores its `pre_enqueue`. Waits until all plugins have started."""
+    """Given a plugin's name, return a simulation that ignores its `pre_enqueue`.
+
+    Waits until all plugins have started.
+    """
     is_offline: bool = False
     """True in `windlass replay`, which runs no admission, and in which nobody reads what a plugin reports."""
 
@@ -167,7 +173,10 @@ class ForecastPlugin(Protocol):
     """`expect_pods`: for policies that are defined with knowledge of the workload. Only `windlass replay` calls it."""
 
     def expect_pods(self, pods: Sequence[PodInfo]) -> None:
-        """Receive a pod for each task of the trace, not in their order of arrival. Called once, before the first pod."""
+        """Receive a pod for each task of the trace, not in their order of arrival.
+
+        Called once, before the first pod.
+        """
         ...
 
 
@@ -183,7 +192,10 @@ class PreEnqueuePlugin(Protocol):
     """`pre_enqueue`: whether a pod may enter the active queue."""
 
     def pre_enqueue(self, pod: PodInfo) -> PluginStatus:
-        """Return SUCCESS, or UNSCHEDULABLE with the reason, which is shown unless empty. Called again when the pod changes."""
+        """Return SUCCESS, or UNSCHEDULABLE with the reason, which is shown unless empty.
+
+        Called again when the pod changes.
+        """
         ...
 
 
@@ -294,7 +306,10 @@ class DeviceChoicePlugin(Protocol):
 
 
 class ReservePlugin(Protocol):
-    """`reserve` and `unreserve`: a pod was assigned to a node, or the assignment was undone. Synchronous and in memory."""
+    """`reserve` and `unreserve`: a pod was assigned to a node, or the assignment was undone.
+
+    Synchronous and in memory.
+    """
 
     def reserve(self, pod: PodInfo, node_name: str) -> PluginStatus:
         """Reserve what the pod needs. Any result other than SUCCESS undoes the assignment."""

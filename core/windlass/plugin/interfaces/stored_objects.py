@@ -61,7 +61,10 @@ class StoredObjects:
 
 
 def _encode(obj: Obj) -> bytes:
-    """Put the managed fields last again. The API server would take a key that a rule added after them for a part of them."""
+    """Put the managed fields last again.
+
+    The API server would take a key that a rule added after them for a part of them.
+    """
     from windlass.apimachinery.apply import envelope  # noqa: PLC0415 - every process imports this module
 
     metadata = dict(obj.get("metadata", {}))

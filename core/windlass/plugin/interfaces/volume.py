@@ -191,7 +191,10 @@ class VolumeInterrupter(Protocol):
 
 @runtime_checkable
 class VolumeFencer(Protocol):
-    """Stops the delayed writes of a node that has lost a ReadWriteOnce volume. A driver with a write cache needs this."""
+    """Stops the delayed writes of a node that has lost a ReadWriteOnce volume.
+
+    A driver with a write cache needs this.
+    """
 
     async def node_fence_volume(self, persistent_volume: Obj, staging: str) -> None:
         """Stop writing to a volume, and never upload what is cached: another node may have newer data.
@@ -298,7 +301,10 @@ class VolumeSnapshotter(Protocol):
     """
 
     async def create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
-        """Take a snapshot. A repeated request with the same name returns the first one, even if the volume has changed."""
+        """Take a snapshot.
+
+        A repeated request with the same name returns the first one, even if the volume has changed.
+        """
         ...
 
     async def delete_snapshot(self, handle: str) -> None:
@@ -308,7 +314,10 @@ class VolumeSnapshotter(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class RegisteredDriver:
-    """What a driver reports about a node. `topology` becomes labels of the Node. A `max_volumes` of 0 means no limit."""
+    """What a driver reports about a node.
+
+    `topology` becomes labels of the Node. A `max_volumes` of 0 means no limit.
+    """
 
     name: str
     node_id: str
@@ -339,7 +348,8 @@ class VolumeBroker(Protocol):
     """Serves the source `csi`: the volumes of every CSI driver name that no other volume driver has in its `sources`.
 
     A node has one broker, which cannot be isolated. Its drivers may run in pods. A cleanup of the node therefore first
-    stops the pods that use the broker's volumes and unpublishes those, without `serve`. It stops the other pods afterwards.
+    stops the pods that use the broker's volumes and unpublishes those, without `serve`. It stops the other pods
+    afterwards.
     """
 
     async def serve(self, access: BrokerAccess) -> None:
@@ -347,11 +357,17 @@ class VolumeBroker(Protocol):
         ...
 
     async def prepare_pod(self, pod: Obj) -> None:
-        """Prepare the node for a pod that may be a driver, before each of its hostPath volumes. Raises VolumeDriverError."""
+        """Prepare the node for a pod that may be a driver, before each of its hostPath volumes.
+
+        Raises VolumeDriverError.
+        """
         ...
 
     async def check_driver(self, name: str) -> None:
-        """Raise VolumeDriverError unless a driver is registered. The agent calls this before it waits for an attachment."""
+        """Raise VolumeDriverError unless a driver is registered.
+
+        The agent calls this before it waits for an attachment.
+        """
         ...
 
     async def teardown(self) -> None:

@@ -54,7 +54,10 @@ class Timeouts:
 
 
 class IsolatedDriver:
-    """A proxy with the methods and attributes that the driver's Protocols declare. `on_failure` gets each error's reason."""
+    """A proxy with the methods and attributes that the driver's Protocols declare.
+
+    `on_failure` gets each error's reason.
+    """
 
     def __init__(
         self, which: Isolated, config: Mapping[str, Any], timeouts: Timeouts, on_failure: Callable[[str], None]

@@ -1,11 +1,11 @@
 """Call third-party code in a separate thread, with a deadline, and attribute its failures to the plugin.
 
-Built-in plugins are called directly. Third-party code may block, spin, raise SystemExit or never return. Its caller then
-gets an error that names the plugin, and other requests continue. A plugin that hangs is not called again until its thread
-returns, so that threads do not accumulate.
+Built-in plugins are called directly. Third-party code may block, spin, raise SystemExit or never return. Its caller
+then gets an error that names the plugin, and other requests continue. A plugin that hangs is not called again until its
+thread returns, so that threads do not accumulate.
 
-Calls from the event loop can be concurrent, so each gets a new thread. Synchronous calls are sequential, and the scheduler
-issues thousands per second. They share one thread, which reduces their cost to a quarter.
+Calls from the event loop can be concurrent, so each gets a new thread. Synchronous calls are sequential, and the
+scheduler issues thousands per second. They share one thread, which reduces their cost to a quarter.
 """
 
 import asyncio
@@ -44,7 +44,10 @@ class PluginCalls:
         self._worker: _Worker | None = None
 
     async def call(self, hook: str, function: Callable[..., Any], *arguments: Any) -> Any:
-        """Call without blocking the event loop. Raises the plugin's ApiError, or an InternalServerError that names it."""
+        """Call without blocking the event loop.
+
+        Raises the plugin's ApiError, or an InternalServerError that names it.
+        """
         self._reject_while_hanging(hook)
         loop = asyncio.get_running_loop()
         done: asyncio.Future[None] = loop.create_future()
@@ -54,7 +57,10 @@ class PluginCalls:
         return self._outcome(hook, call)
 
     async def call_async(self, hook: str, function: Callable[..., Awaitable[Any]], *arguments: Any) -> Any:
-        """Await a coroutine function on the event loop, and cancel it at the deadline. Raises the same errors as `call`."""
+        """Await a coroutine function on the event loop, and cancel it at the deadline.
+
+        Raises the same errors as `call`.
+        """
         timeout = asyncio.timeout(self._deadline)
         try:
             async with timeout:

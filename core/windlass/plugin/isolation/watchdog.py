@@ -1,7 +1,7 @@
 """Detect a blocked event loop, and name the plugin that blocks it.
 
-Code in the loop cannot be interrupted, but another thread can read its stack. The stall is logged and counted. A blocked
-manager stops renewing its Lease, so another one becomes the leader.
+Code in the loop cannot be interrupted, but another thread can read its stack. The stall is logged and counted. A
+blocked manager stops renewing its Lease, so another one becomes the leader.
 """
 
 import asyncio

@@ -1,8 +1,8 @@
 """The wire format between an isolated driver's process and its parent.
 
-The data types that the interfaces declare are passed by value. Other objects, such as streams and callbacks, are passed by
-reference, as a number that the other side can call. Unpickling resolves only data classes, so a corrupt message cannot call
-a function.
+The data types that the interfaces declare are passed by value. Other objects, such as streams and callbacks, are passed
+by reference, as a number that the other side can call. Unpickling resolves only data classes, so a corrupt message
+cannot call a function.
 """
 
 import io

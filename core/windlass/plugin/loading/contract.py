@@ -30,7 +30,10 @@ HOST_DRIVERS = COMPLETE_DRIVERS | {
 
 @dataclass(frozen=True, slots=True)
 class Validation:
-    """`error` is '' for a valid plugin. `warnings` are its deprecated uses; `rejected` are those past their grace period."""
+    """`error` is '' for a valid plugin.
+
+    `warnings` are its deprecated uses; `rejected` are those past their grace period.
+    """
 
     error: str = ""
     warnings: tuple[str, ...] = ()
@@ -126,7 +129,10 @@ def protocol_mismatch(hook: str, driver: Any) -> str:
 
 
 def signature_mismatch(driver: Any, declared: Mapping[str, Callable[..., Any]]) -> str:
-    """Describe the first method of a driver, or of its class, that cannot be called as declared; '' if there is none."""
+    """Describe the first method of a driver, or of its class, that cannot be called as declared.
+
+    Return '' if there is none.
+    """
     cls = driver if isinstance(driver, type) else type(driver)
     defined = {name: inspect.getattr_static(cls, name, None) for name in declared if hasattr(driver, name)}
     for name, method in defined.items():

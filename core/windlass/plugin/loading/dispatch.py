@@ -51,7 +51,10 @@ class _ThreadState(threading.local):
 
 @dataclass(slots=True)
 class Startup:
-    """One call of `on_startup`: its arguments beyond pluggy's, and the coroutines of its `async def` implementations."""
+    """One call of `on_startup`.
+
+    It holds the call's arguments beyond pluggy's, and the coroutines of its `async def` implementations.
+    """
 
     client: Callable[[], Any] = lambda: None
     section: Callable[[str], Mapping[str, Any]] = lambda _plugin: {}

@@ -1,6 +1,7 @@
 """Record the drivers that a node has chosen, because only its agent knows what `auto` resolved to.
 
-`plugins list` shows them. Cleanup builds the same drivers from the same settings, even if the configuration file changed.
+`plugins list` shows them. Cleanup builds the same drivers from the same settings, even if the configuration file
+changed.
 """
 
 import json
@@ -19,7 +20,10 @@ log = get_logger(__name__)
 
 
 def write_in_use(agent_dir: Path, built: Mapping[str, str], settings: PluginsConfig) -> None:
-    """Record the chosen drivers from `PluginManager.built`. A full disk does not keep the agent from starting. Blocking."""
+    """Record the chosen drivers from `PluginManager.built`.
+
+    A full disk does not keep the agent from starting. Blocking.
+    """
     chosen = {driver: plugin for driver, plugin in built.items() if driver.startswith(CHOSEN)}
     directories = [str(Path(one).absolute()) for one in settings.directories]
     try:

@@ -249,7 +249,10 @@ class PluginManager:
             if not self.records[owned.owner].is_third_party and self.records[first.owner].is_third_party:
                 by_name[name], first, owned = owned, owned, first  # noqa: PLW2901 - `tryfirst` cannot take a built-in's name
             if hook.__name__ != hookspecs.register_commands.__name__ or self.records[first.owner].is_third_party:
-                reason = f"{hook.__name__}: driver name {name!r} is claimed by plugin {first.owner} and by plugin {owned.owner}"
+                reason = (
+                    f"{hook.__name__}: driver name {name!r} is claimed by plugin {first.owner} and by plugin "
+                    f"{owned.owner}"
+                )
                 self.records[owned.owner].fail(reason, breaks_contract=True)
                 if self.config.on_contract_error == "fail":
                     raise PluginError(f"{reason}; block one of them ([plugins] blocked = [...])")
@@ -291,7 +294,9 @@ class PluginManager:
         return self._sections.validated(plugin)
 
     def overridden_section(self, plugin: str, options: Mapping[str, Any]) -> dict[str, Any]:
-        """Return a plugin's section with a scheduler profile's options. Raises ConfigError if they do not fit its schema.
+        """Return a plugin's section with a scheduler profile's options.
+
+        Raises ConfigError if they do not fit its schema.
 
         Options that the schema does not declare are passed through.
         """

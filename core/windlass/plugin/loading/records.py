@@ -80,7 +80,10 @@ class PluginRecord:
         return f"{self.title}: {self.reason}"
 
     def fail(self, reason: str, *, trace: str = "", breaks_contract: bool = False) -> None:
-        """Mark the plugin as failed and log the reason. If a part of Windlass is missing, the reason says what to do."""
+        """Mark the plugin as failed and log the reason.
+
+        If a part of Windlass is missing, the reason says what to do.
+        """
         if "No module named 'windlass" in reason and (
             advice := core_advice() if self.is_third_party else MISSING_FILES
         ):

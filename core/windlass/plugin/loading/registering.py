@@ -68,7 +68,8 @@ def collect(dispatcher: Dispatcher, records: Mapping[str, PluginRecord], hook: s
     for item in items:
         if id(item) not in authors:
             raise PluginError(
-                f"{hook}: {label(item)} comes from an object passed to pluginmanager.register; define the hook at module level"
+                f"{hook}: {label(item)} comes from an object passed to pluginmanager.register; "
+                "define the hook at module level"
             )
         candidates = authors[id(item)]  # more than one if several plugins return the same object
         author = records[candidates.pop(0) if len(candidates) > 1 else candidates[0]]

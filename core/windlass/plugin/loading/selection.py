@@ -17,7 +17,10 @@ HOOKS = {hook.__name__.removeprefix(PREFIX): hook for hook in REGISTERING_HOOKS}
 
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """The indexes of the registrations to use in call order, why each other one is left out, and names that matched nothing.
+    """The result of selecting among the registrations.
+
+    It holds the indexes of the registrations to use in call order, why each other one is left out, and names that
+    matched nothing.
 
     `overriding` are the indexes of the third-party registrations that have taken a built-in's name.
     """
@@ -36,7 +39,9 @@ def full_name(hook: str, name: str) -> str:
 def select(
     hook: str, registrations: Sequence[Any], disabled: Collection[str], third_party: Collection[int] = ()
 ) -> Selection:
-    """Leave out disabled, replaced and overridden registrations. A replacement runs no later than the one that it replaces.
+    """Leave out disabled, replaced and overridden registrations.
+
+    A replacement runs no later than the one that it replaces.
 
     `third_party` are the indexes of the registrations that are not built in.
     """
@@ -70,7 +75,10 @@ def select(
 def _placeholders(
     names: Sequence[str], replaces: Sequence[list[str]], built_in: Collection[int]
 ) -> Iterator[tuple[int, int]]:
-    """Yield the index of each built-in that another built-in replaces under the same name, with the index of that one."""
+    """Yield the index of each built-in that another built-in replaces under the same name.
+
+    Each comes with the index of its replacement.
+    """
     for index in built_in:
         if replaces[index] == [names[index]]:
             yield from ((other, index) for other in built_in if names[other] == names[index] and not replaces[other])

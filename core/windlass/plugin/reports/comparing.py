@@ -11,7 +11,10 @@ SHOWN_NAMES = 3
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """A failure or a difference. `values` has the names of the reports for each value, the most frequent value first."""
+    """A failure or a difference.
+
+    `values` has the names of the reports for each value, the most frequent value first.
+    """
 
     subject: str
     values: Mapping[str, Sequence[str]]
@@ -50,8 +53,8 @@ def compare_reports(reports: Iterable[Obj]) -> list[Finding]:
 
     Versions are compared across all processes. States are compared among nodes and within the control plane, because
     neither needs the other's plugins. Drivers are compared between processes of one type. A report that `mark_stale`
-    has marked is listed as a failure, and is not compared. Nor are plugins from the cluster: a rollout restarts only the
-    processes that they concern, and has its own reports.
+    has marked is listed as a failure, and is not compared. Nor are plugins from the cluster: a rollout restarts only
+    the processes that they concern, and has its own reports.
     """
     reports = list(reports)
     specs = {report["metadata"]["name"]: report["spec"] for report in reports if not is_stale(report)}

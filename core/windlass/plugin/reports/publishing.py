@@ -48,7 +48,10 @@ CONTROL_PLANE = {
     },
     "manager": {"controllers", "schedulers", "scheduler_plugins", "metrics_sources"},
 }
-"""The types of registrations of each process; the agent has the others. In the test kit they share one PluginManager."""
+"""The types of registrations of each process; the agent has the others.
+
+In the test kit they share one PluginManager.
+"""
 log = get_logger(__name__)
 
 

@@ -74,7 +74,10 @@ class _Snapshot:
 
 
 class Snapshots:
-    """The snapshots of paginated lists. Each keeps old versions of objects in memory, so their number and age are limited."""
+    """The snapshots of paginated lists.
+
+    Each keeps old versions of objects in memory, so their number and age are limited.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock

@@ -82,7 +82,10 @@ def _is_terminating(kind: KindDefinition, obj: Obj) -> bool:
 
 
 def _set_finalizers(kind: KindDefinition, obj: Obj, policy: str) -> None:
-    """Set the garbage collector's finalizer for a policy. Without a policy, an existing one precedes the kind's default."""
+    """Set the garbage collector's finalizer for a policy.
+
+    Without a policy, an existing one precedes the kind's default.
+    """
     metadata = obj["metadata"]
     before = metadata.get("finalizers") or []
     if not policy and kind.strategy.orphans_dependents_by_default and FOREGROUND not in before:

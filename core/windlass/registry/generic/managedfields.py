@@ -87,7 +87,10 @@ def _encoded(managed: bytes, before: list[Entry], after: list[Entry], now: str) 
 
 
 def _same_fields(before: list[Entry], after: list[Entry]) -> bool:
-    """Return whether two records differ at most in the time of the last entry. Unchanged parts are compared by identity."""
+    """Return whether two records differ at most in the time of the last entry.
+
+    Unchanged parts are compared by identity.
+    """
     if len(before) != len(after) or any(old is not new for old, new in zip(before[:-1], after[:-1], strict=True)):
         return False
     old, new = before[-1], after[-1]
@@ -117,7 +120,8 @@ def _encoder_of_fields(shape: FieldsShape) -> Callable[[Obj], bytes]:
 def _sent(sent: Any, live: list[Entry]) -> list[Entry]:
     """Return the entries to start from: the client's, where it sent any, else the stored ones.
 
-    Clients that know nothing of managed fields omit them, which keeps the stored ones. Invalid entries count as omitted.
+    Clients that know nothing of managed fields omit them, which keeps the stored ones. Invalid entries count as
+    omitted.
     """
     if not sent or sent == live:
         return live

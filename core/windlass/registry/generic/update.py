@@ -250,7 +250,10 @@ def _forbidden_changes(target: Target, new: Obj, old: Obj) -> list[FieldError]:
 async def _commit(
     backend: Backend, context: RequestContext, target: Target, new: Envelope, current: Current
 ) -> Written:
-    """Store the object. Delete it instead if the update completes its deletion, and write nothing if it is unchanged."""
+    """Store the object.
+
+    Delete it instead if the update completes its deletion, and write nothing if it is unchanged.
+    """
     if is_finalized(target.kind, new.obj):
         await commit_delete(backend, context, target, current, operation="UPDATE")
         return Written(new.encode(), gone=True)

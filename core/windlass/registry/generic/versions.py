@@ -102,7 +102,10 @@ def _has_new_errors(kind: KindDefinition, new: Obj, old: Obj) -> bool:
 
 
 def _largest_part(fields: FieldSet, is_allowed: Callable[[FieldSet], bool]) -> FieldSet:
-    """Return as much of a set as is allowed. A part that is not is halved, because each check converts the whole object."""
+    """Return as much of a set as is allowed.
+
+    A part that is not is halved, because each check converts the whole object.
+    """
     allowed: FieldSet = {}
     pending: list[tuple[tuple[str, ...], list[tuple[str, FieldSet]]]] = [((), list(fields.items()))]
     for path, nodes in pending:

@@ -146,7 +146,10 @@ def ping(number: int) -> bytes:
 
 
 def goaway(last_stream_id: int, status: int = 0) -> bytes:
-    """Return a GOAWAY frame: no more streams are accepted. `status` is 0 (OK), 1 (protocol error) or 2 (internal error)."""
+    """Return a GOAWAY frame: no more streams are accepted.
+
+    `status` is 0 (OK), 1 (protocol error) or 2 (internal error).
+    """
     return control(FrameType.GOAWAY, struct.pack(">II", last_stream_id, status))
 
 

@@ -71,7 +71,10 @@ class SpdySession:
     _writer: HeaderWriter = field(default_factory=HeaderWriter)
 
     def receive(self, data: bytes) -> list[Event]:
-        """Take the peer's bytes and return what happened. Raises FrameError or HeaderBlockError: end the session then."""
+        """Take the peer's bytes and return what happened.
+
+        Raises FrameError or HeaderBlockError: end the session then.
+        """
         events: list[Event] = []
         for frame in self._frames.feed(data):
             event = self._handle_frame(frame)

@@ -1,8 +1,9 @@
 """A connection that requests `Upgrade: SPDY/3.1`, presented to the application as an ASGI WebSocket.
 
-The application then authenticates, authorizes, rejects and cleans up both kinds of upgrade with the same code. The scope's
-subprotocols are the client's stream protocols, and its extension `SPDY` holds the HTTP method. Binary messages are the
-connection's raw bytes. Those received are split anywhere. Those sent must be whole frames, because pings go between them.
+The application then authenticates, authorizes, rejects and cleans up both kinds of upgrade with the same code. The
+scope's subprotocols are the client's stream protocols, and its extension `SPDY` holds the HTTP method. Binary messages
+are the connection's raw bytes. Those received are split anywhere. Those sent must be whole frames, because pings go
+between them.
 """
 
 import asyncio
@@ -19,7 +20,10 @@ from windlass.serving.websocket import DENIAL, LOST, SPDY, HangUp
 
 VERSION_HEADER = b"x-stream-protocol-version"
 DRAIN = 4001
-"""The close code that lets the client disconnect first. Closing here could reset the connection and discard unread data."""
+"""The close code that lets the client disconnect first.
+
+Closing here could reset the connection and discard unread data.
+"""
 PING = frames.ping(2)  # a server's pings have even IDs
 
 

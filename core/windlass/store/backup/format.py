@@ -145,7 +145,8 @@ class BackupReader:
             raise BackupError("the file is not a Windlass backup")
         if header.get("version") != VERSION:
             raise BackupError(
-                f"the backup has version {header.get('version')}; this Windlass reads version {VERSION}. Upgrade Windlass"
+                f"the backup has version {header.get('version')}; this Windlass reads version {VERSION}. "
+                "Upgrade Windlass"
             )
         return header
 

@@ -47,7 +47,10 @@ NOT_EMPTY = "the store is not empty; use --force to replace its contents with th
 
 
 async def back_up(store: Store, file: IO[bytes], clock: Clock, saved: Mapping[str, bytes] | None = None) -> Summary:
-    """Write everything in the store, as of one revision. Raises BackupError when history is trimmed faster than it is read."""
+    """Write everything in the store, as of one revision.
+
+    Raises BackupError when history is trimmed faster than it is read.
+    """
     for _ in range(MAX_ATTEMPTS):
         file.seek(0)
         file.truncate()

@@ -105,7 +105,10 @@ def parse_cost(cached: CachedObject) -> int:
 
 
 class DefaultedObject(CachedObject):
-    """An object that is shown with defaults which the store does not have. `stored` is without them: they may change."""
+    """An object that is shown with defaults which the store does not have.
+
+    `stored` is without them: they may change.
+    """
 
     __slots__ = ("stored",)
     stored: bytes

@@ -126,7 +126,10 @@ class KindCache:
     async def select_at(
         self, revision: int, namespace: str, labels: LabelSelector | None, fields: FieldSelector | None
     ) -> Sequence[CachedObject]:
-        """Select, in slices, from the objects as they were at a revision. Raises CompactedError if history begins later."""
+        """Select, in slices, from the objects as they were at a revision.
+
+        Raises CompactedError if history begins later.
+        """
         if revision < self._history_start:
             raise CompactedError(f"history begins after revision {self._history_start}")
         later = list(takewhile(lambda change: change.revision > revision, reversed(self._history)))
@@ -201,7 +204,10 @@ class KindCache:
         return {position for namespace in self._namespaces if (position := f"{namespace}/{name}") in self._objects}
 
     def changed_since(self, changes: int) -> Iterable[tuple[str, str]] | None:
-        """Return the namespace and name of each object changed since the count `changes`, or None if history is too short."""
+        """Return the namespace and name of each object changed since the count `changes`.
+
+        Return None if the history is too short.
+        """
         missed = self.changes - changes
         if not 0 <= missed <= len(self._history):
             return None

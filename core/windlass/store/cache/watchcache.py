@@ -107,7 +107,10 @@ class WatchCache:
         return draft
 
     async def search(self, prefix: str, timeout_seconds: float) -> list[CachedObject]:
-        """Return the current objects of one namespace under a key prefix. Some stores would read every key to list them."""
+        """Return the current objects of one namespace under a key prefix.
+
+        Some stores would read every key to list them.
+        """
         await self.read_barrier(timeout_seconds)
         kind, position = split_key(prefix)
         namespace, _, name = position.partition("/")
@@ -136,7 +139,7 @@ class WatchCache:
             failures += 1
 
     async def redefine(self, prefix: str) -> None:
-        """Recompute the defaults and selectable fields of a stored kind's objects, because its definition has changed."""
+        """Recompute the defaults and selectable fields of a stored kind's objects after its definition changed."""
         self._kinds.pop(prefix, None)
         self._drafts.clear()
         kinds, cache = self._kinds_of(prefix), self._cache(prefix)
@@ -181,7 +184,8 @@ class WatchCache:
     async def read_barrier(self, timeout_seconds: float) -> None:
         """Wait until the cache has everything that was committed before this call. Raises StoreUnavailableError.
 
-        Callers that arrive while a barrier is in flight share the next one, because the running one may miss their writes.
+        Callers that arrive while a barrier is in flight share the next one, because the running one may miss their
+        writes.
         """
         if self.is_current:
             return

@@ -27,7 +27,10 @@ CHECKPOINT_BYTES = 512 * 1024
 COMPACT_EVERY = 20_000
 KEEP_CHANGES = 50_000
 KEEP_SECONDS = 300.0
-"""Changes stay for one to two such periods, unless there are too many. Otherwise a quiet cluster's file grows for days."""
+"""Changes stay for one to two such periods, unless there are too many.
+
+Otherwise a quiet cluster's file grows for days.
+"""
 log = get_logger(__name__)
 
 
@@ -62,7 +65,10 @@ class Committer:
         self._thread.start()
 
     def commit(self, operation: Request) -> Awaitable[int]:
-        """Run an operation in the next group. The result is its revision once it is durable, or 0 if it changes no key."""
+        """Run an operation in the next group.
+
+        The result is its revision once it is durable, or 0 if it changes no key.
+        """
         if not self._pending:
             self._loop.call_soon(self._enqueue_pending)
         future: asyncio.Future[int] = self._loop.create_future()

@@ -1,4 +1,7 @@
-"""Whether a file's Secrets are encrypted. The file records that, so that a lost key is an error instead of clear text."""
+"""Whether a file's Secrets are encrypted.
+
+The file records that, so that a lost key is an error instead of clear text.
+"""
 
 import os
 import sqlite3
@@ -9,7 +12,10 @@ from windlass.store.encryption import SECRETS, Cipher, UndecryptableError, own_c
 from windlass.store.sqlite.database import FORMAT_VERSION
 
 KEY_FILE = "state.key"
-"""It is outside `pki/`, which restores and rotations replace. Backups do not need it, because they read through the store."""
+"""It is outside `pki/`, which restores and rotations replace.
+
+Backups do not need it, because they read through the store.
+"""
 MIN_KEY_CHARACTERS = 32
 _MARK = f"""
 CREATE TABLE encryption (proof BLOB NOT NULL);

@@ -31,7 +31,8 @@ def write_lock(path: Path) -> Iterator[None]:
     """Exclude other processes' commits and checkpoints. Blocks. Raises OSError, TimeoutError among them.
 
     SQLite's own locks let a checkpoint overlap another connection's commit. Before 3.51.3 that can lose committed pages
-    (https://sqlite.org/wal.html, "The WAL-Reset Bug"). Automatic checkpoints run inside COMMIT, so this lock covers them.
+    (https://sqlite.org/wal.html, "The WAL-Reset Bug"). Automatic checkpoints run inside COMMIT, so this lock covers
+    them.
     """
     descriptor = os.open(path.with_name(f".{path.name}.lock"), os.O_RDONLY | os.O_CREAT, 0o600)
     try:

@@ -1,4 +1,6 @@
-"""Run the writes of one transaction: query the database once, decide everything in memory, then write in a few statements.
+"""Run the writes of one transaction.
+
+Query the database once, decide everything in memory, then write in a few statements.
 
 Each statement and each row that is read releases the GIL. When the event loop is busy, getting it back takes five
 milliseconds, and all commits of the group wait. A group therefore uses a fixed number of statements, whatever its size,
@@ -94,7 +96,10 @@ class Group:
         return outcomes
 
     def _read_known(self) -> tuple[int, dict[str, tuple[int, int]]]:
-        """Return the newest revision, and revision and create revision of every key that an operation or its guard names."""
+        """Return the newest revision, and the revisions of the keys in use.
+
+        Those are the revision and the create revision of every key that an operation or its guard names.
+        """
         writes = [operation for operation in self._operations if isinstance(operation, Operation)]
         keys = _padded(
             {write.key for write in writes} | {write.guard.key for write in writes if write.guard is not None}

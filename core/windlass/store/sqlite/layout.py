@@ -26,13 +26,17 @@ DROP TABLE previous;
 COMMIT;
 """  # noqa: S608 - only constants
 _SIZES = """
-SELECT page_size, page_size * (page_count - freelist_count) FROM pragma_page_size, pragma_page_count, pragma_freelist_count
+SELECT page_size, page_size * (page_count - freelist_count) \
+FROM pragma_page_size, pragma_page_count, pragma_freelist_count
 """
 log = get_logger(__name__)
 
 
 def convert_layout(connection: sqlite3.Connection, path: Path) -> None:
-    """Convert a verified file, unless it is open elsewhere. A failed step is only logged, because either layout works."""
+    """Convert a verified file, unless it is open elsewhere.
+
+    A failed step is only logged, because either layout works.
+    """
     page_bytes, used_bytes = connection.execute(_SIZES).fetchone()
     if page_bytes == database.PAGE_BYTES or used_bytes > MAX_BYTES or shutil.disk_usage(path).free < MIN_FREE_BYTES:
         return

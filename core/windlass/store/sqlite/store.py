@@ -187,7 +187,10 @@ class SqliteStore:
             raise failure from error
 
     def _committed(self, changes: Sequence[Change]) -> None:
-        """Record this process's commits. If another process committed in between, `_poll` reads them all from the table."""
+        """Record this process's commits.
+
+        If another process committed in between, `_poll` reads them all from the table.
+        """
         for change in changes:
             if change.revision == self._revision + 1:
                 self._append(change)

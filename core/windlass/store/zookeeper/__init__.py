@@ -18,7 +18,8 @@ Five decisions that are not obvious:
   shows for certain whether it did.
 - **Tombstones.** ZooKeeper checks versions, not zxids, and a recreated znode starts at version 0 again: a stale writer
   could meet an accidental match. So a delete leaves a tombstone, a create writes over it, and the version grows on.
-  Tombstones are deleted when their change entry is trimmed, and a remembered version is trusted only within a shorter span.
+  Tombstones are deleted when their change entry is trimmed, and a remembered version is trusted only within a shorter
+  span.
 - **The protocol runs on the event loop.** kazoo's client runs in a thread, with which the event loop would share the
   interpreter's lock, and loses the zxid of a reply, which is a commit's revision. `wire` is a connection, `connection`
   finds servers; requests and errors are kazoo's. No session outlives its connection: nothing here is ephemeral.

@@ -91,7 +91,10 @@ def _may_exist(client: KazooClient, path: str) -> bool:
 
 
 def describe_server(server: str, settings: ZooKeeperSettings) -> str:
-    """Return a server's version and role. Raises StoreUnavailableError if it accepts no session, as without a quorum."""
+    """Return a server's version and role.
+
+    Raises StoreUnavailableError if it accepts no session, as without a quorum.
+    """
     with session(server, "", settings) as client:
         # Over TLS, kazoo's `command` verifies the port number as the host name. A server can also have `srvr` disabled.
         text = "" if client.use_ssl else client.command(b"srvr")

@@ -59,7 +59,10 @@ class _CommitState:
 
 
 class Committer:
-    """Commits writes. Calls `on_roll` when a full segment is sealed, and `on_commit` with each entry and its position."""
+    """Commits writes.
+
+    Calls `on_roll` when a full segment is sealed, and `on_commit` with each entry and its position.
+    """
 
     def __init__(  # noqa: PLR0913 - the parts of the store that a commit touches
         self,
@@ -177,7 +180,10 @@ class Committer:
     async def _try(
         self, plan: Callable[[str, str], _Plan], guard: Guard | None, value: bytes, state: _CommitState
     ) -> int | None:
-        """Try once, and determine the outcome if the reply is lost. Return None if it certainly failed and can be retried."""
+        """Try once, and determine the outcome if the reply is lost.
+
+        Return None if it certainly failed and can be retried.
+        """
         commit_id = f"{self._prefix}-{next(self._numbers)}"
         blob = await self._store_blob(commit_id, value)
         segment, start = self._log.current, self._log.newest_sequence + 1

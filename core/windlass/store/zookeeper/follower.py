@@ -160,7 +160,10 @@ class Follower:
         return changes
 
     def _note_segment(self, reply: Reply) -> None:
-        """Record whether the segment is sealed. This request precedes the reads, so they see all entries of a sealed one."""
+        """Record whether the segment is sealed.
+
+        This request precedes the reads, so they see all entries of a sealed one.
+        """
         if isinstance(reply.error, NoNodeError):
             raise CompactedError("the current change log segment was deleted")
         _, stat = reply.get()

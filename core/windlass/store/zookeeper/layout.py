@@ -77,7 +77,10 @@ def encode_offset(offset: int) -> bytes:
 
 
 def decode_version(data: bytes) -> int:
-    """Read the format version from it. Release 0.1.0 wrote version 1 without recording it. Raises MalformedZnodeError."""
+    """Read the format version from it.
+
+    Release 0.1.0 wrote version 1 without recording it. Raises MalformedZnodeError.
+    """
     try:
         return int(orjson.loads(data).get("version", 1)) if data else 1
     except (AttributeError, TypeError, ValueError) as error:
@@ -140,7 +143,10 @@ def decode_object(data: bytes) -> ObjectNode:
 
 
 class EntryNode(NamedTuple):
-    """The contents of a change entry. `version` is the object's new znode version, and `previous` the blob it replaced."""
+    """The contents of a change entry.
+
+    `version` is the object's new znode version, and `previous` the blob it replaced.
+    """
 
     type: ChangeType
     key: str

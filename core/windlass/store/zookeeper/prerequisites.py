@@ -13,7 +13,10 @@ CONNECT_SECONDS = 2.0
 
 
 def check_ensemble(url: str, settings: ZooKeeperSettings, *, thorough: bool) -> Iterator[Finding]:
-    """Fail if no server is reachable. With `thorough`, also open a session with each, and warn about those that are down."""
+    """Fail if no server is reachable.
+
+    With `thorough`, also open a session with each, and warn about those that are down.
+    """
     reachable, failures = [], []
     for host, port in server_addresses(url):
         server = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

@@ -26,4 +26,7 @@ class ZooKeeperSettings:
 
 
 BULK_TIMEOUTS = {"session_timeout_seconds": 30.0, "commit_timeout_seconds": 30.0, "read_timeout_seconds": 30.0}
-"""The defaults for a command that copies the store. No client waits for it, and its server may be a JVM that has just started."""
+"""The defaults for a command that copies the store.
+
+No client waits for it, and its server may be a JVM that has just started.
+"""

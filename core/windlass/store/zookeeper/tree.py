@@ -35,7 +35,8 @@ async def _read_offset(connection: Connection, paths: Paths) -> int | None:
         if version > FORMAT_VERSION:
             raise UnusableStoreError(
                 f"the ZooKeeper tree {paths.root} has format version {version}, but this release of Windlass reads "
-                f"only version {FORMAT_VERSION}. Upgrade Windlass, or restore a backup from this release into a new path"
+                f"only version {FORMAT_VERSION}. "
+                "Upgrade Windlass, or restore a backup from this release into a new path"
             )
         return decode_offset(data)
     except MalformedZnodeError as error:

@@ -1,6 +1,7 @@
 """ZooKeeper's protocol over one TCP connection, on the event loop.
 
-Requests and what they return are kazoo's (`kazoo.protocol.serialization`), its client is not used: `docs/decisions/0007`.
+Requests and what they return are kazoo's (`kazoo.protocol.serialization`), its client is not used:
+`docs/decisions/0007`.
 """
 
 import asyncio

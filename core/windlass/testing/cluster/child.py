@@ -1,8 +1,8 @@
 """A cluster in a child process, for tests that inspect or change process-wide state such as threads, tasks and logging.
 
-The parent sends the options on the child's stdin, and closes it to stop the child. So the child also exits when the parent
-is killed. The child reports one line on stdout: its start-up error, or its warnings once it is ready. After that, each line
-on stdin is a `NodeCommand`, to which the child responds with a line that has the error, if any.
+The parent sends the options on the child's stdin, and closes it to stop the child. So the child also exits when the
+parent is killed. The child reports one line on stdout: its start-up error, or its warnings once it is ready. After
+that, each line on stdin is a `NodeCommand`, to which the child responds with a line that has the error, if any.
 """
 
 import asyncio

@@ -135,7 +135,10 @@ class InProcessCluster:
         return self._running().unused
 
     def client(self) -> Client:
-        """Return an asyncio client that connects over HTTPS, for use in the caller's event loop. The caller closes it."""
+        """Return an asyncio client that connects over HTTPS, for use in the caller's event loop.
+
+        The caller closes it.
+        """
         return Client(load_kubeconfig(self.kubeconfig), user_agent="windlass-testing")
 
     def run(self, work: Callable[[Client], Awaitable[T]]) -> T:
@@ -308,7 +311,10 @@ class InProcessCluster:
     # -- time and faults
 
     def advance(self, seconds: float) -> None:
-        """Advance the virtual clock, running everything that becomes due. Raises WindlassError with the system clock."""
+        """Advance the virtual clock, running everything that becomes due.
+
+        Raises WindlassError with the system clock.
+        """
         clock = self._running().clock
         if not isinstance(clock, SkippingClock):
             raise WindlassError("this cluster uses the system clock: pass ClusterOptions(virtual_clock=True)")
@@ -322,7 +328,10 @@ class InProcessCluster:
         self.run(lambda _client: parts.stop_node(name))
 
     def fail_runtime(self, node_name: str, verb: str, *, reason: str = "RuntimeError", times: int = -1) -> None:
-        """Make the next `times` calls of a method of a node's runtime fail. -1 means all calls, and 0 removes the fault."""
+        """Make the next `times` calls of a method of a node's runtime fail.
+
+        -1 means all calls, and 0 removes the fault.
+        """
         parts = self._running()
         if isinstance(parts, ChildCluster):
             raise needs_own_process("fail_runtime")

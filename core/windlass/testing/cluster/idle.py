@@ -75,7 +75,8 @@ class SkippingClock(FakeClock):
     async def skip_to_timer(self, before: float) -> None:
         """Skip to shortly before the next timer, if the cluster is idle and that timer is due before this time.
 
-        Without a timer, a caller that waits can only be waiting for something that needs real time, such as an operator.
+        Without a timer, a caller that waits can only be waiting for something that needs real time, such as an
+        operator.
         """
         if self._is_idle() and self._next_deadline() < before:
             await self._skip(before)

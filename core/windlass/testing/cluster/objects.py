@@ -75,7 +75,10 @@ def _namespace_for(resource: Resource, namespace: str) -> str:
 
 
 def objects_of(manifest: Mapping[str, Any] | str | Path) -> list[Mapping[str, Any]]:
-    """Return the objects of a mapping, a YAML text or a file, with lists expanded. Raises BadRequestError and OSError."""
+    """Return the objects of a mapping, a YAML text or a file, with lists expanded.
+
+    Raises BadRequestError and OSError.
+    """
     if isinstance(manifest, Path):
         return [document.obj for document in split_manifests(manifest.read_bytes(), Budget(), str(manifest))]
     if isinstance(manifest, str):

@@ -1,4 +1,7 @@
-"""Run the API server, the manager and the host agents in one event loop. All are built from plugins, as in production."""
+"""Run the API server, the manager and the host agents in one event loop.
+
+All are built from plugins, as in production.
+"""
 
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
@@ -48,9 +51,13 @@ DEADLINE_SECONDS = 10.0
 POLL_SECONDS = 0.002
 STALLED_POLLS = 250
 RETRY_SECONDS = 0.01
-"""How far a virtual clock moves when the start has stalled, because a write that conflicted is retried on that clock."""
+"""How far a virtual clock moves when the start has stalled, because a write that conflicted is
+retried on that clock.
+"""
 LIMITS = ApiConfig(max_write_requests=100_000)
-"""High limits: all pods may report in one loop iteration, and on a virtual clock a rejected client would never retry."""
+"""High limits: all pods may report in one loop iteration, and on a virtual clock a rejected client
+would never retry.
+"""
 
 
 @cache
@@ -59,7 +66,10 @@ def _own_entry_points() -> metadata.EntryPoints:
 
 
 def part_of_the_whole(name: str, user: str) -> Any:
-    """Load what the test kit needs from a built-in plugin. Raises ConfigError, naming `user`, in a core that is alone."""
+    """Load what the test kit needs from a built-in plugin.
+
+    Raises ConfigError, naming `user`, in a core that is alone.
+    """
     for entry_point in _own_entry_points().select(group=NODE_GROUP, name=name):
         return entry_point.load()
     raise ConfigError(f"{user} needs the whole of Windlass, but only its core is installed")
@@ -235,7 +245,10 @@ class ClusterParts:
             self._notify_shutdown()
 
     async def _create_nodes(self) -> None:
-        """Create the Nodes that have taints. If these were added later, the scheduler might place a pod before it sees them."""
+        """Create the Nodes that have taints.
+
+        If these were added later, the scheduler might place a pod before it sees them.
+        """
         for node in self._nodes:
             if node.taints:
                 await self.client.create(NODES, {"metadata": {"name": node.name}, "spec": {"taints": taints_of(node)}})

@@ -1,4 +1,7 @@
-"""Translate what a test does to a pod into a command for its node, and recognize the result in the pod's status. Pure."""
+"""Translate what a test does to a pod into a command for its node, and recognize the result in the pod's status.
+
+Pure.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

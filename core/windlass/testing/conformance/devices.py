@@ -1,7 +1,7 @@
 """The conformance suite for device drivers. Subclass `DeviceConformance`.
 
-Provide the fixture `build`: a function that returns a new driver, as after a restart of the agent. The driver must find at
-least one healthy device.
+Provide the fixture `build`: a function that returns a new driver, as after a restart of the agent. The driver must find
+at least one healthy device.
 """
 
 import os

@@ -156,7 +156,10 @@ class DnsConformance:
     async def test_answers_follow_the_view(
         self, driver: DnsDriver, dns_config: NodeDnsConfig, view: FakeServiceView
     ) -> None:
-        """No answer outlives a change, and a missing name gets NXDOMAIN, so that resolvers try the next search domain."""
+        """No answer outlives a change, and a missing name gets NXDOMAIN.
+
+        NXDOMAIN makes resolvers try the next search domain.
+        """
         async with serving(driver, dns_config, view):
             assert await query(dns_config, WEB) == ("NOERROR", ["10.96.0.20"])
             view.remove("shop", "web")

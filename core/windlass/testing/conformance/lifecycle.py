@@ -1,6 +1,7 @@
 """The conformance suite for container listeners. Subclass `ListenerConformance` and provide the fixture `listener`.
 
-The suite sends each sequence of events that an agent can produce. What the listener does with them is for your own tests.
+The suite sends each sequence of events that an agent can produce. What the listener does with them is for your own
+tests.
 """
 
 import inspect
@@ -19,7 +20,10 @@ TIMEOUT_SECONDS = 60
 
 
 def container_event(kind: str, *, is_orphan: bool = False, **status: Any) -> ContainerEvent:
-    """Return an event of the container `main` in the pod `shop/web`. `status` overrides fields of its ContainerStatus."""
+    """Return an event of the container `main` in the pod `shop/web`.
+
+    `status` overrides fields of its ContainerStatus.
+    """
     container = ContainerStatus(
         "container-1", "sandbox-1", "main", 0, ContainerState.RUNNING, "web:1", "sha256:1", 1e9, 1e9, 0, 0, "", "", {}
     )

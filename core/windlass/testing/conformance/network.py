@@ -1,7 +1,8 @@
 """The conformance suite for network drivers. Subclass `NetworkConformance`. Requires root.
 
-Provide the fixture `driver`, set up with `await self.set_up(driver, config)`. Run it inside `windlass.testing.netns.private_network()`,
-where it may change links and routes. The fixture `netns` creates a pod's network namespace and returns its path.
+Provide the fixture `driver`, set up with `await self.set_up(driver, config)`. Run it inside
+`windlass.testing.netns.private_network()`, where it may change links and routes. The fixture `netns` creates a pod's
+network namespace and returns its path.
 """
 
 import asyncio
@@ -37,7 +38,8 @@ class NetworkConformance:
         """Record the node's network, then call the driver's `setup`. The suite checks that `teardown` restores it.
 
         `netns_path` is the node's namespace, if that is not the calling thread's. If the fixture calls `setup` itself,
-        the suite cannot distinguish the driver's work from the fixture's, and misses some of what `setup` leaves behind.
+        the suite cannot distinguish the driver's work from the fixture's, and misses some of what `setup` leaves
+        behind.
         """
         self._node_netns = netns_path
         self._before_setup = network_state(netns_path)

@@ -47,7 +47,10 @@ class PolicyConformance:
         assert not await reach(source, target, port, protocol, SOON), f"{source} must not reach {target}:{port}"
 
     async def test_pods_are_open_until_a_policy_closes_them(self, policies: PolicyDriver, reach: Reach) -> None:
-        """A policy isolates only the selected pod, in the named direction. Responses to its own requests still arrive."""
+        """A policy isolates only the selected pod, in the named direction.
+
+        Responses to its own requests still arrive.
+        """
         await policies.sync({})
         await self._assert_allowed(reach, TWO, ONE)
         await policies.apply({KEY: closed(ONE)})

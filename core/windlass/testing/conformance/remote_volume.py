@@ -1,7 +1,7 @@
 """The conformance suite for provisioners whose volumes are in a remote service. It includes `ProvisionerConformance`.
 
-Also provide the fixture `other_driver`: the driver of a second node, which shares nothing with `driver` but the service.
-Override `parameters` and `secret` with those of the StorageClass.
+Also provide the fixture `other_driver`: the driver of a second node, which shares nothing with `driver` but the
+service. Override `parameters` and `secret` with those of the StorageClass.
 """
 
 from collections.abc import Iterator, Mapping

@@ -16,7 +16,10 @@ from windlass.plugin.interfaces.runtime import ContainerConfig, Device, Mount, R
 from windlass.testing.conformance.runtime_features import RuntimeFeaturesConformance
 
 _MAJOR = 60
-"""Reserved for experiments, so no driver has it. Opening such a device fails with ENXIO once access has been granted."""
+"""Reserved for experiments, so no driver has it.
+
+Opening such a device fails with ENXIO once access has been granted.
+"""
 _GRANTED, _DENIED = "No such device or address", "Operation not permitted"
 _NAME = "example.com/test=0"
 _RECORD_HOOK = """
@@ -32,7 +35,9 @@ seen = {"stage": stage, "network": os.readlink("/proc/self/ns/net"), "variable":
 with open(log, "a") as file:
     print(json.dumps(seen), file=file)
 """
-"""Like NVIDIA's hooks, this finds the root file system through the bundle, and links to a file that is mounted there."""
+"""Like NVIDIA's hooks, this finds the root file system through the bundle, and links to a file that
+is mounted there.
+"""
 
 
 def _device(directory: Path, minor: int) -> Device:
@@ -82,7 +87,7 @@ class RuntimeDevicesConformance(RuntimeFeaturesConformance):
                 assert results == [*(f"gpu{minor}" for minor in minors), *opened]
 
     async def test_a_device_keeps_its_permissions(self, driver: RuntimeDriver, tmp_path: Path) -> None:
-        """A device with the permission `r` cannot be opened for writing, also not by a command that is executed later."""
+        """A device with the permission `r` cannot be opened for writing, not even by a command executed later."""
         self.needs_isolation()
         config = self.container(devices=[replace(_device(tmp_path, 0), permissions="r")])
         async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
@@ -92,7 +97,10 @@ class RuntimeDevicesConformance(RuntimeFeaturesConformance):
             assert output.index(_GRANTED) < output.index(_DENIED)
 
     async def test_cdi_hooks_and_mount_options(self, driver: RuntimeDriver, tmp_path: Path) -> None:
-        """Hooks run in order, in their namespaces, and without the container's variables. They can edit a read-only root."""
+        """Hooks run in order, in their namespaces, and without the container's variables.
+
+        They can edit a read-only root.
+        """
         log, library = tmp_path / "log", tmp_path / "library"
         library.write_text("driver\n")
         stages = ["prestart", "createRuntime", "createContainer", "poststart", "poststop"]

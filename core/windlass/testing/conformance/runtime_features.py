@@ -130,7 +130,10 @@ class RuntimeFeaturesConformance(RuntimeSubject):
             assert await self.executed(driver, container_id, "echo alive") == ["alive"]
 
     async def test_root_of_a_user_namespace(self, driver: RuntimeDriver, tmp_path: Path) -> None:
-        """Root in the pod is another user on the node. It owns the image's files and a volume's, and the pod's network."""
+        """Root in the pod is another user on the node.
+
+        It owns the image's files and a volume's, and the pod's network.
+        """
         volume = tmp_path / "volume"
         volume.mkdir(mode=0o700)
         config = self.container(mounts=[Mount(str(volume), "/volume")], add_capabilities=("NET_ADMIN",))

@@ -62,7 +62,10 @@ def _write_archive(path: Path, image: str, layers: dict[str, bytes], defaults: d
 
 
 class RuntimeImagesConformance(RuntimeSecurityConformance):
-    """Tests with an image that has a user, a volume, a stop signal and dangling symlinks. They need a static busybox."""
+    """Tests with an image that has a user, a volume, a stop signal and dangling symlinks.
+
+    They need a static busybox.
+    """
 
     async def import_busybox(self, driver: RuntimeDriver, directory: Path) -> None:
         """Import this machine's static busybox as `image`, through an archive in `directory`. For the fixture."""
@@ -79,7 +82,10 @@ class RuntimeImagesConformance(RuntimeSecurityConformance):
             await driver.import_images(str(directory / "image.tar"))
 
     async def test_the_images_user(self, driver: RuntimeDriver, tmp_path: Path) -> None:
-        """The user is reported, and has the image's groups and home. It opens its streams, binds port 80 and may ping."""
+        """The user is reported, and has the image's groups and home.
+
+        It opens its streams, binds port 80 and may ping.
+        """
         await self._use_image(driver, tmp_path)
         image = await driver.image_status(_IMAGE)
         assert image is not None

@@ -18,8 +18,8 @@ from windlass.testing.cluster.parts import part_of_the_whole
 COPIES = 24
 SCORE_TOLERANCE = 1e-4
 HINT = (
-    "the scheduler cached a result that was no longer valid. Set `row_local = False` if it depends on other nodes or on "
-    "the plugin's state, and implement `equivalence_key` if it depends on more of the pod than its requirements"
+    "the scheduler cached a result that was no longer valid. Set `row_local = False` if it depends on other nodes or "
+    "on the plugin's state, and implement `equivalence_key` if it depends on more of the pod than its requirements"
 )
 
 
@@ -88,7 +88,8 @@ def _place(replay: Any, pods: Sequence[Obj]) -> list[tuple[Obj, str]]:
     for pod, (node_name, fresh) in zip(pods, replay.place(pods), strict=True):
         best = [name for name, score in fresh.items() if score >= max(fresh.values()) - SCORE_TOLERANCE]
         assert node_name in (best or [""]), (
-            f"pod {pod['metadata']['name']} got {node_name or 'no node'} instead of {' or '.join(best) or 'no node'}: {HINT}"
+            f"pod {pod['metadata']['name']} got {node_name or 'no node'} instead of "
+            f"{' or '.join(best) or 'no node'}: {HINT}"
         )
         if node_name:
             placed.append((pod, node_name))

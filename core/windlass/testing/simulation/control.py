@@ -29,9 +29,19 @@ from windlass.testing.simulation.store import UnreliableStore
 
 RESTART_SECONDS = 2.0
 CONTROLLERS = (
-    "daemonset", "deployment", "disruption", "garbagecollector", "job", "namespace", "nodelifecycle", "podgc", "replicaset",
-    "replicationcontroller", "statefulset", "tainteviction",
-)  # fmt: skip
+    "daemonset",
+    "deployment",
+    "disruption",
+    "garbagecollector",
+    "job",
+    "namespace",
+    "nodelifecycle",
+    "podgc",
+    "replicaset",
+    "replicationcontroller",
+    "statefulset",
+    "tainteviction",
+)
 """The built-in controllers for pods and nodes. Plugins' controllers run in addition."""
 
 
@@ -78,9 +88,15 @@ class SimulatedCluster:
         ]
         certificates = self._plugins.driver(hookspecs.register_authenticators, "certificate", {})
         self._server = build_server(
-            scheme=scheme, store=self.store, cache=self._cache, authenticators=[certificates],
-            authorizers=[_AllowAll()], admission=admission, clock=self.clock, hooks=self._plugins,
-        )  # fmt: skip
+            scheme=scheme,
+            store=self.store,
+            cache=self._cache,
+            authenticators=[certificates],
+            authorizers=[_AllowAll()],
+            admission=admission,
+            clock=self.clock,
+            hooks=self._plugins,
+        )
         self.client = Client(self._transport())
         self.nodes = SimulatedNodes(self.client, self.clock)
 

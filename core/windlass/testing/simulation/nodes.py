@@ -1,7 +1,7 @@
 """Any number of simulated nodes in one event loop, with one watch and one heartbeat loop.
 
-A pod that is bound to one of them is running and ready at once. With the annotation `hollow.windlass.dev/run-seconds`, it
-exits after that time, with the code in `hollow.windlass.dev/exit-code`. The host agent is not simulated; use
+A pod that is bound to one of them is running and ready at once. With the annotation `hollow.windlass.dev/run-seconds`,
+it exits after that time, with the code in `hollow.windlass.dev/exit-code`. The host agent is not simulated; use
 `InProcessCluster` to run the real one.
 """
 
@@ -93,7 +93,10 @@ class SimulatedNodes:
             await self._clock.sleep(HEARTBEAT_SECONDS)
 
     async def _send_heartbeats(self, names: Iterator[str]) -> None:
-        """Send heartbeats in sequence. Several tasks share one iterator, so that a slow server does not cause lost nodes."""
+        """Send heartbeats in sequence.
+
+        Several tasks share one iterator, so that a slow server does not cause lost nodes.
+        """
         for name in names:
             with suppress(ApiError):  # the next heartbeat is early enough
                 await self._renew_lease(name)
@@ -119,8 +122,14 @@ class SimulatedNodes:
     def _node(self, name: str) -> Obj:
         capacity = {"cpu": self._shape.cpu, "memory": self._shape.memory, "pods": self._shape.pods}
         now = rfc3339(self._clock.now())
-        ready = {"type": "Ready", "status": "True", "reason": "KubeletReady", "message": "simulated node",
-                 "lastHeartbeatTime": now, "lastTransitionTime": now}  # fmt: skip
+        ready = {
+            "type": "Ready",
+            "status": "True",
+            "reason": "KubeletReady",
+            "message": "simulated node",
+            "lastHeartbeatTime": now,
+            "lastTransitionTime": now,
+        }
         return {
             "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}},
             "status": {"capacity": capacity, "allocatable": capacity, "conditions": [ready]},

@@ -1,8 +1,8 @@
 """Inject seeded faults into a whole control plane under a virtual clock, and check that it converges.
 
-Each seed generates a scenario in which workloads are created, scaled, rolled out and deleted. Meanwhile one commit in ten
-fails, control planes crash during writes or overlap, and nodes vanish while a pod is bound to them. After the faults stop,
-the cluster must match the specs, have no extra objects, and become idle.
+Each seed generates a scenario in which workloads are created, scaled, rolled out and deleted. Meanwhile one commit in
+ten fails, control planes crash during writes or overlap, and nodes vanish while a pod is bound to them. After the
+faults stop, the cluster must match the specs, have no extra objects, and become idle.
 """
 
 import asyncio
@@ -22,8 +22,12 @@ from windlass.errors import ApiError, WindlassError
 from windlass.testing.simulation.control import SimulatedCluster
 from windlass.testing.simulation.workloads import new_change, new_workload, unfinished
 
-COLLECTIONS = {"Deployment": DEPLOYMENTS, "StatefulSet": STATEFULSETS, "Job": JOBS,
-               "ReplicationController": REPLICATIONCONTROLLERS}  # fmt: skip
+COLLECTIONS = {
+    "Deployment": DEPLOYMENTS,
+    "StatefulSet": STATEFULSETS,
+    "Job": JOBS,
+    "ReplicationController": REPLICATIONCONTROLLERS,
+}
 STEP_SECONDS = 5.0
 QUIET_KINDS = ("coordination.k8s.io/leases/", "core/events/")
 

@@ -11,7 +11,10 @@ from windlass.store.sequences import changes_after
 
 
 class UnreliableStore(MemoryStore):
-    """`failure_rate` may change at any time. Half of the failed commits are applied, and only their response is lost."""
+    """`failure_rate` may change at any time.
+
+    Half of the failed commits are applied, and only their response is lost.
+    """
 
     def __init__(self, random: Random) -> None:
         super().__init__()

@@ -28,8 +28,14 @@ def new_workload(random: Random, number: int, nodes: Sequence[str]) -> Obj:
         template["spec"]["restartPolicy"] = "Never"
         template["metadata"]["annotations"]["hollow.windlass.dev/run-seconds"] = str(random.randint(1, 40))
         modes = {"completionMode": "Indexed"} if random.random() < 0.5 else {}
-        spec = {"completions": replicas, "parallelism": random.randint(1, 4), "backoffLimit": 0, "template": template,
-                "podFailurePolicy": {"rules": [IGNORED]}, **modes}  # fmt: skip
+        spec = {
+            "completions": replicas,
+            "parallelism": random.randint(1, 4),
+            "backoffLimit": 0,
+            "template": template,
+            "podFailurePolicy": {"rules": [IGNORED]},
+            **modes,
+        }
         return {"apiVersion": "batch/v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
     spec = {"replicas": replicas, "template": template}
     if kind == "ReplicationController":

@@ -84,20 +84,35 @@ class EventStrategy(Strategy):
 
     ignores_propagation_policy = True
     columns = (
-        Column("Last Seen", lambda obj, now: since(last_seen(obj), now), description="Time since the latest occurrence."),
+        Column(
+            "Last Seen", lambda obj, now: since(last_seen(obj), now), description="Time since the latest occurrence."
+        ),
         Column("Type", lambda obj, _now: obj.get("type", ""), description="Normal or Warning."),
         Column("Reason", lambda obj, _now: obj.get("reason", ""), description="Machine-readable cause."),
         Column("Object", _object, description="Object that the event is about."),
-        Column("Subobject", lambda obj, _now: (obj.get("involvedObject") or {}).get("fieldPath", ""), priority=1,
-               description="Part of the object."),
+        Column(
+            "Subobject",
+            lambda obj, _now: (obj.get("involvedObject") or {}).get("fieldPath", ""),
+            priority=1,
+            description="Part of the object.",
+        ),
         Column("Source", _source, priority=1, description="Component that reported the event."),
         Column("Message", lambda obj, _now: (obj.get("message") or "").strip(), description="What happened."),
-        Column("First Seen", lambda obj, now: since(first_seen(obj), now), priority=1,
-               description="Time since the first occurrence."),
+        Column(
+            "First Seen",
+            lambda obj, now: since(first_seen(obj), now),
+            priority=1,
+            description="Time since the first occurrence.",
+        ),
         Column("Count", _count, priority=1, description="How often."),
-        Column("Name", lambda obj, _now: obj["metadata"].get("name", ""), format="name", priority=1,
-               description="Name of the event."),
-    )  # fmt: skip
+        Column(
+            "Name",
+            lambda obj, _now: obj["metadata"].get("name", ""),
+            format="name",
+            priority=1,
+            description="Name of the event.",
+        ),
+    )
     allow_create_on_update = True
 
     def check_name(self, name: str) -> list[str]:

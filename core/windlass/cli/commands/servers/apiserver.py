@@ -45,7 +45,10 @@ from windlass.cli.options import FILE, config_option, data_dir_option, log_level
     default=LIFETIME_SECONDS,
     show_default="one year",
     type=click.IntRange(60, LIFETIME_SECONDS),
-    help="Lifetime of the certificates of the cluster's processes and its administrator. They are renewed after two thirds of it.",
+    help=(
+        "Lifetime of the certificates of the cluster's processes and its administrator. "
+        "They are renewed after two thirds of it."
+    ),
 )
 @click.option(
     "--hold-sockets/--no-hold-sockets",

@@ -21,7 +21,9 @@ from windlass.gc_tuning import importing_for_life, use_one_heap
 @click.option(
     "--secure-address",
     default="",
-    help="Another address on which to serve --port, over HTTPS. There, /metrics requires a token that may get /metrics.",
+    help=(
+        "Another address on which to serve --port, over HTTPS. There, /metrics requires a token that may get /metrics."
+    ),
 )
 @click.option("--tls-cert", type=FILE, help="Certificate for --secure-address.")
 @click.option("--tls-key", type=FILE, help="Private key for --tls-cert.")

@@ -137,7 +137,10 @@ def _terminate(handle: int, grace_seconds: float) -> bool:
 
 
 def spawn(command: Sequence[str], environment: Mapping[str, str], log_path: Path) -> int:
-    """Start a command in its own session, with its output appended to a private log. Returns its pid. Raises OSError."""
+    """Start a command in its own session, with its output appended to a private log.
+
+    Returns its pid. Raises OSError.
+    """
     descriptor = os.open(log_path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
     with os.fdopen(descriptor, "ab") as log, _default_umask():
         # Not subprocess, whose objects expect to be waited for: these children can outlive their parent.

@@ -196,7 +196,10 @@ class Supervisor:
         self._disconnected(client)
 
     def _disconnected(self, client: socket.socket) -> None:
-        """On a supervised machine, keep what a command has started but neither kept nor released: it was interrupted."""
+        """On a supervised machine, keep what a command has started but neither kept nor released.
+
+        Such a command was interrupted.
+        """
         if not any(child.kept for child in self._children.values()):
             return
         for name, child in self._children.items():

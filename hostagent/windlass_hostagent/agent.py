@@ -104,8 +104,8 @@ class NodeSettings:
     """The settings and optional drivers of one node.
 
     `tls` is (certificate, key, client CA); with None the agent runs no HTTPS server, as in a simulation.
-    `proxy` forwards Services, and `policies` enforces NetworkPolicies. Each is None without the permissions or tools for it.
-    `dns` serves the cluster's DNS, if there is a pod network.
+    `proxy` forwards Services, and `policies` enforces NetworkPolicies. Each is None without the permissions or tools
+    for it. `dns` serves the cluster's DNS, if there is a pod network.
     `probe_nodes` keeps Service traffic away from unreachable nodes.
     `capacity` is what the Node reports; with None it is measured.
     """
@@ -146,9 +146,15 @@ class HostAgent:
     is_simulated = False
 
     def __init__(
-        self, settings: NodeSettings, *, client: Any, runtime: RuntimeDriver, runtime_name: str,
-        network: NetworkDriver | None, clock: Clock,
-    ) -> None:  # fmt: skip
+        self,
+        settings: NodeSettings,
+        *,
+        client: Any,
+        runtime: RuntimeDriver,
+        runtime_name: str,
+        network: NetworkDriver | None,
+        clock: Clock,
+    ) -> None:
         self.settings = settings
         self._client = client
         self._runtime = runtime
@@ -200,9 +206,13 @@ class HostAgent:
         self.pods = PodManager(self.context)
         usage = self.context.volumes.usage if self.context.volumes else no_volumes
         self.maintenance = NodeMaintenance(
-            self.context, settings.maintenance, pods=self.pods.pods, fail=self.pods.fail, volumes=usage,
+            self.context,
+            settings.maintenance,
+            pods=self.pods.pods,
+            fail=self.pods.fail,
+            volumes=usage,
             workers=settings.workers,
-        )  # fmt: skip
+        )
         node = RuntimeNode(runtime, clock, self.maintenance.stats.containers, is_simulated=self.is_simulated)
         self.context.watchers.add(settings.workers, node)
         self._registry.register(KubeletMetrics(settings.node_name, self.pods.pods, self.maintenance.stats.volume_usage))
@@ -234,9 +244,17 @@ class HostAgent:
         rotation = Rotation(helper, renew_tokens) if helper else None
         stats, data_dir = self.maintenance.stats, self.context.data_dir
         return build_app(
-            self._runtime, self.pods, self._clock, self._registry, stats, data_dir,
-            access=access, rotation=rotation, daemon_logs=self.settings.daemon_logs, workers=self.settings.workers,
-        )  # fmt: skip
+            self._runtime,
+            self.pods,
+            self._clock,
+            self._registry,
+            stats,
+            data_dir,
+            access=access,
+            rotation=rotation,
+            daemon_logs=self.settings.daemon_logs,
+            workers=self.settings.workers,
+        )
 
     def _volume_manager(self, drivers: Mapping[str, NodeVolumeDriver]) -> VolumeManager:
         context = self.context
@@ -457,9 +475,15 @@ class HostAgent:
         informers = context.services, context.endpoint_slices, pods
         reachability = self._start_probing(group, context.endpoint_slices)
         proxier = self._proxier = ServiceProxier(
-            driver, informers, lambda: config, recorder=self._recorder, clock=self._clock, degraded=context.degraded,
-            dns_addresses=dns_addresses(network) if self.settings.dns else (), reachability=reachability,
-        )  # fmt: skip
+            driver,
+            informers,
+            lambda: config,
+            recorder=self._recorder,
+            clock=self._clock,
+            degraded=context.degraded,
+            dns_addresses=dns_addresses(network) if self.settings.dns else (),
+            reachability=reachability,
+        )
         proxier.note_node(context.node or node)
         group.create_task(proxier.run(), name="proxier")
         start_balancing(group, context, driver, proxier, lease, reachability=reachability)
@@ -492,7 +516,10 @@ class HostAgent:
         group.create_task(enforcer.run(), name="policy-enforcer")
 
     async def _start_dns(self, group: asyncio.TaskGroup, node: Obj) -> None:
-        """Start the DNS driver and wait for its first attempt, because containers keep the name servers that they start with."""
+        """Start the DNS driver and wait for its first attempt.
+
+        The wait is needed because containers keep the name servers that they start with.
+        """
         context, network = self.context, self._network
         driver = self.settings.dns and self.settings.dns.driver
         if network is not None and not (isinstance(driver, BuiltinDns) and driver.state_dir):

@@ -11,7 +11,10 @@ from windlass_kinds.rules.volume_matching import claim_ref
 
 FOLDER = "claim-names"
 REMOTE_FOLDER = "remote-drivers"
-"""Has an empty file for each driver with remote volumes. Other nodes delete those, so a list of claims would be stale."""
+"""Has an empty file for each driver with remote volumes.
+
+Other nodes delete those, so a list of claims would be stale.
+"""
 log = get_logger(__name__)
 
 

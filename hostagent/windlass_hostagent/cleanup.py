@@ -79,8 +79,8 @@ async def stop_containers(
 ) -> Sequence[str]:
     """Stop the containers of some or all pods gracefully and concurrently, so that databases can close their files.
 
-    Each gets its pod's grace period, but at most `longest_seconds`. Return a message for each pod that was killed early.
-    `clean_up` reports a runtime that fails.
+    Each gets its pod's grace period, but at most `longest_seconds`. Return a message for each pod that was killed
+    early. `clean_up` reports a runtime that fails.
     """
     killed_early: set[str] = set()
 
@@ -143,7 +143,9 @@ async def interrupt_hung_volumes(data_dir: Path, drivers: Mapping[str, NodeVolum
 async def unpublish_brokered(
     runtime: RuntimeDriver, data_dir: Path, drivers: Mapping[str, NodeVolumeDriver], grace_seconds: float
 ) -> Sequence[str]:
-    """Stop the pods that have volumes of a broker, and unpublish those while its drivers' pods still run. Return warnings.
+    """Stop the pods that have volumes of a broker, and unpublish those while its drivers' pods still run.
+
+    Return warnings.
 
     A failure is only a warning. The driver may be down for good, and the broker's `teardown` removes the mounts.
     """
@@ -163,7 +165,10 @@ async def unpublish_brokered(
 
 
 async def _unmount_all(path: Path) -> None:
-    """Unmount everything below a path. A file server that is down must not keep the rest of the cleanup from running."""
+    """Unmount everything below a path.
+
+    A file server that is down must not keep the rest of the cleanup from running.
+    """
     left = len(mounts.mounts_at_or_below(str(path)))
     unmounting = asyncio.ensure_future(in_own_thread(mounts.unmount_all, str(path)))
     while True:

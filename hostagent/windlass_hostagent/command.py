@@ -168,7 +168,9 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
     "--proxy",
     default="auto",
     show_default=True,
-    help="Service proxy: nftables, userspace, a plugin's or none. auto uses nftables if available, otherwise userspace.",
+    help=(
+        "Service proxy: nftables, userspace, a plugin's or none. auto uses nftables if available, otherwise userspace."
+    ),
 )
 @click.option(
     "--network-policies",

@@ -12,7 +12,10 @@ log = get_logger(__name__)
 
 
 async def follow_damage(driver: object, clock: Clock, on_damage: Callable[[], None]) -> None:
-    """Call `on_damage` for each notification, until cancelled. Without notifications, only the periodic check remains."""
+    """Call `on_damage` for each notification, until cancelled.
+
+    Without notifications, only the periodic check remains.
+    """
     while isinstance(driver, DamageWatching):
         try:
             async for _ in driver.watch_damage():

@@ -36,7 +36,10 @@ def build_extension(
 
 
 def build_extensions(plugins: PluginManager, hook: DriverHook, node_name: str, data_dir: Path) -> list[Extension[Any]]:
-    """Build every driver of a hook. A plugin whose driver cannot be built becomes `failed`, and the node runs without it."""
+    """Build every driver of a hook.
+
+    A plugin whose driver cannot be built becomes `failed`, and the node runs without it.
+    """
     built = []
     for name, owned in plugins.drivers(hook).items():
         try:

@@ -1,8 +1,8 @@
 """Failpoints: named places between two side effects where a test may kill, stop or fail the agent.
 
-They are off unless the environment names some: `WINDLASS_FAILPOINTS=agent.after_create_container=crash`, separated by commas.
-`crash` sends SIGKILL to this process, `hang` sends SIGSTOP, and `raise` raises a runtime error. `crash@3` acts at the third hit.
-An unknown name is an error at start, so that a test cannot pass because of a typo.
+They are off unless the environment names some: `WINDLASS_FAILPOINTS=agent.after_create_container=crash`, separated by
+commas. `crash` sends SIGKILL to this process, `hang` sends SIGSTOP, and `raise` raises a runtime error. `crash@3` acts
+at the third hit. An unknown name is an error at start, so that a test cannot pass because of a typo.
 """
 
 import os
@@ -41,7 +41,10 @@ _hits: dict[str, int] = {}
 
 
 def arm(text: str) -> None:
-    """Arm the failpoints in `name=action[@count],...`, and disarm all others. Raises ConfigError for an invalid entry."""
+    """Arm the failpoints in `name=action[@count],...`, and disarm all others.
+
+    Raises ConfigError for an invalid entry.
+    """
     _armed.clear()
     _hits.clear()
     for part in filter(None, text.split(",")):

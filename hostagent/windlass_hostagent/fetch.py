@@ -1,4 +1,7 @@
-"""Reads the objects that pods refer to, such as ConfigMaps, Secrets and claims. Pods that start together share a request."""
+"""Reads the objects that pods refer to, such as ConfigMaps, Secrets and claims.
+
+Pods that start together share a request.
+"""
 
 import asyncio
 import itertools
@@ -63,8 +66,8 @@ class _Response:
 class ObjectFetcher:
     """Has at most one request in flight for each object.
 
-    A caller only gets the response to a request that was sent after its call, or after the moment of `reads_since`. So a
-    pod sees every change that was made before it was created.
+    A caller only gets the response to a request that was sent after its call, or after the moment of `reads_since`. So
+    a pod sees every change that was made before it was created.
     """
 
     def __init__(self, client: Any, clock: Clock | None = None) -> None:
@@ -74,7 +77,10 @@ class ObjectFetcher:
         self._recent: dict[Key, _Response] = {}
 
     async def __call__(self, kind: str, namespace: str, name: str) -> Obj | None:
-        """Return the object, or None if it does not exist. Raises ApiError. Cancelling one caller does not affect the others."""
+        """Return the object, or None if it does not exist.
+
+        Raises ApiError. Cancelling one caller does not affect the others.
+        """
         key = (kind, namespace, name)
         since = _since.get()
         if since is None or kind not in REUSED_KINDS:

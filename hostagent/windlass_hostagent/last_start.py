@@ -1,7 +1,8 @@
 """Cleans up with the drivers of the node's last start, as far as they can still be loaded.
 
-The agent records its drivers and their settings when its runtime first responds, before it creates anything on the host.
-A complete cleanup removes the record. So without a record, a driver that cannot be built or started has left nothing.
+The agent records its drivers and their settings when its runtime first responds, before it creates anything on the
+host. A complete cleanup removes the record. So without a record, a driver that cannot be built or started has left
+nothing.
 """
 
 import asyncio

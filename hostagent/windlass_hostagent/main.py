@@ -289,7 +289,8 @@ def maintenance_settings(config: AgentConfig) -> MaintenanceSettings:
     whole, critical = config.shutdown_grace_period, config.shutdown_grace_period_critical_pods
     if not 0 <= critical <= whole:
         raise ConfigError(
-            f"--shutdown-grace-period-critical-pods {critical:g} must be between 0 and --shutdown-grace-period {whole:g}"
+            f"--shutdown-grace-period-critical-pods {critical:g} must be between 0 and "
+            f"--shutdown-grace-period {whole:g}"
         )
     return MaintenanceSettings(
         eviction=EvictionPolicy(

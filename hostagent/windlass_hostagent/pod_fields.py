@@ -56,7 +56,10 @@ def unpacked_volumes(pod: ObjView) -> list[tuple[str, str]]:
 
 
 def spare_volumes(pod: ObjView) -> dict[str, str]:
-    """Return the secret volume with the spare copy of each hostPath volume. That must be mounted whole and read-only."""
+    """Return the secret volume with the spare copy of each hostPath volume.
+
+    That must be mounted whole and read-only.
+    """
     pairs = annotations_of(pod).get("windlass.dev/spare-volumes", "").split()
     if not pairs:
         return {}

@@ -1,4 +1,7 @@
-"""The setting `registries`: how a node reaches image registries. The agent validates it and passes it to the runtime."""
+"""The setting `registries`: how a node reaches image registries.
+
+The agent validates it and passes it to the runtime.
+"""
 
 import re
 from collections.abc import Callable

@@ -152,7 +152,10 @@ class DockerEngine:
         headers: Mapping[str, str] | None = None,
         data: IO[bytes] | None = None,
     ) -> AsyncGenerator[bytes]:
-        """Yield a response's bytes as they arrive, without a deadline. An empty first item marks an accepted request."""
+        """Yield a response's bytes as they arrive, without a deadline.
+
+        An empty first item marks an accepted request.
+        """
         url = await self.url(path)
         with self._translating_errors(self._seconds):
             async with self._open_session().request(method, url, params=params, headers=headers, data=data) as response:

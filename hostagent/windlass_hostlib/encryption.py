@@ -1,7 +1,7 @@
 """What `windlass up`, the API server and the nodes exchange about the encrypted network.
 
-`up` writes the `Setting` into a ConfigMap. The API server copies it into each Node, where the node cannot change it. Each
-node responds with a `Report` in its own Node, and keeps the state of its tunnels in a file.
+`up` writes the `Setting` into a ConfigMap. The API server copies it into each Node, where the node cannot change it.
+Each node responds with a `Report` in its own Node, and keeps the state of its tunnels in a file.
 """
 
 import json
@@ -39,7 +39,10 @@ class Stage(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Setting:
-    """A node gets a new key when `rotation` changes. TCP to and from `plain_ports` has TLS or SSH, and needs no tunnel."""
+    """A node gets a new key when `rotation` changes.
+
+    TCP to and from `plain_ports` has TLS or SSH, and needs no tunnel.
+    """
 
     stage: Stage = Stage.OFF
     rotation: int = 0
@@ -106,7 +109,10 @@ def _parse_report(text: str) -> Report:
 
 
 class Tunnel(NamedTuple):
-    """The state of the tunnel to a peer. `handshake` is in Unix seconds, or 0. `tried` are the endpoints of direct paths."""
+    """The state of the tunnel to a peer.
+
+    `handshake` is in Unix seconds, or 0. `tried` are the endpoints of direct paths.
+    """
 
     peer: str
     is_up: bool

@@ -37,7 +37,10 @@ async def call_unary(  # noqa: PLR0913 - the options are keywords
 async def call_streaming(
     channel: Channel, path: str, request: Any, response_type: Any, on_response: Callable[[Any], None], *, max_bytes: int
 ) -> None:
-    """Send a protobuf message, and pass each response to a function until the stream ends. Raises as `call_unary` does."""
+    """Send a protobuf message, and pass each response to a function until the stream ends.
+
+    Raises as `call_unary` does.
+    """
     async with UnaryStreamMethod(channel, path, type(request), response_type).open() as stream:
         await stream.send_message(request, end=True)
         limit_messages(stream, max_bytes)

@@ -21,7 +21,8 @@ log = get_logger(__name__)
 class Assignment:
     """A pod's units of one resource; see `plan`. `driver` is the one whose ids they are, or '' if that is unknown.
 
-    `allocations` are the results of a `DevicePreStarting` driver, by container. With a `share`, other pods may have its unit.
+    `allocations` are the results of a `DevicePreStarting` driver, by container. With a `share`, other pods may have its
+    unit.
     """
 
     units: Sequence[str]

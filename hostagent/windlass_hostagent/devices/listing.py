@@ -1,4 +1,7 @@
-"""The Node annotation that lists the devices with their health and their holders, for commands and the dashboard. Pure."""
+"""The Node annotation that lists the devices with their health and their holders, for commands and the dashboard.
+
+Pure.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping

@@ -128,7 +128,10 @@ class DeviceManager:
         return held.allocations[name]
 
     async def _hold(self, resource: str, pod: Obj, name: str) -> tuple[Extension[DeviceDriver], Assignment]:
-        """Return the driver for container `name`, and the pod's stored assignment, which is created or changed as needed."""
+        """Return the driver for container `name`, and the pod's stored assignment.
+
+        The assignment is created or changed as needed.
+        """
         uid = pod["metadata"]["uid"]
         owner, held = self.inventory.owners.get(resource), self._pods.get(uid, {}).get(resource)
         if owner is None:
@@ -223,7 +226,9 @@ class DeviceManager:
         return RuntimeDriverError(message, reason=WAITING_REASON)
 
     def _check_takeover(self, owner: Extension[DeviceDriver], resource: str, uid: str) -> None:
-        """Raise RuntimeDriverError while another pod has a device under an earlier driver's id, which may be any of them.
+        """Raise RuntimeDriverError while another pod has a device under an earlier driver's id.
+
+        That id may refer to any of the devices.
 
         A fallback derives its ids from files, so they can also change without a change of the driver.
         """

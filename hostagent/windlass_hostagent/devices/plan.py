@@ -1,7 +1,8 @@
 """Which devices a pod and each of its containers get. Pure.
 
-A pod gets one list of units per resource, as long as its effective request. Each container uses a fixed slice of that list.
-The slices of containers that run at the same time are disjoint, and later containers reuse those of init containers.
+A pod gets one list of units per resource, as long as its effective request. Each container uses a fixed slice of that
+list. The slices of containers that run at the same time are disjoint, and later containers reuse those of init
+containers.
 """
 
 from collections import Counter

@@ -1,4 +1,7 @@
-"""Pods that share a device. The scheduler gives each a number, and pods with the same number get the same unit. Pure."""
+"""Pods that share a device.
+
+The scheduler gives each a number, and pods with the same number get the same unit. Pure.
+"""
 
 from collections import Counter
 from collections.abc import Iterable

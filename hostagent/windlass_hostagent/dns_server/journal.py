@@ -1,7 +1,7 @@
 """A copy of the DNS view on disk, from which the standby responds while no agent runs.
 
-Each line of the file has a namespace, or a Service with its EndpointSlices, and a later line replaces an earlier one. So a
-change costs one line however large the cluster is. The file is rewritten once it has doubled.
+Each line of the file has a namespace, or a Service with its EndpointSlices, and a later line replaces an earlier one.
+So a change costs one line however large the cluster is. The file is rewritten once it has doubled.
 """
 
 import asyncio

@@ -19,7 +19,10 @@ log = get_logger(__name__)
 
 
 class DatagramEndpoint(asyncio.DatagramProtocol):
-    """Responds to datagrams, in a task if a query needs an upstream resolver. At most `MAX_PENDING_QUERIES` tasks run."""
+    """Responds to datagrams, in a task if a query needs an upstream resolver.
+
+    At most `MAX_PENDING_QUERIES` tasks run.
+    """
 
     def __init__(self, server: DnsServer, group: asyncio.TaskGroup) -> None:
         self._server = server

@@ -1,10 +1,10 @@
 """Names that depend on who asks, as on the networks of a container engine. Pure: it reads the view.
 
-A Service's annotation `PEER_NAMES` gives it names for the pods with certain labels. Such a pod resolves the name as if it
-were in the pod's own namespace, and also without any domain, since resolvers such as nginx's have no search list.
+A Service's annotation `PEER_NAMES` gives it names for the pods with certain labels. Such a pod resolves the name as if
+it were in the pod's own namespace, and also without any domain, since resolvers such as nginx's have no search list.
 
-Any tenant can label pods and annotate Services. A name therefore crosses namespaces only if both Namespaces have the label
-too, which takes cluster rights.
+Any tenant can label pods and annotate Services. A name therefore crosses namespaces only if both Namespaces have the
+label too, which takes cluster rights.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -38,7 +38,10 @@ class PeerView(ServiceView, Protocol):
 
 
 class Scope(NamedTuple):
-    """A client's namespace, and those of its label keys that Services list. Clients with one scope get the same responses."""
+    """A client's namespace, and those of its label keys that Services list.
+
+    Clients with one scope get the same responses.
+    """
 
     namespace: str
     labels: frozenset[str]
@@ -61,7 +64,10 @@ class Peers:
         return Scope(namespace, relevant, neighbours) if relevant or neighbours else None
 
     def _from_endpoints(self, address: str) -> tuple[str, Collection[str]]:
-        """Infer a pod's labels from the Services that lead to it. The standby and a new agent know nothing else of it."""
+        """Infer a pod's labels from the Services that lead to it.
+
+        The standby and a new agent know nothing else of it.
+        """
         slices = self._view.slices_with(address)
         namespaces = {found["metadata"]["namespace"] for found in slices}
         if len(namespaces) != 1:
@@ -71,7 +77,10 @@ class Peers:
         return namespace, [label for service in services if service for label in peer_labels(service)]
 
     def named(self, host: str, scope: Scope) -> list[ObjView]:
-        """Return the Services that a name stands for. One of the client's namespace wins, unless it is for other pods."""
+        """Return the Services that a name stands for.
+
+        One of the client's namespace wins, unless it is for other pods.
+        """
         encoded = service_name_for(host)
         own = self._view.service(scope.namespace, encoded)
         if own and PEER_NAMES not in annotations_of(own):

@@ -8,7 +8,8 @@
     my_db.NAMESPACE.svc.DOMAIN                an extension: the records of the Service `service_name_for("my_db")`
     NAME, NAME.NAMESPACE.svc.DOMAIN           an extension: the Services that are visible to the client (see `peers`)
 
-A name without any record does not exist (NXDOMAIN); one with records of other types, or with names below it, has no data.
+A name without any record does not exist (NXDOMAIN); one with records of other types, or with names below it, has no
+data.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -62,7 +63,10 @@ class Resolver:
         return labels[-len(self._origin) :] == self._origin
 
     def service_of(self, labels: Labels) -> ServiceKey | None:
-        """Return the only Service that a name's records depend on, even if it does not exist; None if any may matter."""
+        """Return the only Service that a name's records depend on, even if it does not exist.
+
+        Return None if any Service may matter.
+        """
         match labels[: -len(self._origin)] if self.is_ours(labels) else ():
             case (*_, name, namespace, "svc"):
                 service = self._named(labels[: -len(self._origin) - 1]) or self._view.service(namespace, name)
@@ -99,7 +103,10 @@ class Resolver:
         return self._peers.named(host, scope) if self._peers and host else []
 
     def _host_of(self, labels: Labels, scope: Scope) -> str:
-        """Return the host in a name that has no domain, or the first of the client's search list. Otherwise return ''."""
+        """Return the host in a name that has no domain, or the first of the client's search list.
+
+        Otherwise return ''.
+        """
         domain = (scope.namespace, "svc", *self._origin)
         host = labels[: -len(domain)] if labels[-len(domain) :] == domain else labels
         is_host = bool(host) and not self.is_ours(host) and not any("." in label for label in host)
@@ -200,7 +207,10 @@ class Resolver:
     # -- reverse lookups
 
     def _names_of(self, address: Address) -> list[Labels]:
-        """Return the PTR targets of a cluster IP, or of an endpoint that has a hostname or belongs to a headless Service."""
+        """Return the PTR targets of a cluster IP or an endpoint.
+
+        An endpoint counts if it has a hostname or belongs to a headless Service.
+        """
         text = str(address)
         services = self._view.services_at(text)
         if services:

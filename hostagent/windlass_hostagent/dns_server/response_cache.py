@@ -11,7 +11,10 @@ CACHED = 20_000
 
 
 class ResponseCache:
-    """Responses without the message id, by a key for their query. Several orders are kept of one with several records."""
+    """Responses without the message id, by a key for their query.
+
+    Several orders are kept of one with several records.
+    """
 
     def __init__(self) -> None:
         self._responses: dict[Hashable, deque[bytes]] = {}

@@ -1,4 +1,7 @@
-"""Builds DNS responses from the resolver's records, or from an upstream resolver. Responses for cluster names are cached."""
+"""Builds DNS responses from the resolver's records, or from an upstream resolver.
+
+Responses for cluster names are cached.
+"""
 
 import ipaddress
 import random

@@ -1,8 +1,8 @@
 """Serves cluster DNS while the host agent restarts, is in back-off, or waits for the API server.
 
-Held sockets would only queue queries, and resolvers give up after five seconds. So the keeper of the agent's sockets (see
-`windlass.serving.handover`) runs this module, which responds from the agent's journal until the next agent has filled its own
-view. Queries wait while it starts, so it imports little.
+Held sockets would only queue queries, and resolvers give up after five seconds. So the keeper of the agent's sockets
+(see `windlass.serving.handover`) runs this module, which responds from the agent's journal until the next agent has
+filled its own view. Queries wait while it starts, so it imports little.
 """
 
 import asyncio

@@ -1,7 +1,7 @@
 """Forwards queries for other domains to the node's resolvers, and caches the responses within their TTL.
 
-Each query has its own source port and a random id. A response counts only if it comes from the queried address and repeats the
-id and the question, which makes it hard to forge.
+Each query has its own source port and a random id. A response counts only if it comes from the queried address and
+repeats the id and the question, which makes it hard to forge.
 """
 
 import asyncio

@@ -126,7 +126,10 @@ def pack(
     additional: Iterable[Any] = (),
     authoritative: bool = False,
 ) -> bytes:
-    """Encode a complete response of any size. It is SERVFAIL if a name is too long for DNS, as an ExternalName may be."""
+    """Encode a complete response of any size.
+
+    It is SERVFAIL if a name is too long for DNS, as an ExternalName may be.
+    """
     reply = new_reply(question.request, code, authoritative=authoritative)
     reply.add_answer(*answers)
     reply.add_auth(*authority)
@@ -145,8 +148,8 @@ def pack(
 def fit(question: Question, packed: bytes, *, tcp: bool = False) -> bytes:
     """Truncate a response to the size that the client accepts.
 
-    The answers that fit are kept, because some clients never retry over TCP (musl before 1.2.4). The response is marked as
-    truncated only if answers are missing (RFC 2181, section 9).
+    The answers that fit are kept, because some clients never retry over TCP (musl before 1.2.4). The response is marked
+    as truncated only if answers are missing (RFC 2181, section 9).
     """
     limit = LARGEST_TCP if tcp else question.limit
     if len(packed) <= limit:
@@ -182,7 +185,10 @@ def question_end(data: bytes) -> int:
 
 
 def _records(data: bytes) -> Iterator[tuple[int, int, int]]:
-    """Yield each record's type, the offset of its TTL, and its end. Raises IndexError or struct.error if it is incomplete."""
+    """Yield each record's type, the offset of its TTL, and its end.
+
+    Raises IndexError or struct.error if it is incomplete.
+    """
     _, _, questions, *counts = HEADER.unpack_from(data)
     at = HEADER_SIZE
     for _ in range(questions):

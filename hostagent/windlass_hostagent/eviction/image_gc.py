@@ -40,8 +40,8 @@ def choose_images(
 ) -> list[Image]:
     """Return the images to remove, least recently used first, until `wanted` bytes are free.
 
-    `in_use` has image ids and names. `last_used` has monotonic times by image id. An image counts as used when it is first
-    seen.
+    `in_use` has image ids and names. `last_used` has monotonic times by image id. An image counts as used when it is
+    first seen.
     """
     idle = [
         i
@@ -85,7 +85,10 @@ class ImageGarbageCollector:
             await housekeeping(self._clock).sleep(PERIOD_SECONDS)
 
     async def collect(self, wanted: int) -> int:
-        """Record which images are in use, and remove unused ones until `wanted` bytes are free. Return the bytes freed."""
+        """Record which images are in use, and remove unused ones until `wanted` bytes are free.
+
+        Return the bytes freed.
+        """
         images = await self._runtime.list_images()
         containers = await self._runtime.list_containers()
         in_use = {c.image for c in containers} | {c.image_id for c in containers}

@@ -57,8 +57,8 @@ class DiskReclaimer:
     async def reclaim(self, wanted: int, pods: Sequence[Obj]) -> bool:
         """Free disk space. Return whether to measure again before evicting a pod. Raises RuntimeDriverError.
 
-        `pods` are this node's. The space that a container frees is known only after its removal. A failed removal is logged, and
-        does not stop the others.
+        `pods` are this node's. The space that a container frees is known only after its removal. A failed removal is
+        logged, and does not stop the others.
         """
         for worker in self._workers:
             if await contained(worker, worker.driver.free_disk):

@@ -19,7 +19,10 @@ log = get_logger(__name__)
 
 
 class NodeCertificate:
-    """Keeps `path` valid, and the copy of it in `kubeconfig`. The agent's server and client reload both by themselves."""
+    """Keeps `path` valid, and the copy of it in `kubeconfig`.
+
+    The agent's server and client reload both by themselves.
+    """
 
     def __init__(self, client: Any, path: Path, kubeconfig: Path, clock: Clock) -> None:
         self._client = client

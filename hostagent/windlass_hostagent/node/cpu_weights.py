@@ -1,4 +1,7 @@
-"""Keeps the CPU weights of the cgroups above the pods' cgroups current, so that CPU requests hold across QoS classes."""
+"""Keeps the CPU weights of the cgroups above the pods' cgroups current.
+
+This makes CPU requests apply across QoS classes.
+"""
 
 import asyncio
 from collections.abc import Callable, Sequence

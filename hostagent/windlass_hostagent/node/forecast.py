@@ -1,4 +1,6 @@
-"""Warns of what will stop the node unless an administrator acts. Each warning is a condition that exists only while it is true.
+"""Warns of what will stop the node unless an administrator acts.
+
+Each warning is a condition that exists only while it is true.
 
 The messages have no changing numbers, so that the Node is not written again while a warning lasts.
 """
@@ -28,7 +30,10 @@ def filling_disk(sample: NodeSample, thresholds: Sequence[Threshold], margin_per
             if available < floor + capacity * margin_percent / 100:
                 path = (sample.nodefs if threshold.signal.startswith("nodefs") else sample.imagefs).path
                 what = "space" if threshold.signal.endswith("available") else "inodes"
-                return f"The file system of {path} is running out of {what}. Pods are evicted below {floor / capacity:.0%} free."
+                return (
+                    f"The file system of {path} is running out of {what}. "
+                    f"Pods are evicted below {floor / capacity:.0%} free."
+                )
     return ""
 
 

@@ -20,7 +20,10 @@ log = get_logger(__name__)
 
 
 async def renew_while_starting(client: Any, node_name: str, clock: Clock) -> None:
-    """Renew an existing Lease once, without a holder: `windlass up` takes a holder as proof that the agent has started."""
+    """Renew an existing Lease once, without a holder.
+
+    `windlass up` takes a holder as proof that the agent has started.
+    """
     patch = {"spec": {"holderIdentity": "", "renewTime": rfc3339_micro(clock.now())}}
     try:
         await client.patch(LEASES, node_name, patch, NAMESPACE)

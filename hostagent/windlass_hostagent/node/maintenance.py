@@ -22,7 +22,10 @@ from windlass_hostagent.stats.memory_kills import MemoryKills
 
 @dataclass(frozen=True, slots=True)
 class MaintenanceSettings:
-    """The tasks' settings. `reserved` is not allocatable to pods. `static_pods` is the directory of static pod manifests."""
+    """The tasks' settings.
+
+    `reserved` is not allocatable to pods. `static_pods` is the directory of static pod manifests.
+    """
 
     eviction: EvictionPolicy = field(default_factory=lambda: EvictionPolicy(parse_thresholds(DEFAULT_HARD)))
     reserved: Sequence[Mapping[str, str]] = ()

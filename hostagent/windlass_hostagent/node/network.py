@@ -48,7 +48,10 @@ def dns_addresses(driver: NetworkDriver | None) -> Sequence[str]:
 
 
 class NodeNetwork:
-    """Sets the driver up and repairs it. `problem` is why pods cannot be attached, and `ready` is set while there is none."""
+    """Sets the driver up and repairs it.
+
+    `problem` is why pods cannot be attached, and `ready` is set while there is none.
+    """
 
     def __init__(
         self,

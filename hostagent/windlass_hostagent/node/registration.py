@@ -51,7 +51,9 @@ def node_object(name: str, pod_cidrs: Sequence[str], status: Obj, labels: Mappin
 
 
 def joining_patch(node: Obj, wanted: Obj) -> Obj:
-    """Return the patch that adds our labels, and the annotations and podCIDR that a Node lacks; empty if none is needed. Pure.
+    """Return the patch that adds our labels, and the annotations and podCIDR that a Node lacks.
+
+    The patch is empty if none is needed. The function is pure.
 
     It also removes the labels of provisioners that the node no longer has.
     """

@@ -1,8 +1,8 @@
 """Freezes cgroups of version 1 or 2 for a limited time. Standard library only.
 
-The agent runs this file as a program, the guard: `freezer.py SECONDS FILE...`. The guard both freezes and thaws, so that
-containers resume even if the agent hangs or is killed. It prints a line once all are frozen, and thaws them when its
-standard input closes or the time is over. Its exit code is 0 only if they were frozen until that input closed.
+The agent runs this file as a program, the guard: `freezer.py SECONDS FILE...`. The guard both freezes and thaws, so
+that containers resume even if the agent hangs or is killed. It prints a line once all are frozen, and thaws them when
+its standard input closes or the time is over. Its exit code is 0 only if they were frozen until that input closed.
 """
 
 import errno

@@ -73,7 +73,10 @@ class Pauses:
     async def pause(
         self, container_ids: Sequence[str], files: Sequence[str], data_dir: Path, clock: Clock, max_seconds: float
     ) -> AsyncIterator[None]:
-        """Freeze the containers' cgroups for the block. If they resume early, cancel it and raise RuntimeDriverError."""
+        """Freeze the containers' cgroups for the block.
+
+        If they resume early, cancel it and raise RuntimeDriverError.
+        """
         oldest = clock.monotonic() - REMEMBERED_SECONDS
         self._paused_until = {key: until for key, until in self._paused_until.items() if until > oldest}
         self._paused_until |= dict.fromkeys(container_ids, math.inf)

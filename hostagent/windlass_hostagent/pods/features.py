@@ -49,7 +49,10 @@ class NodeFeatures:
         return features
 
     def oci_runtimes(self) -> dict[str, str]:
-        """Return the OCI runtime of each known handler. If the runtime reports none, the handlers' names stand for them."""
+        """Return the OCI runtime of each known handler.
+
+        If the runtime reports none, the handlers' names stand for them.
+        """
         return dict(self.of().oci_runtimes) or {name: name for name in self._handlers}
 
     def node_status(self) -> Obj:

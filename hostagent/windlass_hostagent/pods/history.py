@@ -4,12 +4,12 @@
 observation as exited containers, so the planner and the status need no special case. One that was still running has the
 exit code 137 and the reason ContainerStatusUnknown, as in the kubelet.
 
-A new agent reads them from the pod's status and from `pods/UID/history.jsonl`. The status alone is not enough, because the
-API server may never have received it. The file has only what forbids a start: under the restart policy Never every start,
-recorded before it happens, and under OnFailure every success. Pods that always restart cost no write.
+A new agent reads them from the pod's status and from `pods/UID/history.jsonl`. The status alone is not enough, because
+the API server may never have received it. The file has only what forbids a start: under the restart policy Never every
+start, recorded before it happens, and under OnFailure every success. Pods that always restart cost no write.
 
-Each line is a whole history, and the last intact one counts. Only a start waits for the disk. A power failure may undo a later
-line, which turns a known exit into an unknown one, but an append cannot damage the record of the start.
+Each line is a whole history, and the last intact one counts. Only a start waits for the disk. A power failure may undo
+a later line, which turns a known exit into an unknown one, but an append cannot damage the record of the start.
 """
 
 import json
@@ -51,7 +51,10 @@ class PodHistory:
         self.reset: set[str] = set()
         """Those of `forced` that a restart of all containers has superseded."""
         self.interrupted: set[str] = set()
-        """The ids of containers that were stopped for a failed probe or a lost sandbox. Exit code 0 is no success then."""
+        """The ids of containers that were stopped for a failed probe or a lost sandbox.
+
+        Exit code 0 is no success then.
+        """
         self.own_exits: set[str] = set()
         """The ids of containers that are known to have exited by themselves. Only restart limits depend on that."""
         self.cause: TerminationReason | None = None
@@ -183,7 +186,10 @@ def _has_succeeded(container: ContainerStatus) -> bool:
 
 
 def _replaces(found: ContainerStatus, known: ContainerStatus) -> bool:
-    """Return whether a container in the runtime makes a remembered one obsolete. One that has not exited is always the newest."""
+    """Return whether a container in the runtime makes a remembered one obsolete.
+
+    One that has not exited is always the newest.
+    """
     is_live = found.state is not ContainerState.EXITED
     is_same = found.id == known.id or found.attempt == known.attempt
     return found.name == known.name and (is_same or (is_live and found.attempt < known.attempt))
@@ -198,9 +204,21 @@ def _as_exited(lost: ContainerStatus) -> ContainerStatus:
 def _attempt(container_id: str, name: str, attempt: int, image: str) -> ContainerStatus:
     """Return a running container of which nothing else is known."""
     return ContainerStatus(
-        id=container_id, sandbox_id="", name=name, attempt=attempt, state=ContainerState.RUNNING, image=image,
-        image_id="", created_at=0.0, started_at=0.0, finished_at=0.0, exit_code=0, reason="", message="", labels={},
-    )  # fmt: skip
+        id=container_id,
+        sandbox_id="",
+        name=name,
+        attempt=attempt,
+        state=ContainerState.RUNNING,
+        image=image,
+        image_id="",
+        created_at=0.0,
+        started_at=0.0,
+        finished_at=0.0,
+        exit_code=0,
+        reason="",
+        message="",
+        labels={},
+    )
 
 
 def _reported_attempts(entry: Obj) -> Iterator[ContainerStatus]:

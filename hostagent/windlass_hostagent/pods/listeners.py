@@ -32,7 +32,10 @@ def events_so_far(container: ContainerStatus | None) -> list[ContainerEventType]
 
 
 class _Delivery:
-    """One listener's queue and thread. The thread is a daemon, so a listener that hangs cannot keep the agent from exiting."""
+    """One listener's queue and thread.
+
+    The thread is a daemon, so a listener that hangs cannot keep the agent from exiting.
+    """
 
     def __init__(self, extension: Extension[ContainerListener], clock: Clock) -> None:
         self._extension, self._clock = extension, clock
@@ -98,7 +101,10 @@ class ContainerListeners:
         return bool(self._deliveries)
 
     def observe(self, pod: Obj, containers: Sequence[ContainerStatus], ips: Sequence[str] = ()) -> None:
-        """Queue the events since the last call for this pod. Call it with no containers when the pod has been removed."""
+        """Queue the events since the last call for this pod.
+
+        Call it with no containers when the pod has been removed.
+        """
         if not self._deliveries:
             return
         uid = pod["metadata"]["uid"]

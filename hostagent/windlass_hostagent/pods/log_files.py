@@ -90,7 +90,10 @@ class PodLogFiles:
                 self.remove(record.name)
 
     def teardown(self) -> None:
-        """Remove the entries of all pods, and then the shared directories if Windlass created them and they are empty."""
+        """Remove the entries of all pods, and then the shared directories.
+
+        Those are only removed if Windlass created them and they are empty.
+        """
         self.collect(lambda _uid: False)
         record = self._data_dir / ROOT_RECORD
         for name in ("pods", "containers"):

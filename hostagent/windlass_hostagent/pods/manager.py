@@ -87,7 +87,10 @@ class PodManager:
         return next((worker.status for worker in named if uid in ("", worker.pod["metadata"]["uid"])), {})
 
     def sandbox_ids(self, namespace: str, name: str) -> list[str] | None:
-        """Return the sandboxes of the pods with this name, removed ones included; None before the workers have started."""
+        """Return the sandboxes of the pods with this name, removed ones included.
+
+        Return None before the workers have started.
+        """
         if self._group is None:
             return None
         metas = (worker.pod["metadata"] for worker in self._workers.values())
@@ -95,7 +98,10 @@ class PodManager:
         return [sandbox_id for sandbox_id, uid in self._by_sandbox.items() if uid in uids]
 
     def on_event(self, event_type: str, old: Obj | None, new: Obj | None) -> None:
-        """Handle an informer event without blocking. A pod with the same name and another uid terminates the old one."""
+        """Handle an informer event without blocking.
+
+        A pod with the same name and another uid terminates the old one.
+        """
         if event_type == "DELETED" or new is None:
             last = old or new
             if last is not None and not self._is_mirror(last):
@@ -182,7 +188,10 @@ class PodManager:
             self._show_static(pod)
 
     async def _adopt_with_fresh_node(self, uid: str) -> None:
-        """Read the Node before rejecting a pod: the scheduler may have seen a change that this agent has not seen yet."""
+        """Read the Node before rejecting a pod.
+
+        The scheduler may have seen a change that this agent has not seen yet.
+        """
         context = self._context
         while uid in self._awaiting_node:
             try:
@@ -287,7 +296,9 @@ class PodManager:
         return is_new, -priority_of(pod)
 
     async def _list_sandboxes(self) -> None:
-        """Find the runtime's features and the sandboxes that an earlier agent left, and retry until the runtime responds.
+        """Find the runtime's features and the sandboxes that an earlier agent left.
+
+        Retry until the runtime responds.
 
         Each worker lists its own containers, so a container that cannot be inspected delays only its pod.
         """
@@ -304,7 +315,10 @@ class PodManager:
                 return
 
     async def _find_strays(self) -> None:
-        """Add a stopped sandbox for containers whose own was removed while no agent ran, so that they are cleaned up."""
+        """Add a stopped sandbox for containers whose own was removed while no agent ran.
+
+        This gets them cleaned up.
+        """
         known = {sandbox.id for found in self._sandboxes.values() for sandbox in found}
         try:
             strays = {

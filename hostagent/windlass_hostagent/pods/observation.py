@@ -80,13 +80,14 @@ def newest_ready(sandboxes: Sequence[SandboxStatus]) -> SandboxStatus | None:
 class PodObservation(NamedTuple):
     """A pod's sandboxes, all attempts of its containers, its addresses, and why containers are waiting.
 
-    `containers` includes those that the runtime has lost. `health` is by container id, and omits containers without probes.
-    `ended` has exit times on the planner's clock. `forced`, `interrupted`, `own_exits` and `reset` are from `PodHistory`.
-    `unusable` has the ids of sandboxes that no longer exist, or in which a start has failed or never happened.
+    `containers` includes those that the runtime has lost. `health` is by container id, and omits containers without
+    probes. `ended` has exit times on the planner's clock. `forced`, `interrupted`, `own_exits` and `reset` are from
+    `PodHistory`. `unusable` has the ids of sandboxes that no longer exist, or in which a start has failed or never
+    happened.
 
-    `actual_resources` has those of the running containers that differ from the allocated ones, by container id. `resized`
-    has the ids of those that must restart to get the allocated ones. `generation` is that of the newest spec that the
-    worker has acted on. `is_queued` is whether the pod waits for a start slot.
+    `actual_resources` has those of the running containers that differ from the allocated ones, by container id.
+    `resized` has the ids of those that must restart to get the allocated ones. `generation` is that of the newest spec
+    that the worker has acted on. `is_queued` is whether the pod waits for a start slot.
     """
 
     sandboxes: Sequence[SandboxStatus] = ()

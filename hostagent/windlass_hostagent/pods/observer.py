@@ -1,4 +1,7 @@
-"""Reads one pod's state from the runtime, and adds lost containers, probe results, termination messages and monotonic times."""
+"""Reads one pod's state from the runtime.
+
+It adds lost containers, probe results, termination messages and monotonic times.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,8 +1,8 @@
 """Plans a pod's next steps from its spec, its containers and their probe results. Pure.
 
-Init containers run one after another, and each must succeed. A sidecar (an init container that always restarts) only has to
-start, and keeps running. Then the regular containers start. The pod is finished when none of them will run again,
-whatever its sidecars and ephemeral containers do.
+Init containers run one after another, and each must succeed. A sidecar (an init container that always restarts) only
+has to start, and keeps running. Then the regular containers start. The pod is finished when none of them will run
+again, whatever its sidecars and ephemeral containers do.
 
 A new sandbox starts from the first init container again. A pod with the restart policy Never gets no second sandbox,
 unless a regular container has a policy or a rule that restarts it.
@@ -159,7 +159,7 @@ class _Planner:
         return not should_restart(policy, last.exit_code)
 
     def is_spent(self, last: ContainerStatus) -> bool:
-        """Return whether a container that runs once has been stopped or lost, or has lost its sandbox since its exit."""
+        """Return whether a container that runs once was stopped or lost, or has lost its sandbox since its exit."""
         if last.name not in single_runs(self.pod) or not has_started(last):
             return False
         return not (self.is_final(last) and self.observed.is_current(last))
@@ -197,7 +197,7 @@ class _Planner:
             self.restart(container, last)
 
     def check_running(self, container: Obj, running: ContainerStatus, policy: str) -> None:
-        """Stop a running container if its definition has changed, its resize needs a restart, or its probe has failed."""
+        """Stop a running container if its definition changed, its resize needs a restart, or its probe failed."""
         name, again = container["name"], ", will be restarted"
         health = self.observed.health_of(running)
         if is_outdated(container, running):

@@ -1,4 +1,7 @@
-"""The node's image providers. They decide which pod gets an image, so the node's cache must not be a way around them."""
+"""The node's image providers.
+
+They decide which pod gets an image, so the node's cache must not be a way around them.
+"""
 
 from collections.abc import Sequence
 

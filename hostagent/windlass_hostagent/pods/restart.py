@@ -1,7 +1,7 @@
 """Decides whether and when an exited container restarts. Pure.
 
-As in the kubelet, the first restart is immediate. The delay then doubles from 10 s to 5 min, and is reset after the container
-has run for 10 min. It counts from the container's exit.
+As in the kubelet, the first restart is immediate. The delay then doubles from 10 s to 5 min, and is reset after the
+container has run for 10 min. It counts from the container's exit.
 """
 
 from dataclasses import dataclass

@@ -1,10 +1,13 @@
-"""Limits how many pods do one kind of work at a time, so that the first of a burst finish early and the node stays responsive.
+"""Limits how many pods do one kind of work at a time.
 
-Pods get a slot by priority, and then in the order of their first request. A pod keeps that rank, so one that gave up its
-slot for a pull continues before those that have not begun.
+The first pods of a burst then finish early and the node stays responsive.
 
-Any call to a driver may hang, so a step that stalls loses its slot and continues without one. With a fixed time for that,
-an overloaded machine would begin ever more pods. So the time follows the duration of the steps that finished recently.
+Pods get a slot by priority, and then in the order of their first request. A pod keeps that rank, so one that gave up
+its slot for a pull continues before those that have not begun.
+
+Any call to a driver may hang, so a step that stalls loses its slot and continues without one. With a fixed time for
+that, an overloaded machine would begin ever more pods. So the time follows the duration of the steps that finished
+recently.
 """
 
 import asyncio

@@ -1,8 +1,8 @@
 """A trial pod shows that the agent can sync pods. Rollouts request one before and after they restart the agent.
 
 It exists only in the agent, so no admission policy, quota or taint affects it, and it takes no pod's place. It gets a
-sandbox, an address and a volume, and its sync ends at an image that is never pulled. If the agent crashes meanwhile, the
-next one removes it as it does any orphan.
+sandbox, an address and a volume, and its sync ends at an image that is never pulled. If the agent crashes meanwhile,
+the next one removes it as it does any orphan.
 """
 
 import asyncio

@@ -1,8 +1,10 @@
-"""The lifecycle of one pod: observe, plan, act, report, wait. Each pod uid has one worker, which takes one step at a time.
+"""The lifecycle of one pod: observe, plan, act, report, wait.
 
-A worker is level-triggered. Whatever wakes it (an API change, a runtime event, a probe, a timer), it observes the containers
-and follows the plan. Its other state (addresses, back-offs, failures) can be rebuilt, so a new agent continues where a
-killed one stopped. Times are from the monotonic clock.
+Each pod uid has one worker, which takes one step at a time.
+
+A worker is level-triggered. Whatever wakes it (an API change, a runtime event, a probe, a timer), it observes the
+containers and follows the plan. Its other state (addresses, back-offs, failures) can be rebuilt, so a new agent
+continues where a killed one stopped. Times are from the monotonic clock.
 """
 
 import asyncio
@@ -45,7 +47,10 @@ from windlass_kinds.rules.restart_limits import single_runs
 RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 30.0
 ABANDON_SECONDS = 2.0
-"""How long a pod that must terminate waits for a network or volume driver. A call that does not hang finishes undisturbed."""
+"""How long a pod that must terminate waits for a network or volume driver.
+
+A call that does not hang finishes undisturbed.
+"""
 log = get_logger(__name__)
 
 
@@ -62,7 +67,9 @@ class PodWorker:
     ) -> None:
         self.done = False
         self.ended = asyncio.Event()
-        """Set when all containers have exited for good, and the API server has accepted or failed to accept that status."""
+        """Set when all containers have exited for good, and the API server has accepted or failed to accept that
+        status.
+        """
         self._uid: str = pod["metadata"]["uid"]
         self._context = context
         self._probes = probes
@@ -90,7 +97,10 @@ class PodWorker:
         self._began, self._ages = rfc3339(context.clock.now()), Ages(context.clock)
         self._retry = RETRY_SECONDS
         self._is_queued = False
-        """Whether the last sync ended with a wait for a start slot. The next one keeps the pod's place, or uses its slot."""
+        """Whether the last sync ended with a wait for a start slot.
+
+        The next one keeps the pod's place, or uses its slot.
+        """
 
     @property
     def pod(self) -> Obj:
@@ -114,7 +124,10 @@ class PodWorker:
 
     @property
     def is_active(self) -> bool:
-        """Whether the pod counts when later pods are admitted. One that left the API has freed its place for the scheduler."""
+        """Whether the pod counts when later pods are admitted.
+
+        One that left the API has freed its place for the scheduler.
+        """
         is_removed = self._deleted() if is_static(self.pod) else self.is_gone
         is_rejected = self._cause is not None and self._cause.is_rejection
         return not (is_removed or is_rejected or is_terminal(self.pod))
@@ -264,7 +277,10 @@ class PodWorker:
         await self._report_in_turn(RETRY_SECONDS)
 
     def _must_adopt(self) -> bool:
-        """Return whether the pod runs since before this agent. Its network and volumes are set up again, as in a start."""
+        """Return whether the pod runs since before this agent.
+
+        Its network and volumes are set up again, as in a start.
+        """
         return not self._is_recovered and self._observed.sandbox is not None and self._cause is None
 
     def _needs_start_slot(self, plan: PodPlan) -> bool:
@@ -502,7 +518,10 @@ class PodWorker:
         return with_device_health(status, pod, self._context.devices)
 
     async def _reporting_readiness(self, stopping: Coroutine[Any, Any, None]) -> None:
-        """Await the stop of containers, which can take long. A pod that fails its probe meanwhile must get no more traffic."""
+        """Await the stop of containers, which can take long.
+
+        A pod that fails its probe meanwhile must get no more traffic.
+        """
 
         async def follow() -> None:
             reported = self._observed.health

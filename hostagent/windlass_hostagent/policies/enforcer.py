@@ -1,7 +1,7 @@
 """Keeps the node's policy driver in sync with the NetworkPolicies that select its pods.
 
-Changes that arrive close together are applied in one step. A new pod is isolated before its first container starts. A failed
-step, or a `check` that finds external changes, is followed by a full `sync` with back-off.
+Changes that arrive close together are applied in one step. A new pod is isolated before its first container starts. A
+failed step, or a `check` that finds external changes, is followed by a full `sync` with back-off.
 """
 
 import asyncio
@@ -43,7 +43,10 @@ class PolicySources(NamedTuple):
 
 
 def peer_of(endpoint_slice: Mapping[str, Any]) -> list[str]:
-    """Return the index key of the policy and peer that a slice was published for. Only policies in its namespace count."""
+    """Return the index key of the policy and peer that a slice was published for.
+
+    Only policies in its namespace count.
+    """
     labels = labels_of(endpoint_slice)
     if POLICY_LABEL not in labels or PEER_LABEL not in labels:
         return []
@@ -72,7 +75,10 @@ class PolicyEnforcer:
         self._sources = sources
         self._clock = clock
         self._attached: dict[str, LocalPod] = {}
-        """The pods that were attached here and have not terminated, by uid. The informer may not have them yet, or any more."""
+        """The pods that were attached here and have not terminated, by uid.
+
+        The informer may not have them yet, or any more.
+        """
         self._applied: dict[PolicyKey, PolicyState] | None = None
         """The driver's state. It is None during a change, and after a failure until the next `sync`."""
         self._has_begun = False
@@ -105,7 +111,10 @@ class PolicyEnforcer:
             self._mark(key for pod in (old, new) if pod for key in self._policies_of(pod))
 
     def _policies_of(self, pod: Mapping[str, Any]) -> set[PolicyKey]:
-        """Return the policies that select any known version of a pod: the cached and attached ones may have other labels."""
+        """Return the policies that select any known version of a pod.
+
+        The cached and attached versions may have other labels.
+        """
         namespace, name = namespaced_name(pod)
         attached = self._attached.get(pod["metadata"]["uid"])
         versions = (pod, self._sources.pods.get(namespace, name), attached.pod if attached else None)
@@ -183,7 +192,10 @@ class PolicyEnforcer:
             self._degraded.clear(FAILING)
 
     async def _follow(self) -> None:
-        """Apply changes as they arrive. Check the driver periodically, when it suspects damage, and after a failed admission."""
+        """Apply changes as they arrive.
+
+        Check the driver periodically, when it suspects damage, and after a failed admission.
+        """
         while True:
             left = self._check_at - self._clock.monotonic()
             if not self._dirty and left > 0:

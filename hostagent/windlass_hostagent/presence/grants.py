@@ -1,7 +1,8 @@
 """Reads the requests for names and networks in Docker, and keeps those that are granted. Pure.
 
-A container's name receives an administrator's `docker exec`, and a Docker network leads to containers outside the cluster.
-Any tenant can write the annotation. So it counts only if the Namespace has a label with the hash of its exact text.
+A container's name receives an administrator's `docker exec`, and a Docker network leads to containers outside the
+cluster. Any tenant can write the annotation. So it counts only if the Namespace has a label with the hash of its exact
+text.
 """
 
 import hashlib

@@ -1,8 +1,8 @@
 """Keeps the data of a claim in the Docker volume that the claim requests.
 
 Such a claim is provisioned like any other, so a restore or a move fills a directory that nothing else can see. Once the
-real claim is bound, and before any pod mounts it, that directory becomes a link to the Docker volume. Docker cannot rename
-a volume, or remove one that a stopped container has, so files are exchanged by renaming directories.
+real claim is bound, and before any pod mounts it, that directory becomes a link to the Docker volume. Docker cannot
+rename a volume, or remove one that a stopped container has, so files are exchanged by renaming directories.
 
 Files that are replaced go into another Docker volume. Only a volume with the label `CREATED_IN` is ever deleted.
 """

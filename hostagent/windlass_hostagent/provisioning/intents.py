@@ -1,4 +1,6 @@
-"""Records on disk which volumes are being provisioned, so that a crash or a deleted claim leaves none unknown to the API.
+"""Records on disk which volumes are being provisioned.
+
+A crash or a deleted claim then leaves none unknown to the API.
 
 Each volume has one small file, from before the driver's call until its PersistentVolume exists. The methods block.
 """

@@ -1,7 +1,7 @@
 """Turns the directory of a provisioned volume into a link to a Docker volume's. The functions block and raise OSError.
 
-The link is the only record, and it keeps the PersistentVolume's path valid. It is prepared under another name before the
-directory is moved, so that `recover` can finish after a crash. No step deletes the only copy of a file.
+The link is the only record, and it keeps the PersistentVolume's path valid. It is prepared under another name before
+the directory is moved, so that `recover` can finish after a crash. No step deletes the only copy of a file.
 """
 
 import errno

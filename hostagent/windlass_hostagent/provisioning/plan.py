@@ -90,7 +90,10 @@ def find_content(claim: Mapping[str, Any], volumes: Iterable[Obj], snapshots: It
             f"{wanted['kind']} {wanted['name']} in dataSource is not on this node", reason="NotFound"
         )
     if found[0].size > requested(claim):
-        text = f"requested volume size {requested(claim)} is less than the size {found[0].size} for the source {wanted['name']}"
+        text = (
+            f"requested volume size {requested(claim)} is less than the size {found[0].size} for the source "
+            f"{wanted['name']}"
+        )
         raise VolumeDriverError(text, reason="InvalidArgument")
     return found[0]
 

@@ -1,7 +1,8 @@
 """Provisions volumes for the pending claims of this node, and deletes released volumes.
 
-The scheduler selects the node with Kubernetes' annotation, and the binder names the provisioner. The node watches only those
-claims and the volumes that it created or took over. Creation and deletion are idempotent, so a new agent finishes interrupted work.
+The scheduler selects the node with Kubernetes' annotation, and the binder names the provisioner. The node watches only
+those claims and the volumes that it created or took over. Creation and deletion are idempotent, so a new agent finishes
+interrupted work.
 """
 
 import asyncio
@@ -139,7 +140,10 @@ class Provisioner:
         return self._volumes.get("", handle) or next(matching, None)
 
     async def reconcile(self, key: str) -> float | None:
-        """Reconcile a claim, volume or snapshot. Raises VolumeDriverError and ApiError, and is then retried with back-off."""
+        """Reconcile a claim, volume or snapshot.
+
+        Raises VolumeDriverError and ApiError, and is then retried with back-off.
+        """
         if key.startswith(VOLUME):
             volume = self._volumes.get("", key.removeprefix(VOLUME))
             return await self._reclaim(volume) if volume else None
@@ -239,7 +243,9 @@ class Provisioner:
         return is_new
 
     async def _finish(self) -> None:
-        """Create PersistentVolumes for claims that were deleted during provisioning. They are then released and deleted as usual.
+        """Create PersistentVolumes for claims that were deleted during provisioning.
+
+        They are then released and deleted as usual.
 
         Raises UnknownOutcomeError if a driver did not respond, after the other intents were handled.
         """
@@ -268,7 +274,9 @@ class Provisioner:
             raise unknown_outcome
 
     async def _is_taken_over(self, claim: Obj, storage_class: Obj) -> bool:
-        """Return whether a claim went to another node. Finishing here could then put an empty volume in a clone's place.
+        """Return whether a claim went to another node.
+
+        Finishing here could then put an empty volume in a clone's place.
 
         This node may no longer read the claim, but a dry run shows whether it may still provision it.
         """

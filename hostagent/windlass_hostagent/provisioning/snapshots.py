@@ -16,7 +16,10 @@ NANOSECONDS = 1_000_000_000
 
 
 class NodeSnapshots:
-    """`drivers` is keyed by the driver name in snapshot classes. `volume_of` returns a volume of this node by handle."""
+    """`drivers` is keyed by the driver name in snapshot classes.
+
+    `volume_of` returns a volume of this node by handle.
+    """
 
     def __init__(
         self, client: Any, clock: Clock, drivers: Mapping[str, Any], volume_of: Callable[[str], Obj | None]
@@ -25,7 +28,10 @@ class NodeSnapshots:
         self._calls = OwnedCalls(client, clock)
 
     async def reconcile(self, content: Obj) -> None:
-        """Create or delete a content's snapshot. Raises ApiError, and VolumeDriverError after writing it to the status."""
+        """Create or delete a content's snapshot.
+
+        Raises ApiError, and VolumeDriverError after writing it to the status.
+        """
         driver = self._drivers.get(content["spec"]["driver"])
         handle = (content.get("status") or {}).get("snapshotHandle")
         is_deleted = is_being_deleted(content) and not _has_snapshot(content)
@@ -79,7 +85,10 @@ class NodeSnapshots:
 
 
 def _has_snapshot(content: Obj) -> bool:
-    """Return whether a VolumeSnapshot still needs a content's data. Nodes cannot read snapshots, so an annotation tells."""
+    """Return whether a VolumeSnapshot still needs a content's data.
+
+    Nodes cannot read snapshots, so an annotation tells.
+    """
     return bool(content["spec"]["volumeSnapshotRef"].get("uid")) and BEING_DELETED not in annotations_of(content)
 
 

@@ -1,7 +1,7 @@
 """Authorization for the agent's server.
 
-/healthz is open. Metrics and stats accept bearer tokens, which the API server checks. /trial also accepts the node's own
-certificate, which rollouts use. All other paths can run commands or reveal data, so they require the API server's.
+/healthz is open. Metrics and stats accept bearer tokens, which the API server checks. /trial also accepts the node's
+own certificate, which rollouts use. All other paths can run commands or reveal data, so they require the API server's.
 """
 
 from collections.abc import Mapping, Sequence
@@ -19,7 +19,10 @@ from windlass.serving.websocket import PEER_CERTIFICATE
 API_SERVER_GROUP = "system:masters"
 OPEN_PATHS = frozenset({"/healthz"})
 TOKEN_SUBRESOURCES = ("metrics", "stats")
-"""The first segments of the paths that accept tokens. Each is also the subresource of `nodes` that the user must `get`."""
+"""The first segments of the paths that accept tokens.
+
+Each is also the subresource of `nodes` that the user must `get`.
+"""
 
 
 def peer_subject(scope: Mapping[str, Any]) -> tuple[str, Sequence[str]]:

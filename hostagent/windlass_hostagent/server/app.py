@@ -121,7 +121,8 @@ class ContainerLogs:
 async def _with_error_line(chunks: AsyncIterator[bytes], *, aborts: bool) -> AsyncIterator[bytes]:
     """Append an error line if the runtime fails mid-stream, when it is too late for an HTTP error.
 
-    With `aborts`, the response stays incomplete, so that the client fails. One that follows the log would retry for ever.
+    With `aborts`, the response stays incomplete, so that the client fails. One that follows the log would retry for
+    ever.
     """
     yield b""  # sends the headers: the API server would time out while it follows a container that prints nothing
     try:
@@ -155,10 +156,18 @@ async def _on_error(
 
 
 def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
-    runtime: RuntimeDriver, pods: PodManager, clock: Clock, registry: CollectorRegistry, stats: StatsCollector,
-    data_dir: Path, *, access: Access | None = None, rotation: Rotation | None = None, daemon_logs: Path | None = None,
+    runtime: RuntimeDriver,
+    pods: PodManager,
+    clock: Clock,
+    registry: CollectorRegistry,
+    stats: StatsCollector,
+    data_dir: Path,
+    *,
+    access: Access | None = None,
+    rotation: Rotation | None = None,
+    daemon_logs: Path | None = None,
     workers: Sequence[Extension[Any]] = (),
-) -> Callable[..., Awaitable[None]]:  # fmt: skip
+) -> Callable[..., Awaitable[None]]:
     """Build the ASGI application. Uploads are stored below `data_dir` until they are imported."""
     app: Any = falcon.asgi.App(middleware=[access or Access()])
     app.add_error_handler(falcon.HTTPError, _on_error)

@@ -57,7 +57,8 @@ class ForwardedConnection:
             try:
                 await self._copy(reader, writer)
             finally:
-                writer.transport.abort()  # after a clean close nothing is buffered, and after an error it cannot be sent
+                # After a clean close nothing is buffered, and after an error it cannot be sent.
+                writer.transport.abort()
         except (OSError, RuntimeDriverError, TimeoutError) as error:
             await self._send_error(f"the connection to port {self.port} of the pod failed: {_describe(error)}")
             await self._send_data(b"", True)
@@ -80,7 +81,10 @@ class ForwardedConnection:
             await asyncio.gather(uploads, return_exceptions=True)
 
     async def _upload(self, writer: asyncio.StreamWriter) -> None:
-        """Forward the client's data. Data that the pod no longer reads is dropped; the other direction reports the close."""
+        """Forward the client's data.
+
+        Data that the pod no longer reads is dropped; the other direction reports the close.
+        """
         broken = False
         while (data := await self._incoming.get()) is not None:
             if not broken:

@@ -53,7 +53,10 @@ class Lookup:
         return [c for c in found if c.name == container and is_of_pod(c.labels, namespace, pod, uid)]
 
     async def running_container(self, namespace: str, pod: str, container: str, uid: str = "") -> str:
-        """Return a running container's id. Raises NotFoundError for an unknown one, BadRequestError if it has exited."""
+        """Return a running container's id.
+
+        Raises NotFoundError for an unknown one, BadRequestError if it has exited.
+        """
         # The status saves a call. If the container has exited meanwhile, the runtime rejects the exec or attach.
         for entry in status_entries({"status": self._pods.status(namespace, pod, uid)}):
             if entry["name"] == container and "running" in entry.get("state", {}) and entry.get("containerID"):

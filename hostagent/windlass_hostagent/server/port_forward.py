@@ -40,7 +40,8 @@ def parse_port(text: str) -> int:
 class ChannelForward:
     """Channels 2i and 2i+1 are data and errors of the i-th port; both begin with the port's number.
 
-    Version 4 cannot pass on a client's half-close, so the message with which version 5 closes a channel is accepted too.
+    Version 4 cannot pass on a client's half-close, so the message with which version 5 closes a channel is accepted
+    too.
     """
 
     def __init__(self, peer: WebSocketPeer, codec: Codec, ports: Sequence[int], connect: Connect) -> None:
@@ -109,7 +110,10 @@ class _Pair:
 
 
 class SpdyForward:
-    """kubectl's protocol: SPDY frames in binary messages. A connection is a data and an error stream with one requestID."""
+    """kubectl's protocol: SPDY frames in binary messages.
+
+    A connection is a data and an error stream with one requestID.
+    """
 
     def __init__(self, peer: WebSocketPeer, connect: Connect) -> None:
         self._peer = peer

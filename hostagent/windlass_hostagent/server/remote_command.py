@@ -52,7 +52,8 @@ class StreamOptions:
 class RemoteCommand:
     """Connects one WebSocket to one stream. With `reports_exit_code` (exec, not attach), the status has the exit code.
 
-    `detaches` is for a container that never sees the end of its input. The session ends with the client's input instead.
+    `detaches` is for a container that never sees the end of its input. The session ends with the client's input
+    instead.
     """
 
     def __init__(

@@ -1,4 +1,6 @@
-"""`/sockets/{namespace}/{pod}`: the TCP sockets that listen in a pod, from the kernel's tables for its network namespace.
+"""`/sockets/{namespace}/{pod}`: the TCP sockets that listen in a pod.
+
+They come from the kernel's tables for its network namespace.
 
 Unlike a connection attempt, this is invisible to the application, and it finds a port that is open only on localhost.
 """

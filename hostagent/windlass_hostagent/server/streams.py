@@ -1,7 +1,7 @@
 """The agent's WebSocket routes, for the API server only: exec, attach and portForward.
 
-A rejection before the upgrade is an HTTP status. Its message is also in a header, because WebSocket clients do not expose the
-body. Errors after the container was found are sent on the error channel, as kubectl expects.
+A rejection before the upgrade is an HTTP status. Its message is also in a header, because WebSocket clients do not
+expose the body. Errors after the container was found are sent on the error channel, as kubectl expects.
 """
 
 import asyncio

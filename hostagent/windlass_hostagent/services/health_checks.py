@@ -34,12 +34,14 @@ def health_port(service: ObjView) -> int:
 
 def count_local(slices: Sequence[ObjView], node_name: str) -> int:
     """Return how many ready endpoints a node has. Pure."""
-    return len({
-        endpoint["addresses"][0]
-        for endpoint_slice in slices
-        for endpoint in endpoint_slice.get("endpoints") or ()
-        if endpoint.get("nodeName") == node_name and (endpoint.get("conditions") or {}).get("ready") is not False
-    })  # fmt: skip
+    return len(
+        {
+            endpoint["addresses"][0]
+            for endpoint_slice in slices
+            for endpoint in endpoint_slice.get("endpoints") or ()
+            if endpoint.get("nodeName") == node_name and (endpoint.get("conditions") or {}).get("ready") is not False
+        }
+    )
 
 
 class HealthChecks:
@@ -48,7 +50,11 @@ class HealthChecks:
     def __init__(
         self, informers: "tuple[Informer, Informer]", node_name: str, *, is_healthy: Callable[[], bool], report: Report
     ) -> None:
-        """`informers`: Services and EndpointSlices, these with the index `service`; `is_healthy`: whether the proxy works."""
+        """Keep the sources of the health checks.
+
+        `informers` has Services and EndpointSlices, the latter with the index `service`. `is_healthy` returns whether
+        the proxy works.
+        """
         self._services, self._slices = informers
         self._node_name = node_name
         self._is_healthy = is_healthy

@@ -1,7 +1,7 @@
 """Keeps the node's proxy in sync with Services, EndpointSlices and host ports: a full sync first, then changes.
 
-Changes that arrive close together are applied in one step. A failed step, or a `check` that finds external changes, is followed
-by a full `sync` with back-off. An address that cannot be served causes one Event on its Service or pod.
+Changes that arrive close together are applied in one step. A failed step, or a `check` that finds external changes, is
+followed by a full `sync` with back-off. An address that cannot be served causes one Event on its Service or pod.
 
 Unlike kube-proxy, a node stops using the endpoints of an unreachable node before the EndpointSlices change.
 """

@@ -1,12 +1,12 @@
 """Moves a load balancer address to a standby node while its own node is unreachable, without the control plane.
 
-The manager and the store's leader may have died with that node, so nothing here writes to the API or waits for it. Three
-rules keep two nodes from having one address:
+The manager and the store's leader may have died with that node, so nothing here writes to the API or waits for it.
+Three rules keep two nodes from having one address:
 
-- The link is the arbiter. A node takes an address only while no other machine responds for it, and the standbys wait for
-  different times.
-- A node that is cut off releases its addresses, and takes none. It recognizes that by losing both the API servers and the
-  other nodes of the address.
+- The link is the arbiter. A node takes an address only while no other machine responds for it, and the standbys wait
+  for different times.
+- A node that is cut off releases its addresses, and takes none. It recognizes that by losing both the API servers and
+  the other nodes of the address.
 - A standby releases the address before the returning node takes it back.
 """
 
@@ -22,9 +22,15 @@ if TYPE_CHECKING:
     from windlass_hostlib.reachability.monitor import ReachabilityMonitor
 
 STANDBY_SECONDS = 2.0
-"""How long the first standby waits, during which a node that is cut off notices that. The second waits twice as long."""
+"""How long the first standby waits, during which a node that is cut off notices that.
+
+The second waits twice as long.
+"""
 OFFER_SECONDS = 5.0
-"""How often a standby releases the address while its node is reachable. If that node does not take it, the standby does."""
+"""How often a standby releases the address while its node is reachable.
+
+If that node does not take it, the standby does.
+"""
 CONTEST_SECONDS = 10.0
 """How long a node waits for another machine to release its address. A router with proxy ARP never does."""
 log = get_logger(__name__)
@@ -121,6 +127,9 @@ class Takeover:
         return not all(map(self._reachability.is_unreachable, names))
 
     def _api_server_margin(self) -> int:
-        """Return the reachable API servers minus the unreachable ones. Only one side of a partition has a positive margin."""
+        """Return the reachable API servers minus the unreachable ones.
+
+        Only one side of a partition has a positive margin.
+        """
         servers = self._reachability.topology.api_servers()
         return len(servers) - 2 * sum(map(self._reachability.is_unreachable, servers))

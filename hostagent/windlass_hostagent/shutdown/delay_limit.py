@@ -1,4 +1,7 @@
-"""Raises logind's limit on the delay of a shutdown, 5 s by default, while the agent runs. The kubelet does so for good."""
+"""Raises logind's limit on the delay of a shutdown, 5 s by default, while the agent runs.
+
+The kubelet does so for good.
+"""
 
 import math
 from collections.abc import AsyncIterator

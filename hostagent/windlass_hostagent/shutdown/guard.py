@@ -24,7 +24,9 @@ log = get_logger(__name__)
 
 
 class ShutdownGuard:
-    """Handles logind's shutdown signal. `terminate(uid, cause)` waits for a pod's exit; `report` writes the Node's status.
+    """Handles logind's shutdown signal.
+
+    `terminate(uid, cause)` waits for a pod's exit; `report` writes the Node's status.
 
     `shutting_down` keeps the node NotReady and new pods out.
     """

@@ -77,7 +77,10 @@ class Logind:
         await self._call(SYSTEMD, "KillUnit", ["systemd-logind.service", "main", int(signal.SIGHUP)])
 
     async def announcements(self) -> AsyncIterator[bool]:
-        """Yield True when a shutdown begins, and False when it is cancelled. Raises LogindUnavailableError at a disconnect."""
+        """Yield True when a shutdown begins, and False when it is cancelled.
+
+        Raises LogindUnavailableError at a disconnect.
+        """
         lost = asyncio.ensure_future(self._bus.wait_for_disconnect())  # type: ignore[no-untyped-call]
         try:
             while True:

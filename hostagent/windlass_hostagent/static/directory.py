@@ -38,7 +38,10 @@ class StaticPodDirectory:
         self._pods: dict[str, Obj] = {}
 
     async def run(self) -> None:
-        """Check until cancelled. Call `check` once before, so that a static pod's sandbox is not removed as an orphan."""
+        """Check until cancelled.
+
+        Call `check` once before, so that a static pod's sandbox is not removed as an orphan.
+        """
         while True:
             await self._clock.sleep(CHECK_SECONDS)
             await self.check()

@@ -12,7 +12,10 @@ from windlass_hostagent.static.manifest import HASH, MIRROR, is_mirror
 
 RETRY_SECONDS = 5.0
 ABSENCE_SECONDS = 1.0
-"""The delay before a deleted mirror pod is recreated. `kubectl delete` would wait forever if it found the replacement."""
+"""The delay before a deleted mirror pod is recreated.
+
+`kubectl delete` would wait forever if it found the replacement.
+"""
 log = get_logger(__name__)
 
 

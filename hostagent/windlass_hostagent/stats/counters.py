@@ -107,7 +107,10 @@ class CounterReader:
         return found
 
     def oom_kills(self, container: ContainerStatus) -> int:
-        """Return how many processes of a container the kernel has killed for lack of memory, or 0 if that is unknown."""
+        """Return how many processes of a container the kernel has killed for lack of memory.
+
+        Return 0 if that is unknown.
+        """
         directories = self._directories(container)
         if "memory" in directories:
             return number_of(read_text(f"{directories['memory']}/memory.oom_control"), "oom_kill")

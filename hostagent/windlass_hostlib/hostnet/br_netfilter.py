@@ -12,8 +12,8 @@ SYSCTLS = Path("/proc/sys/net/bridge")
 def load_br_netfilter() -> bool:
     """Load the module if it is missing, and return whether it is available. Blocks.
 
-    Loading it turns filtering on for every bridge, which cuts off bridged virtual machines, so that is turned off again.
-    If the module was loaded before, its settings are not touched: Docker may rely on them.
+    Loading it turns filtering on for every bridge, which cuts off bridged virtual machines, so that is turned off
+    again. If the module was loaded before, its settings are not touched: Docker may rely on them.
     """
     if SYSCTLS.is_dir():
         return True

@@ -1,7 +1,7 @@
 """Opens the host's firewall for a cluster's own traffic, and reports what only the administrator can open.
 
-iptables (Docker, ufw) and firewalld have a place for other programs' rules. A hand-written nftables ruleset has none, so
-it is only inspected. NetworkPolicies are not affected: their drops are in a table of their own, and a drop is final.
+iptables (Docker, ufw) and firewalld have a place for other programs' rules. A hand-written nftables ruleset has none,
+so it is only inspected. NetworkPolicies are not affected: their drops are in a table of their own, and a drop is final.
 
 All functions block, work in the calling thread's network namespace, and are safe to repeat.
 """
@@ -26,7 +26,10 @@ _DEFAULT_DROP = re.compile(r"policy drop;|^\t\t(?:(?:counter|log)\b.* )?(?:drop|
 
 
 def open_firewall(traffic: ClusterTraffic) -> list[str]:
-    """Add the rules that are missing. Return, for each firewall that may still drop the traffic, what to do about it."""
+    """Add the rules that are missing.
+
+    Return, for each firewall that may still drop the traffic, what to do about it.
+    """
     rules, advice = partial(iptables.accept_rules, traffic), partial(_iptables_advice, traffic)
     problems, handled = _open_iptables(traffic.bridge, traffic.versions, rules, advice)
     try:
@@ -59,7 +62,10 @@ def _open_iptables(
     rules_of: Callable[[int], Mapping[str, Sequence[str]]],
     advice: Callable[[str, NetworkDriverError], str],
 ) -> tuple[list[str], set[str]]:
-    """Add the rules of each IP version. Return the advice for each failure, and the nftables tables that are iptables'."""
+    """Add the rules of each IP version.
+
+    Return the advice for each failure, and the nftables tables that are iptables'.
+    """
     problems: list[str] = []
     handled: set[str] = set()
     for version in versions:

@@ -23,9 +23,10 @@ class Tunnel:
 class ClusterTraffic:
     """Everything that comes from `bridge`, replies to it, translated Service connections, and the tunnel.
 
-    `remote_pods` (ranges that arrive without a tunnel) and `machines` (addresses of nodes and API servers) may also open
-    connections into the bridge. `versions` are the IP versions in use. `unbridged_pods` are ranges of local pods whose
-    veth links are not ports of the bridge; they are treated like it. Everyone may send to `udp_port`, unless it is 0.
+    `remote_pods` (ranges that arrive without a tunnel) and `machines` (addresses of nodes and API servers) may also
+    open connections into the bridge. `versions` are the IP versions in use. `unbridged_pods` are ranges of local pods
+    whose veth links are not ports of the bridge; they are treated like it. Everyone may send to `udp_port`, unless it
+    is 0.
     """
 
     bridge: str
@@ -44,7 +45,10 @@ class ClusterTraffic:
 
 @dataclass(frozen=True, slots=True)
 class HostPorts:
-    """TCP ports of a server on the host that everyone may reach. `name` identifies its rules, in 15 characters at most."""
+    """TCP ports of a server on the host that everyone may reach.
+
+    `name` identifies its rules, in 15 characters at most.
+    """
 
     name: str
     ports: Sequence[int]

@@ -1,7 +1,7 @@
 """What drivers share with programs that are written for the kubelet, which has only one of each.
 
-`KubeletDirectory` is `/var/lib/kubelet`, and `watcher_of` finds the plugins that register in it. `call` and `follow` send
-them requests, and `KubeletSocket` serves theirs. gRPC and protobuf are imported only once there is such a program.
+`KubeletDirectory` is `/var/lib/kubelet`, and `watcher_of` finds the plugins that register in it. `call` and `follow`
+send them requests, and `KubeletSocket` serves theirs. gRPC and protobuf are imported only once there is such a program.
 The submodules are private.
 """
 

@@ -1,4 +1,7 @@
-"""Calls the gRPC services behind a plugin's socket. Each call has its own connection, so a plugin may restart at any time."""
+"""Calls the gRPC services behind a plugin's socket.
+
+Each call has its own connection, so a plugin may restart at any time.
+"""
 
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager

@@ -35,7 +35,10 @@ _CLAIMING = threading.Lock()
 
 @dataclass(frozen=True, slots=True)
 class User:
-    """A kind of program that needs the directory, the section with its `kubelet_dir`, and the error that callers expect."""
+    """A kind of program that needs the directory.
+
+    It names the section with its `kubelet_dir`, and the error that callers expect.
+    """
 
     title: str
     section: str
@@ -111,7 +114,10 @@ def remove_own_socket(folder: Path) -> None:
 
 
 def is_driver_pod(pod: Obj, root: Path) -> bool:
-    """Return whether a pod serves sockets in the directory or mounts volumes there. One that only reads it does not. Pure."""
+    """Return whether a pod serves sockets in the directory or mounts volumes there.
+
+    One that only reads it does not. Pure.
+    """
     spec = pod["spec"]
     propagated = {
         mount["name"]

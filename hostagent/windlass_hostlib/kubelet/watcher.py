@@ -1,8 +1,8 @@
 """Finds plugins through their sockets in `plugins_registry`, with the kubelet's registration protocol.
 
 Only the handshake shows a socket's type, and a plugin expects one handshake with one result. So the drivers that use
-a directory share one watcher, and each serves one type. Any of them can be blocked, so none owns the watcher: it runs in
-the task of the first that calls `serve`, and the next one takes over when that task ends.
+a directory share one watcher, and each serves one type. Any of them can be blocked, so none owns the watcher: it runs
+in the task of the first that calls `serve`, and the next one takes over when that task ends.
 """
 
 import asyncio

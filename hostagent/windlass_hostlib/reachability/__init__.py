@@ -1,7 +1,7 @@
 """Finds the nodes that this machine cannot reach, so that it stops sending traffic to their pods (decision 0016).
 
-The control plane needs 40 seconds to declare a node lost, and may be failing over at that moment. So every sender decides
-for itself, from probes that the peer's kernel responds to. The verdict changes nothing in the API.
+The control plane needs 40 seconds to declare a node lost, and may be failing over at that moment. So every sender
+decides for itself, from probes that the peer's kernel responds to. The verdict changes nothing in the API.
 
 1. `windlass.tcp_probes` sends TCP SYNs. A reset is a response, so nothing has to listen on the peer.
 2. `detector.py` chooses the probes of each round, and turns the responses into verdicts.

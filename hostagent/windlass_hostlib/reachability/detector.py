@@ -2,8 +2,8 @@
 
 Silence is counted in rounds, not in seconds. A process that stalls runs no rounds, so it blames no peer for its pause.
 
-Silence alone is not enough, because a firewall may drop the probes. A peer is unreachable only if its address has responded
-before, and if its endpoints are silent too.
+Silence alone is not enough, because a firewall may drop the probes. A peer is unreachable only if its address has
+responded before, and if its endpoints are silent too.
 """
 
 import heapq

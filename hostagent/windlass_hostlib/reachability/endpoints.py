@@ -34,8 +34,8 @@ def locations_at(address: str, slices: Iterable[ObjView]) -> set[str]:
 def without_unreachable(slices: Sequence[ObjView], unreachable: Collection[str]) -> Sequence[ObjView]:
     """Return one Service's slices without the endpoints at these locations.
 
-    A slice stays whole unless each of its ports keeps a ready endpoint in its IP family. The verdict may be wrong, and an
-    endpoint that may work is better than none.
+    A slice stays whole unless each of its ports keeps a ready endpoint in its IP family. The verdict may be wrong, and
+    an endpoint that may work is better than none.
     """
     if not unreachable:
         return slices

@@ -29,8 +29,8 @@ def host_addresses(node: ObjView) -> list[str]:
 def probe_addresses(node: ObjView) -> list[str]:
     """Return where to probe a Node, best first. Pure.
 
-    The gateway of its pods is behind the same tunnel as they are, and every agent opens the host firewall for that tunnel.
-    The Node's own address serves for network drivers that have no such gateway.
+    The gateway of its pods is behind the same tunnel as they are, and every agent opens the host firewall for that
+    tunnel. The Node's own address serves for network drivers that have no such gateway.
     """
     own = host_addresses(node)[:1]
     cidr = (node.get("spec") or {}).get("podCIDR")
@@ -39,7 +39,10 @@ def probe_addresses(node: ObjView) -> list[str]:
 
 
 class Topology:
-    """Which machine an endpoint is on. A peer's name is that of its Node, or the address of an API server without one."""
+    """Which machine an endpoint is on.
+
+    A peer's name is that of its Node, or the address of an API server without one.
+    """
 
     def __init__(self, nodes: "Informer", slices: "Informer") -> None:
         self._nodes, self._slices = nodes, slices

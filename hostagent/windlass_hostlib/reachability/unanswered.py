@@ -1,7 +1,7 @@
 """Asks the kernel which addresses this machine's traffic is waiting for. All functions block.
 
-Service traffic that the kernel translates is in conntrack. nginx and the userspace proxy connect from sockets of their own.
-The messages are decoded here because only two fields are needed, every round: pyroute2 would decode all of them.
+Service traffic that the kernel translates is in conntrack. nginx and the userspace proxy connect from sockets of their
+own. The messages are decoded here because only two fields are needed, every round: pyroute2 would decode all of them.
 """
 
 import os

@@ -29,7 +29,10 @@ class PodContainers:
 
 @dataclass(frozen=True, slots=True)
 class LogFiles:
-    """A container's log is in `path`. Rotation renames it to `path.1`, and so on, until there are `max_files` in all."""
+    """A container's log is in `path`.
+
+    Rotation renames it to `path.1`, and so on, until there are `max_files` in all.
+    """
 
     path: str
     format: Literal["cri", "json-file"]

@@ -38,5 +38,8 @@ class DiskFreeing(Protocol):
     """Optional for a node worker whose files matter less than pods and images."""
 
     async def free_disk(self) -> bool:
-        """Remove files because a disk is below an eviction threshold. Return whether enough was freed to measure again."""
+        """Remove files because a disk is below an eviction threshold.
+
+        Return whether enough was freed to measure again.
+        """
         ...

@@ -20,7 +20,10 @@ SEARCH_DOMAIN = re.compile(r"[\w-][\w.-]{0,252}", re.ASCII)
 
 @dataclass(frozen=True, slots=True)
 class DnsConfig:
-    """The lines of a resolv.conf. `uplinks` are the servers behind a host's resolver on loopback; they are not written."""
+    """The lines of a resolv.conf.
+
+    `uplinks` are the servers behind a host's resolver on loopback; they are not written.
+    """
 
     nameservers: Sequence[str] = ()
     searches: Sequence[str] = ()
@@ -129,7 +132,8 @@ def _base(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig
         return _from_host(pod, cluster, node)
     if not cluster.addresses:
         message = (
-            f'pod: "{log_name(pod)}". kubelet does not have ClusterDNS IP configured and cannot create Pod using "{policy}" '
+            f'pod: "{log_name(pod)}". kubelet does not have ClusterDNS IP configured and cannot create Pod '
+            f'using "{policy}" '
             'policy. Falling back to "Default" policy.'
         )
         config, warnings = _from_host(pod, cluster, node)

@@ -54,7 +54,10 @@ def file_key(reference: Obj) -> FileKey:
 
 
 def _reference(entry: Obj, suffix: str) -> tuple[str, Obj]:
-    """Return the kind and the content of an entry's `configMapSUFFIX` or `secretSUFFIX`; the content is empty without one."""
+    """Return the kind and the content of an entry's `configMapSUFFIX` or `secretSUFFIX`.
+
+    The content is empty without one.
+    """
     found = entry.get(f"configMap{suffix}")
     return ("ConfigMap", found) if found else ("Secret", entry.get(f"secret{suffix}") or {})
 

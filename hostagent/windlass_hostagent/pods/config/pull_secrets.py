@@ -58,7 +58,10 @@ def _entries(secret: Obj) -> Mapping[str, Mapping[str, str]]:
 
 
 def _host_and_prefix(server: str) -> tuple[str, str]:
-    """Split a server as Docker's configuration writes it (`https://host/v1/`, `host/path`). The API's version is no path."""
+    """Split a server as Docker's configuration writes it (`https://host/v1/`, `host/path`).
+
+    The API's version is no path.
+    """
     bare = server.partition("://")[2] or server
     authority, _, path = bare.partition("/")
     return _canonical(authority.rpartition("@")[2]), re.sub(r"^v[12](/|$)", "", path)

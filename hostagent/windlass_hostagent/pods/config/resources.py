@@ -65,7 +65,10 @@ def _protected_memory(spec: Obj, container: Obj) -> int:
 
 
 def pod_resources(pod: Obj, max_pids: int = 0) -> ContainerResources:
-    """Return the limits of a pod's cgroup. Without a pod-level limit, a resource is limited only if it is in every container."""
+    """Return the limits of a pod's cgroup.
+
+    Without a pod-level limit, a resource is limited only if it is in every container.
+    """
     return _pod_resources(pod["spec"], max_pids)
 
 

@@ -88,7 +88,10 @@ def user_of(context: ObjView, image_user: str = "") -> str:
 
 
 def named_user(pod: ObjView, container: ObjView, image_user: str) -> str:
-    """Return the `user[:group]` that the pod's annotation has for a container, or ''. The runtime resolves the names."""
+    """Return the `user[:group]` that the pod's annotation has for a container, or ''.
+
+    The runtime resolves the names.
+    """
     users = dict(entry.partition("=")[::2] for entry in annotations_of(pod).get(USERS, "").split())
     user = users.get(container["name"], "")
     if user == "*":  # as in Docker, the group in the image's USER counts too
@@ -170,5 +173,8 @@ def added_capabilities(names: Sequence[str]) -> tuple[str, ...]:
 
 
 def dropped_capabilities(names: Sequence[str]) -> tuple[str, ...]:
-    """Return the capabilities to drop. containerd ignores a name with the prefix CAP_, which leaves a container open."""
+    """Return the capabilities to drop.
+
+    containerd ignores a name with the prefix CAP_, which leaves a container open.
+    """
     return tuple(name.upper().removeprefix("CAP_") for name in names)

@@ -56,7 +56,8 @@ async def _open(host: str, port: int, tls: ssl.SSLContext | None) -> tuple[async
     """Connect to the first of a host's addresses that accepts. Raises the first address's error."""
     addresses = [host]
     if _family(host) is None:
-        # A lookup cannot be cancelled. While DNS is down, repeated probes would fill the thread pool that all pods need.
+        # A lookup cannot be cancelled. While DNS is down, repeated probes would fill the thread pool that all pods
+        # need.
         found = await in_own_thread(socket.getaddrinfo, host, None, 0, socket.SOCK_STREAM)
         addresses = [str(address[0]) for *_, address in found]
     errors: list[OSError] = []

@@ -72,8 +72,8 @@ EARLY_RETRY_SECONDS = 0.5
 def next_delay(spec: ProbeSpec, health: Health, age_seconds: float) -> float:
     """Return the time until the next attempt.
 
-    A new container that is not ready is probed again soon, so that a server that needs 50 ms to listen does not wait a whole
-    period. The kubelet probes again at each of its status updates.
+    A new container that is not ready is probed again soon, so that a server that needs 50 ms to listen does not wait a
+    whole period. The kubelet probes again at each of its status updates.
     """
     early = spec.kind == "readiness" and not health.ready and age_seconds < EARLY_SECONDS
     return min(EARLY_RETRY_SECONDS, spec.period_seconds) if early else spec.period_seconds

@@ -1,7 +1,7 @@
 """Runs all probes of the node, with one heap of due times and a task only for each probe in progress.
 
-Workers pass their running containers to `watch` and read the results with `health`. The table wakes a worker when a result
-changes. A probe never overlaps itself. Due times are on the monotonic clock.
+Workers pass their running containers to `watch` and read the results with `health`. The table wakes a worker when a
+result changes. A probe never overlaps itself. Due times are on the monotonic clock.
 """
 
 import asyncio
@@ -37,7 +37,10 @@ CONCURRENT_CONNECTIONS = 128
 GRAIN_SECONDS = 0.05
 """Probes that fall due this close together share one wake-up."""
 BEAT_SECONDS = 1.0
-"""Network probes that keep passing run on a common beat. A probe that wakes the agent alone costs several times as much."""
+"""Network probes that keep passing run on a common beat.
+
+A probe that wakes the agent alone costs several times as much.
+"""
 SPREAD_SECONDS = 10.0
 """The first probes of containers that an earlier agent started are spread over this time."""
 ROUTINE_SECONDS = 60.0

@@ -44,7 +44,10 @@ def reported_allocation(pod: Obj) -> Allocation:
 
 
 def load(path: Path) -> Allocation | None:
-    """Return a stored allocation; None if there is none. A power failure may damage it, but also ends all containers."""
+    """Return a stored allocation; None if there is none.
+
+    A power failure may damage it, but also ends all containers.
+    """
     try:
         return Allocation(**json.loads(path.read_bytes()))
     except FileNotFoundError:

@@ -23,7 +23,10 @@ RETRY_SECONDS, MAX_RETRY_SECONDS = 1.0, 10.0
 
 
 def needs_restart(container: Obj, actual: Obj) -> bool:
-    """Return whether a container's `resizePolicy` asks for a restart to get from its `actual` resources to its own. Pure."""
+    """Return whether a container's `resizePolicy` asks for a restart to get from its `actual` resources to its own.
+
+    Pure.
+    """
     old = {"resources": actual}
     return any(
         amounts(container).get(policy["resourceName"]) != amounts(old).get(policy["resourceName"])
@@ -176,7 +179,10 @@ class Resizer:
             self._context.event(pod, "Normal", "ResizeCompleted", "Pod resize completed")
 
     async def _update(self, pod: Obj, observed: PodObservation, sandbox_id: str) -> bool:
-        """Raise the pod's limits, change its containers, and lower the pod's limits. Return whether all of that is done."""
+        """Raise the pod's limits, change its containers, and lower the pod's limits.
+
+        Return whether all of that is done.
+        """
         context, runtime, outdated = self._context, self._runtime(), self._allocation.outdated
         if runtime is None:
             raise RuntimeDriverError(f"the runtime {context.runtime_name} can no longer resize pods")

@@ -12,10 +12,21 @@ from windlass_hostagent.pods.worker import PodWorker
 def placeholder(container: Obj, started_at: float) -> ContainerStatus:
     """Return the status of a running container that the runtime does not have."""
     return ContainerStatus(
-        id="", sandbox_id="", name=container["name"], attempt=0, state=ContainerState.RUNNING,
-        image=container["image"], image_id="", created_at=started_at, started_at=started_at, finished_at=0.0,
-        exit_code=0, reason="", message="", labels={},
-    )  # fmt: skip
+        id="",
+        sandbox_id="",
+        name=container["name"],
+        attempt=0,
+        state=ContainerState.RUNNING,
+        image=container["image"],
+        image_id="",
+        created_at=started_at,
+        started_at=started_at,
+        finished_at=0.0,
+        exit_code=0,
+        reason="",
+        message="",
+        labels={},
+    )
 
 
 class HolderWorker(PodWorker):

@@ -1,4 +1,7 @@
-"""Reports the states that most pods leave within a second, such as ContainerCreating, only for those that stay longer."""
+"""Reports short-lived states only for the pods that stay in them longer.
+
+These are the states that most pods leave within a second, such as ContainerCreating.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable

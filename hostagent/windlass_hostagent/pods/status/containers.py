@@ -67,7 +67,10 @@ def _state(last: ContainerStatus | None, waiting: Waiting | None, default: Waiti
 
 
 def _shown_waiting(waiting: Waiting | None, last: ContainerStatus | None, policy: str) -> Waiting | None:
-    """Return why a container waits. The kubelet shows a sidecar's back-off only where it would restart an init container."""
+    """Return why a container waits.
+
+    The kubelet shows a sidecar's back-off only where it would restart an init container.
+    """
     if waiting and last and waiting.reason == "CrashLoopBackOff" and not should_restart(policy, last.exit_code):
         return None
     return waiting
@@ -76,7 +79,10 @@ def _shown_waiting(waiting: Waiting | None, last: ContainerStatus | None, policy
 def build_container_status(
     container: Obj, observed: PodObservation, *, policy: str, default: Waiting, node: NodeFacts
 ) -> Obj:
-    """Build one entry. `policy` is the restart policy to show, and `default` the state of a container that has no other."""
+    """Build one entry.
+
+    `policy` is the restart policy to show, and `default` the state of a container that has no other.
+    """
     name, scheme = container["name"], node.scheme
     history = observed.history(name)
     last = history[0] if history else None

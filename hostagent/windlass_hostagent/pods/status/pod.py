@@ -159,7 +159,10 @@ def _container_statuses(pod: Obj, observed: PodObservation, node: NodeFacts) -> 
 
 
 def _show_shared_limits(entries: Sequence[Obj], shared: Obj) -> None:
-    """Add the pod-level limits that running containers have inherited. The kubelet does so only beside limits of their own."""
+    """Add the pod-level limits that running containers have inherited.
+
+    The kubelet does so only beside limits of their own.
+    """
     inherited = {name: shared[name] for name in ("cpu", "memory") if name in shared}
     for entry in entries:
         if "running" in entry["state"] and (own := entry["resources"].get("limits")):
@@ -167,7 +170,10 @@ def _show_shared_limits(entries: Sequence[Obj], shared: Obj) -> None:
 
 
 def _phase(pod: Obj, observed: PodObservation, apps: Sequence[Obj], ending: PodTermination | None) -> str:
-    """Return the phase by the kubelet's rules. A pod that has ended before all its containers ran is still Pending here."""
+    """Return the phase by the kubelet's rules.
+
+    A pod that has ended before all its containers ran is still Pending here.
+    """
     if is_terminal(pod):
         return str(pod["status"]["phase"])
     reason = ending.cause.reason if ending and ending.cause else ""

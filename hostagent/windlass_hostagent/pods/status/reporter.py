@@ -1,7 +1,7 @@
 """Tracks the newest version of one pod, and reports its status immediately or after a delay.
 
-Each report returns a new version, which the watch delivers too, before or after the response. Only versions that another
-client wrote may trigger a sync, or every report would cause one more.
+Each report returns a new version, which the watch delivers too, before or after the response. Only versions that
+another client wrote may trigger a sync, or every report would cause one more.
 """
 
 import asyncio
@@ -24,7 +24,10 @@ def desired_state_differs(pod: Obj, before: Obj) -> bool:
 
 
 class StatusReporter:
-    """`build` returns the current status of a version of the pod. `on_change` is called when another client changed it."""
+    """`build` returns the current status of a version of the pod.
+
+    `on_change` is called when another client changed it.
+    """
 
     def __init__(
         self,

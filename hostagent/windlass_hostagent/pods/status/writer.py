@@ -27,10 +27,12 @@ class StatusWriter:
         self._context = context
 
     async def write(self, pod: Obj, build: Any) -> Obj:
-        """Update the pod's status to `build(pod)`, and return the newest known pod. Raises ApiError, except for NotFound.
+        """Update the pod's status to `build(pod)`, and return the newest known pod.
 
-        The patch has the uid and resourceVersion, so that it cannot overwrite another writer's condition. After a conflict the
-        pod is read again and the status is rebuilt.
+        Raises ApiError, except for NotFound.
+
+        The patch has the uid and resourceVersion, so that it cannot overwrite another writer's condition. After a
+        conflict the pod is read again and the status is rebuilt.
         """
         meta = pod["metadata"]
         if is_static(pod):

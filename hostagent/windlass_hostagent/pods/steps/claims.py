@@ -19,8 +19,8 @@ async def prepare(context: AgentContext, pod: Obj) -> None:
 async def unprepare(context: AgentContext, pod: Obj, *, is_gone: bool) -> None:
     """Release the claims of a pod whose containers have stopped. Raises RuntimeDriverError.
 
-    A failure keeps the pod from ending, because its devices would then be allocated again. That no longer helps once the
-    pod `is_gone` from the API, so the collection of orphans retries instead.
+    A failure keeps the pod from ending, because its devices would then be allocated again. That no longer helps once
+    the pod `is_gone` from the API, so the collection of orphans retries instead.
     """
     try:
         await context.devices.brokers.unprepare(pod["metadata"]["uid"])

@@ -36,8 +36,9 @@ def cdi_names(given: DeviceAllocation) -> list[str]:
 async def guarded_env(context: AgentContext, pod: Obj, container: Obj, given: DeviceAllocation) -> dict[str, str]:
     """Return the variables that grant devices, which override those of the container and its image.
 
-    A container without devices keeps its own if it has access to the node: device plugins and monitoring agents use them
-    to see all devices. A RuntimeClass is an administrator's consent too, until a device plugin or a DRA driver takes over.
+    A container without devices keeps its own if it has access to the node: device plugins and monitoring agents use
+    them to see all devices. A RuntimeClass is an administrator's consent too, until a device plugin or a DRA driver
+    takes over.
     """
     has_devices = bool(cdi_names(given) or given.devices or given.env)
     has_host_path = any(volume.get("hostPath") for volume in pod["spec"].get("volumes") or ())

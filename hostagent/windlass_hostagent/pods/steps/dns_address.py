@@ -1,4 +1,6 @@
-"""Step: serve the cluster DNS on a loopback address of a pod, for programs that are configured with Docker's 127.0.0.11.
+"""Step: serve the cluster DNS on a loopback address of a pod.
+
+This is for programs that are configured with Docker's 127.0.0.11.
 
 The rules are in the pod's network namespace, so they outlive the agent and end with the sandbox. Safe to repeat.
 """

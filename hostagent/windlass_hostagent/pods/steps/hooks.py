@@ -1,4 +1,7 @@
-"""Step: lifecycle hooks, postStart and preStop: exec, httpGet, sleep (tcpSocket exists in the API, and always fails)."""
+"""Step: lifecycle hooks, postStart and preStop: exec, httpGet, sleep.
+
+tcpSocket exists in the API, and always fails.
+"""
 
 import asyncio
 import shlex

@@ -1,8 +1,8 @@
 """Step: reserve the node's user and group IDs for a pod's user namespace. Safe to repeat.
 
 The reservation is a file in the pod's directory, so it lasts as long as the pod, whichever agent runs. The search for a
-free range starts at a place that depends on the pod's UID. So a new pod does not take over the IDs of the one before it,
-and nodes that share a machine rarely choose the same range.
+free range starts at a place that depends on the pod's UID. So a new pod does not take over the IDs of the one before
+it, and nodes that share a machine rarely choose the same range.
 """
 
 import zlib

@@ -89,7 +89,10 @@ class ImagePuller:
                 future.cancel()
 
     async def _pull(self, image: str, auths: Sequence[RegistryAuth]) -> None:
-        """Try each of the credentials, and last the node's own, as the kubelet does. Raises the first attempt's error."""
+        """Try each of the credentials, and last the node's own, as the kubelet does.
+
+        Raises the first attempt's error.
+        """
         problems: list[RuntimeDriverError] = []
         pull = self._runtime.pull_image if self.records is None else self.records.pull
         for auth in dict.fromkeys((*auths, None)):
@@ -127,7 +130,10 @@ def pull_policy(container: Obj) -> str:
 
 
 async def pull_credentials(context: AgentContext, pod: Obj, image: str) -> list[RegistryAuth]:
-    """Return the pod's credentials for an image. A missing or invalid Secret causes an Event, and does not stop the pull."""
+    """Return the pod's credentials for an image.
+
+    A missing or invalid Secret causes an Event, and does not stop the pull.
+    """
     namespace = pod["metadata"]["namespace"]
     secrets: list[Obj] = []
     missing: list[str] = []
@@ -216,7 +222,10 @@ def _pulled_message(image: str, seconds: float, found: Image | None) -> str:
 
 
 async def _ensure_other_form(context: AgentContext, pod: Obj, container: Obj) -> Image | None:
-    """Ensure an image whose name is no OCI reference. A plugin's runtime may accept other forms, such as paths or URLs."""
+    """Ensure an image whose name is no OCI reference.
+
+    A plugin's runtime may accept other forms, such as paths or URLs.
+    """
     image, policy = container["image"], pull_policy(container)
     with suppress(RuntimeDriverError):
         found = await context.images.status(image) if policy != "Always" else None

@@ -1,8 +1,8 @@
 """Step: the files that the node mounts into every container: /etc/hosts, /etc/hostname and /etc/resolv.conf.
 
-Each pod has one of each in its directory. As in Kubernetes, /etc/hosts is rewritten in place before each container starts, and
-the other two last as long as the sandbox, so an init container can change them. Their size counts as the pod's ephemeral
-storage. With a read-only root file system, only /etc/hosts is writable.
+Each pod has one of each in its directory. As in Kubernetes, /etc/hosts is rewritten in place before each container
+starts, and the other two last as long as the sandbox, so an init container can change them. Their size counts as the
+pod's ephemeral storage. With a read-only root file system, only /etc/hosts is writable.
 """
 
 import os

@@ -1,7 +1,7 @@
 """Stops containers: preStop, SIGTERM, then SIGKILL, within one deadline that may be shortened.
 
-A sidecar is signalled after all that may need it have exited: the regular containers, and then the later sidecars in reverse
-order. All preStop hooks start at once, as in the kubelet.
+A sidecar is signalled after all that may need it have exited: the regular containers, and then the later sidecars in
+reverse order. All preStop hooks start at once, as in the kubelet.
 """
 
 import asyncio
@@ -19,7 +19,9 @@ from windlass_hostagent.pods.steps.hooks import pre_stop
 
 DEFAULT_GRACE_SECONDS = 30.0
 MINIMUM_SECONDS = 2.0
-"""The time between SIGTERM and SIGKILL, even without a grace period, or if a hook or other containers have used it up."""
+"""The time between SIGTERM and SIGKILL, even without a grace period, or if a hook or other
+containers have used it up.
+"""
 MIN_GRACE_SECONDS = 1.0
 """The time that preStop hooks get even without a grace period, as after a forced deletion."""
 
@@ -55,9 +57,15 @@ class Terminator:
         self._hooked: set[str] = set()
 
     async def stop(
-        self, pod: Obj, container: ContainerStatus, deadline: Deadline, *, ip: str, message: str,
+        self,
+        pod: Obj,
+        container: ContainerStatus,
+        deadline: Deadline,
+        *,
+        ip: str,
+        message: str,
         turn: Coroutine[Any, Any, Any] | None = None,
-    ) -> None:  # fmt: skip
+    ) -> None:
         """Stop one container and wait for its exit. `turn` is awaited between the preStop hook and SIGTERM.
 
         Raises RuntimeDriverError.

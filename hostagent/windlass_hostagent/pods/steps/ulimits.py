@@ -1,4 +1,7 @@
-"""Step: add the resource limits of a pod's annotation, which Kubernetes has no field for, to a container's configuration."""
+"""Step: add the resource limits of a pod's annotation to a container's configuration.
+
+Kubernetes has no field for them.
+"""
 
 import re
 from dataclasses import replace

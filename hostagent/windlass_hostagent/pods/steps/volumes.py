@@ -42,7 +42,10 @@ def container_devices(context: AgentContext, pod: Obj, container: Obj) -> Sequen
 
 
 async def unmount(context: AgentContext, pod: Obj) -> None:
-    """Remove the pod's volumes, also when they were never mounted. Raises VolumeDriverError for what is still in use."""
+    """Remove the pod's volumes, also when they were never mounted.
+
+    Raises VolumeDriverError for what is still in use.
+    """
     if context.volumes is not None:
         await context.volumes.unmount(pod["metadata"]["uid"])
     if image_volumes(pod):

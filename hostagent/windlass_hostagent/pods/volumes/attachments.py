@@ -1,8 +1,9 @@
 """Waits for volumes that an external attacher attaches to this node before they are staged.
 
-The agent and the controller coordinate through the Node's status. The agent lists a volume in `volumesInUse` from before it is
-staged until after it is unstaged. The controller removes a volume from `volumesAttached` only while it is not in use. Both lists
-are in one object, so each writer sees the other's update, and no volume is detached while a pod uses it.
+The agent and the controller coordinate through the Node's status. The agent lists a volume in `volumesInUse` from
+before it is staged until after it is unstaged. The controller removes a volume from `volumesAttached` only while it is
+not in use. Both lists are in one object, so each writer sees the other's update, and no volume is detached while a pod
+uses it.
 """
 
 import asyncio

@@ -43,7 +43,8 @@ def check_volume(pod: Obj, volume: Obj, claim: Mapping[str, Any], found: Obj | N
     if not is_claimed_by(found, claim):
         uid = (found["spec"].get("claimRef") or {}).get("uid", "")
         raise ClaimError(
-            f"found PV object {name} but its pv.Spec.ClaimRef.UID {uid} does not point to claim.UID {claim['metadata']['uid']}"
+            f"found PV object {name} but its pv.Spec.ClaimRef.UID {uid} does not point to claim.UID "
+            f"{claim['metadata']['uid']}"
         )
     is_block = found["spec"].get("volumeMode") == "Block"
     for field, wants_block in (("volumeMounts", False), ("volumeDevices", True)):

@@ -1,9 +1,9 @@
 """Gives a remote ReadWriteOnce volume to one node at a time.
 
-The grant is an annotation of the PersistentVolume. A node takes it with a conditional write before it stages the volume,
-and empties it after it has unstaged the volume. No timeout ends a grant, and neither does the deletion of a pod, because
-an unreachable node may still be writing. Another node may take it only from a Node that is deleted or out of service.
-NodeRestriction enforces the same rules.
+The grant is an annotation of the PersistentVolume. A node takes it with a conditional write before it stages the
+volume, and empties it after it has unstaged the volume. No timeout ends a grant, and neither does the deletion of a
+pod, because an unreachable node may still be writing. Another node may take it only from a Node that is deleted or out
+of service. NodeRestriction enforces the same rules.
 
 The file `grants/PV` records that this node's mount was made under a grant. If the API disagrees, the grant is lost, and
 that mount is never used again. A mount without the file is from a release that had no grants, and is never interrupted.

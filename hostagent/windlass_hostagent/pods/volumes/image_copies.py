@@ -42,7 +42,10 @@ class ImageCopies:
         return self._root / key if key.isalnum() and (self._root / key).is_dir() else None
 
     async def provide(self, uid: str, volume: str, image_id: str, unpack: Callable[[str], Awaitable[None]]) -> Path:
-        """Give a pod the copy of an image. If there is none, `unpack` fills a directory. Raises its errors and OSError."""
+        """Give a pod the copy of an image.
+
+        If there is none, `unpack` fills a directory. Raises its errors and OSError.
+        """
         key = hashlib.sha256(image_id.encode()).hexdigest()
         copy = self._root / key
         async with self.lock(key):

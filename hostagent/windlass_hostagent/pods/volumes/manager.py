@@ -145,7 +145,10 @@ class VolumeManager:
             self._due.set()
 
     async def confirm_grants(self, pod: Obj) -> None:
-        """Raise RuntimeDriverError unless this node still has a pod's ReadWriteOnce volumes. Call it before each start."""
+        """Raise RuntimeDriverError unless this node still has a pod's ReadWriteOnce volumes.
+
+        Call it before each start.
+        """
         for use in [volume.use for volume in self._entry(pod).volumes.values() if volume.use is not None]:
             try:
                 await self.exclusive.confirm(use.name)
@@ -186,7 +189,10 @@ class VolumeManager:
         return plan_devices(container, {name: v.published for name, v in volumes.items() if v.published is not None})
 
     async def unmount(self, uid: str) -> None:
-        """Remove a pod's volumes, even if none was mounted. Safe to repeat. Raises VolumeDriverError that lists the failures."""
+        """Remove a pod's volumes, even if none was mounted.
+
+        Safe to repeat. Raises VolumeDriverError that lists the failures.
+        """
         entry = self._pods.pop(uid, None)
         self._forget(uid)
         if entry is None:
@@ -263,7 +269,10 @@ class VolumeManager:
         self._due.set()
 
     async def collect(self, is_known: Callable[[str], bool]) -> None:
-        """Remove the volumes of pods that are no longer on this node. A failure is logged, and retried at the next call."""
+        """Remove the volumes of pods that are no longer on this node.
+
+        A failure is logged, and retried at the next call.
+        """
 
         async def collect(uid: str) -> None:
             try:
@@ -277,7 +286,10 @@ class VolumeManager:
         await every(*(collect(uid) for uid in uids if uid not in self._pods and not is_known(uid)))
 
     async def usage(self) -> dict[str, list[Obj]]:
-        """Return the volumes' usage by pod uid for `/stats/summary`. Volumes that share a file system of the node are omitted."""
+        """Return the volumes' usage by pod uid for `/stats/summary`.
+
+        Volumes that share a file system of the node are omitted.
+        """
         found: dict[str, list[Obj]] = {}
         deadline = self._clock.monotonic() + STATS_SECONDS
         for uid, entry in list(self._pods.items()):
@@ -486,7 +498,10 @@ class VolumeManager:
             self.renew_tokens()
 
     async def _refresh(self) -> None:
-        """Refresh the volumes that are due, a few pods at a time, until cancelled. A hung refresh delays only its own pod."""
+        """Refresh the volumes that are due, a few pods at a time, until cancelled.
+
+        A hung refresh delays only its own pod.
+        """
         slots = asyncio.Semaphore(CONCURRENT_REFRESHES)
         async with asyncio.TaskGroup() as group:
             while True:

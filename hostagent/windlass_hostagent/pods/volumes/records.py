@@ -28,8 +28,8 @@ CLAIM = "persistentVolumeClaim"
 class PodVolume:
     """One volume. Times are on the monotonic clock. `error` is why the last attempt to publish it failed.
 
-    For a claim, `use`, `driver`, `target` and `is_provisioned` are known once its PersistentVolume is. `measured` caches the usage
-    of a volume that only its driver writes to, until it is published again.
+    For a claim, `use`, `driver`, `target` and `is_provisioned` are known once its PersistentVolume is. `measured`
+    caches the usage of a volume that only its driver writes to, until it is published again.
     """
 
     spec: Obj
@@ -85,7 +85,9 @@ class PodVolume:
         self.stale, self.retry_at, self.delay_seconds = True, 0.0, FIRST_RETRY_SECONDS
 
     async def usage(self, seconds: float) -> VolumeUsage:
-        """Start a measurement and wait at most `seconds` for it, else return the last one. Raises what the driver raises.
+        """Start a measurement and wait at most `seconds` for it, else return the last one.
+
+        Raises what the driver raises.
 
         A measurement that hangs, as on a file server that is down, is neither repeated nor waited for again. It raises
         TimeoutError once.
@@ -129,7 +131,10 @@ class PodVolumes:
     refreshing: bool = False
 
     def take(self, pod: Obj) -> bool:
-        """Accept a newer version of the pod. Return whether volumes that show its metadata or resources became stale."""
+        """Accept a newer version of the pod.
+
+        Return whether volumes that show its metadata or resources became stale.
+        """
         old, self.pod = self.pod, pod
         if _shown(old) == _shown(pod):
             return False

@@ -28,7 +28,8 @@ CLONE_NEWNS = 0x20000
 def remount(pid: int, target: str, source: Path, replaceable: tuple[Path, ...]) -> bool:
     """Mount `source` at a container's `target`, if that shows a removed directory or one of `replaceable`.
 
-    Return whether it did. The thread stays in the container's namespace, so call it with `in_own_thread`. Raises OSError.
+    Return whether it did. The thread stays in the container's namespace, so call it with `in_own_thread`. Raises
+    OSError.
     """
     namespace = Path(f"/proc/{pid}/ns/mnt")
     if namespace.samefile("/proc/self/ns/mnt"):

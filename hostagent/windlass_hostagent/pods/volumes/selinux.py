@@ -19,7 +19,10 @@ RELABEL = "windlass.dev/selinux-relabel"
 
 
 async def relabel_mode(pod: Obj, volume: PodVolume, path: str) -> str:
-    """Return `Mount.selinux_relabel` for a volume that is published at a path. Raises RuntimeDriverError and OSError."""
+    """Return `Mount.selinux_relabel` for a volume that is published at a path.
+
+    Raises RuntimeDriverError and OSError.
+    """
     requested = requested_modes(pod).get(volume.spec["name"], "")
     if volume.source == "hostPath":
         return requested

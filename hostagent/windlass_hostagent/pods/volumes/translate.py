@@ -34,7 +34,10 @@ def plan_mounts(container: Obj, published: Mapping[str, Published], env: Mapping
 
 
 def nested_mount_points(pod: Obj, planned: Sequence[PlannedMount]) -> list[tuple[str, str]]:
-    """Return (volume's path, relative path) of the mounts inside projected volumes, where the runtime cannot create them."""
+    """Return (volume's path, relative path) of the mounts inside projected volumes.
+
+    The runtime cannot create them there.
+    """
     projected = {volume["name"] for volume in pod["spec"].get("volumes") or () if not PROJECTED.isdisjoint(volume)}
     relative = (
         (outer.mount.host_path, posixpath.relpath(inner.mount.container_path, outer.mount.container_path))

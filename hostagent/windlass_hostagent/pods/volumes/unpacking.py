@@ -32,8 +32,9 @@ class Unpacker:
                 raise RuntimeDriverError(message, reason=CONFIG_ERROR) from error
             if conflicts:
                 message = (
-                    f"volume {target} was not updated, because a container has also changed {', '.join(conflicts[:5])}; "
-                    "to accept the new files, delete those in the container and restart it"
+                    f"volume {target} was not updated, because a container has also changed "
+                    f"{', '.join(conflicts[:5])}; to accept the new files, "
+                    "delete those in the container and restart it"
                 )
                 self._record_event(entry.pod, "Warning", "UnpackConflict", message)
 

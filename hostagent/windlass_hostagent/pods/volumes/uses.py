@@ -1,8 +1,8 @@
 """Records on disk which pods use which persistent volumes, and stages those volumes.
 
-Before anything is mounted for a pod, `pods/UID/claims/VOLUME` gets the driver's name and a copy of the PersistentVolume. So a new
-agent can adopt or clean up a volume without the API server, even if the claim or volume has changed. A volume is staged at
-`staging/PV` from its first use until its last.
+Before anything is mounted for a pod, `pods/UID/claims/VOLUME` gets the driver's name and a copy of the
+PersistentVolume. So a new agent can adopt or clean up a volume without the API server, even if the claim or volume has
+changed. A volume is staged at `staging/PV` from its first use until its last.
 """
 
 import asyncio

@@ -14,12 +14,20 @@ NODE_PREFIX = "system:node:"
 RESERVED_DOMAINS = (".kubernetes.io", ".k8s.io")
 """Labels in these domains and their subdomains are for administrators, except for the two sets below."""
 NODE_DOMAINS = (".node.kubernetes.io", ".kubelet.kubernetes.io")
-NODE_LABELS = frozenset({
-    "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch",
-    "topology.kubernetes.io/zone", "topology.kubernetes.io/region",
-    "beta.kubernetes.io/os", "beta.kubernetes.io/arch", "beta.kubernetes.io/instance-type",
-    "failure-domain.beta.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/region",
-})  # fmt: skip
+NODE_LABELS = frozenset(
+    {
+        "kubernetes.io/hostname",
+        "kubernetes.io/os",
+        "kubernetes.io/arch",
+        "topology.kubernetes.io/zone",
+        "topology.kubernetes.io/region",
+        "beta.kubernetes.io/os",
+        "beta.kubernetes.io/arch",
+        "beta.kubernetes.io/instance-type",
+        "failure-domain.beta.kubernetes.io/zone",
+        "failure-domain.beta.kubernetes.io/region",
+    }
+)
 MIRROR = "kubernetes.io/config.mirror"
 MIRROR_VOLUMES = frozenset({"name", "emptyDir", "hostPath", "downwardAPI", "image"})
 """The volume types that a static pod may use. None of them lets its node read an API object."""
@@ -181,7 +189,10 @@ def _check_mirror(request: AdmissionRequest, node: str) -> None:
 
 
 def _is_owned_by(metadata: ObjView, node: ObjView | None) -> bool:
-    """Return whether an existing Node is the only owner. No workload can then adopt the pod, and it is deleted with the Node."""
+    """Return whether an existing Node is the only owner.
+
+    No workload can then adopt the pod, and it is deleted with the Node.
+    """
     if node is None:
         return False
     owner = {"apiVersion": "v1", "kind": "Node", "name": node["metadata"]["name"], "uid": node["metadata"]["uid"]}

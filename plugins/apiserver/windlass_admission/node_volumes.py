@@ -66,7 +66,8 @@ def check_content(request: AdmissionRequest, node: str) -> None:
         return
     if new["spec"] != old["spec"] or annotations_of(new) != annotations_of(old):
         raise ForbiddenError(
-            f'volumesnapshotcontents "{request.name}" is forbidden: node {node} may only update the status and finalizers'
+            f'volumesnapshotcontents "{request.name}" is forbidden: '
+            f"node {node} may only update the status and finalizers"
         )
 
 

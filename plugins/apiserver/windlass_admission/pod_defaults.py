@@ -40,13 +40,15 @@ class Priority:
         requested = spec.get("priority")
         if requested is not None and requested != value:
             raise ForbiddenError(
-                f'pods "{request.name}" is forbidden: the integer value of priority ({requested}) must not be provided in '
+                f'pods "{request.name}" is forbidden: '
+                f"the integer value of priority ({requested}) must not be provided in "
                 f"pod spec; priority admission controller computed {value} from the given PriorityClass name"
             )
         # A controller's pods may differ, so that workloads that were stored with such a template keep running.
         if spec.get("preemptionPolicy", policy) != policy and get_controller_of(request.obj) is None:
             raise ForbiddenError(
-                f'pods "{request.name}" is forbidden: spec.preemptionPolicy ({spec["preemptionPolicy"]}) differs from that '
+                f'pods "{request.name}" is forbidden: '
+                f"spec.preemptionPolicy ({spec['preemptionPolicy']}) differs from that "
                 f"of the PriorityClass ({policy}); leave it out, and set it in a PriorityClass"
             )
         spec["priority"] = value

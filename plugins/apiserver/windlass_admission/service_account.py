@@ -25,7 +25,10 @@ class ServiceAccount:
     validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
-        """Fill the account's name, its pull secrets and its volume. Raises ForbiddenError for an account that does not exist."""
+        """Fill the account's name, its pull secrets and its volume.
+
+        Raises ForbiddenError for an account that does not exist.
+        """
         pod = request.obj
         if (
             request.operation != "CREATE"

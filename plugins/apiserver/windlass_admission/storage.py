@@ -25,7 +25,7 @@ def _is(request: AdmissionRequest, operation: str, *resources: str) -> bool:
 
 
 class StorageObjectInUseProtection:
-    """Adds a finalizer to claims, volumes and attributes classes, so that they are not deleted while they are in use."""
+    """Adds a finalizer to claims, volumes and attributes classes, so that they are not deleted while in use."""
 
     name = "StorageObjectInUseProtection"
     keeps_schema = True

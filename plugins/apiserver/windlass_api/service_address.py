@@ -25,7 +25,10 @@ def certified_name(reference: Part) -> str:
 
 
 def is_simulated(pod: Part | None, reader: ObjectReader) -> bool:
-    """Return whether the `hollow` runtime simulates a pod's address. It may be a real host's, so never connect to it."""
+    """Return whether the `hollow` runtime simulates a pod's address.
+
+    It may be a real host's, so never connect to it.
+    """
     if (
         pod is None
         or pod["spec"].get("hostNetwork")

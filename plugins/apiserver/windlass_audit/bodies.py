@@ -86,7 +86,10 @@ def _without_secrets(encoded: bytes) -> bytes:
 
 
 def _redact(value: Any, *, in_secret: bool) -> None:
-    """Replace the data of Secrets, and kubectl's copy of it. Only these keys: a client must not be able to hide others."""
+    """Replace the data of Secrets, and kubectl's copy of it.
+
+    Only these keys: a client must not be able to hide others.
+    """
     if isinstance(value, list):
         for item in value:
             _redact(item, in_secret=in_secret)

@@ -1,4 +1,6 @@
-"""Kubernetes' authenticators and authorizers, which extend those of `windlass.auth`. A request is authorized as follows.
+"""Kubernetes' authenticators and authorizers, which extend those of `windlass.auth`.
+
+A request is authorized as follows.
 
 1. The authorizers (`registrations.py`) run in order until one has an opinion. If none has, the request is denied. The
    built-in order is the core's administrators and health checks, then nodes, joining machines and RBAC. A node may

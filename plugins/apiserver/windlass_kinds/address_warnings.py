@@ -8,7 +8,10 @@ from windlass_kinds.tolerated import tolerated, values_at
 
 
 def address_warnings(holder: Any, *fields: str, path: str = "") -> list[str]:
-    """Return the warnings for the addresses at dotted `fields` below `holder`, whose path is `path`. Lists are entered."""
+    """Return the warnings for the addresses at dotted `fields` below `holder`, whose path is `path`.
+
+    Lists are entered.
+    """
     return [
         _warning(place, text, problem)
         for field in fields

@@ -1,7 +1,7 @@
 """The signing keys of an OpenID Connect provider.
 
-An authenticator runs on the event loop and must do no I/O, so a thread fetches the keys. If a fetch fails, the last keys
-stay in use.
+An authenticator runs on the event loop and must do no I/O, so a thread fetches the keys. If a fetch fails, the last
+keys stay in use.
 
 They are fetched every five minutes, and when a token names an unknown one. That request gets 401, and a retry succeeds.
 """

@@ -1,4 +1,7 @@
-"""The built-in plugin `windlass-auth-oidc`: accepts the ID tokens of an OpenID Connect provider, if one is configured."""
+"""The built-in plugin `windlass-auth-oidc`.
+
+It accepts the ID tokens of an OpenID Connect provider, if one is configured.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -22,9 +22,15 @@ PREFIX = "pod-security.kubernetes.io/"
 HOST_ADDRESS = "windlass.dev/host-address"
 HOST_DEVICES = "windlass.dev/host-devices"
 TEMPLATES = {
-    ("", "replicationcontrollers"), ("", "podtemplates"), ("apps", "replicasets"), ("apps", "deployments"),
-    ("apps", "statefulsets"), ("apps", "daemonsets"), ("batch", "jobs"), ("batch", "cronjobs"),
-}  # fmt: skip
+    ("", "replicationcontrollers"),
+    ("", "podtemplates"),
+    ("apps", "replicasets"),
+    ("apps", "deployments"),
+    ("apps", "statefulsets"),
+    ("apps", "daemonsets"),
+    ("batch", "jobs"),
+    ("batch", "cronjobs"),
+}
 NAMED_PODS = 10
 """How many violating pods are named in the warning about a namespace's new level."""
 log = get_logger(__name__)
@@ -76,8 +82,11 @@ class PodSecurity:
         "persistentvolumeclaims/status",
     )
     validates: ClassVar[Sequence[str]] = (
-        "namespaces", "pods", "pods/ephemeralcontainers", *(f"{plural}.{group}".rstrip(".") for group, plural in TEMPLATES),
-    )  # fmt: skip
+        "namespaces",
+        "pods",
+        "pods/ephemeralcontainers",
+        *(f"{plural}.{group}".rstrip(".") for group, plural in TEMPLATES),
+    )
 
     def admit(self, request: AdmissionRequest) -> None:
         """Remove the annotations that would give a namespace more of the nodes than its pods can have."""
@@ -169,8 +178,15 @@ class PodSecurity:
         if violated := warned.violations_of(pod):
             request.warnings.append(f'would violate PodSecurity "{warned}": {violated}')
         if violated := audited.violations_of(pod):
-            log.info("pod_security_audit", policy=str(audited), resource=request.resource, namespace=request.namespace,
-                     name=request.name, user=request.user.name, violations=violated)  # fmt: skip
+            log.info(
+                "pod_security_audit",
+                policy=str(audited),
+                resource=request.resource,
+                namespace=request.namespace,
+                name=request.name,
+                user=request.user.name,
+                violations=violated,
+            )
 
     def _check_namespace(self, request: AdmissionRequest, namespace: Mapping[str, Any]) -> None:
         labels = labels_of(namespace)

@@ -16,23 +16,55 @@ Check: TypeAlias = Callable[[Spec, Mapping[str, str]], str]
 
 LATEST = sys.maxsize
 """The minor version that selects the newest rules."""
-DEFAULT_CAPABILITIES = frozenset({
-    "AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE", "SETFCAP", "SETGID",
-    "SETPCAP", "SETUID", "SYS_CHROOT",
-})  # fmt: skip
+DEFAULT_CAPABILITIES = frozenset(
+    {
+        "AUDIT_WRITE",
+        "CHOWN",
+        "DAC_OVERRIDE",
+        "FOWNER",
+        "FSETID",
+        "KILL",
+        "MKNOD",
+        "NET_BIND_SERVICE",
+        "SETFCAP",
+        "SETGID",
+        "SETPCAP",
+        "SETUID",
+        "SYS_CHROOT",
+    }
+)
 SAFE_SYSCTLS = {
-    0: ("kernel.shm_rmid_forced", "net.ipv4.ip_local_port_range", "net.ipv4.ip_unprivileged_port_start",
-        "net.ipv4.ping_group_range", "net.ipv4.tcp_syncookies"),
+    0: (
+        "kernel.shm_rmid_forced",
+        "net.ipv4.ip_local_port_range",
+        "net.ipv4.ip_unprivileged_port_start",
+        "net.ipv4.ping_group_range",
+        "net.ipv4.tcp_syncookies",
+    ),
     27: ("net.ipv4.ip_local_reserved_ports",),
-    29: ("net.ipv4.tcp_fin_timeout", "net.ipv4.tcp_keepalive_intvl", "net.ipv4.tcp_keepalive_probes",
-         "net.ipv4.tcp_keepalive_time"),
+    29: (
+        "net.ipv4.tcp_fin_timeout",
+        "net.ipv4.tcp_keepalive_intvl",
+        "net.ipv4.tcp_keepalive_probes",
+        "net.ipv4.tcp_keepalive_time",
+    ),
     32: ("net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem"),
-}  # fmt: skip
+}
 """By the minor version that first allows them."""
 SELINUX_TYPES = frozenset({"", "container_t", "container_init_t", "container_kvm_t"})
-RESTRICTED_VOLUMES = frozenset({
-    "configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "image", "persistentVolumeClaim", "projected", "secret",
-})  # fmt: skip
+RESTRICTED_VOLUMES = frozenset(
+    {
+        "configMap",
+        "csi",
+        "downwardAPI",
+        "emptyDir",
+        "ephemeral",
+        "image",
+        "persistentVolumeClaim",
+        "projected",
+        "secret",
+    }
+)
 SECCOMP_ANNOTATIONS = ("seccomp.security.alpha.kubernetes.io/pod", "container.seccomp.security.alpha.kubernetes.io/")
 APPARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 
@@ -41,7 +73,8 @@ APPARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 class Rule:
     """One control. `check` returns a pod's violation, or '' if there is none.
 
-    A rule applies from the minor version `since`. It replaces earlier rules of the same name, and a weaker one that it names.
+    A rule applies from the minor version `since`. It replaces earlier rules of the same name, and a weaker one that it
+    names.
     """
 
     name: str
@@ -52,7 +85,10 @@ class Rule:
 
 
 def violations(spec: Spec, annotations: Mapping[str, str], level: str, minor: int = LATEST) -> list[str]:
-    """Return a pod's violations of a level in version 1.`minor`: `baseline` before `restricted`, each ordered by rule name."""
+    """Return a pod's violations of a level in version 1.`minor`.
+
+    Those of `baseline` come before those of `restricted`, each ordered by rule name.
+    """
     return [found for rule in _rules_of(level, minor) if (found := rule.check(spec, annotations))]
 
 

@@ -1,7 +1,7 @@
 """API aggregation: forwards requests for the group versions that APIServices assign to other servers.
 
-An APIService cannot take over a group version that this server serves. Requests go to an endpoint of the Service with the
-caller's identity. `api_services.py` checks the availability of those servers.
+An APIService cannot take over a group version that this server serves. Requests go to an endpoint of the Service with
+the caller's identity. `api_services.py` checks the availability of those servers.
 """
 
 import asyncio

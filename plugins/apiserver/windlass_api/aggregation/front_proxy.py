@@ -1,4 +1,7 @@
-"""Front-proxy authentication: headers name the user, and a dedicated client certificate proves that they can be trusted."""
+"""Front-proxy authentication.
+
+Headers name the user, and a dedicated client certificate proves that they can be trusted.
+"""
 
 import base64
 import ssl

@@ -1,7 +1,8 @@
 """The names and addresses under which clients reach an API server. No node gets a serving certificate for one.
 
 One CA signs for API servers and for nodes, so such a certificate would let a node pose as the API server and collect
-its clients' tokens. A server knows its own hosts from its certificate, and publishes them in a ConfigMap for the others.
+its clients' tokens. A server knows its own hosts from its certificate, and publishes them in a ConfigMap for the
+others.
 """
 
 import ipaddress
@@ -42,7 +43,10 @@ class HostSet:
 
 
 def parse_address(text: str) -> Address:
-    """Return an IP address. Go treats an IPv4-mapped address as the IPv4 address, so this does too. Raises ValueError."""
+    """Return an IP address.
+
+    Go treats an IPv4-mapped address as the IPv4 address, so this does too. Raises ValueError.
+    """
     address = ipaddress.ip_address(text)
     return getattr(address, "ipv4_mapped", None) or address
 

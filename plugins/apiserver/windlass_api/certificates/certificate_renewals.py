@@ -23,7 +23,10 @@ from windlass_api.certificates.api_hosts import api_hosts, is_control_plane
 from windlass_api.certificates.authority import load_authority
 
 RESOLUTION = timedelta(seconds=1)
-"""The resolution of a certificate's times. A renewal in the second of its Node's deletion must not escape revocation."""
+"""The resolution of a certificate's times.
+
+A renewal in the second of its Node's deletion must not escape revocation.
+"""
 
 
 class CertificateRenewalSpec(ObjectSchema):
@@ -54,9 +57,15 @@ class CertificateRenewal(ApiObject):
 
 
 CERTIFICATE_RENEWALS = KindDefinition(
-    "windlass.dev", "v1", "CertificateRenewal", "certificaterenewals", "certificaterenewal",
-    namespaced=False, schema=CertificateRenewal, verbs=("create",),
-)  # fmt: skip
+    "windlass.dev",
+    "v1",
+    "CertificateRenewal",
+    "certificaterenewals",
+    "certificaterenewal",
+    namespaced=False,
+    schema=CertificateRenewal,
+    verbs=("create",),
+)
 
 
 class CertificateRenewalHandler:

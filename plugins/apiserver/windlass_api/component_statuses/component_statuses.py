@@ -53,9 +53,17 @@ class ComponentStrategy(Strategy):
 
 
 COMPONENT_STATUSES = KindDefinition(
-    "", "v1", "ComponentStatus", "componentstatuses", "componentstatus", namespaced=False, schema=ComponentStatus,
-    strategy=ComponentStrategy(), short_names=("cs",), verbs=("get", "list"),
-)  # fmt: skip
+    "",
+    "v1",
+    "ComponentStatus",
+    "componentstatuses",
+    "componentstatus",
+    namespaced=False,
+    schema=ComponentStatus,
+    strategy=ComponentStrategy(),
+    short_names=("cs",),
+    verbs=("get", "list"),
+)
 
 
 class ComponentStatusHandler:

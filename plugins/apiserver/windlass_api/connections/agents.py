@@ -76,8 +76,8 @@ def agent_port(node: Mapping[str, Any]) -> int:
 class AgentConnections:
     """Opens requests and WebSockets to agents. Each uses its own connection.
 
-    Scripts, `kubectl cp` and CI runners run one exec after another, and the TLS handshake is a third of the time until a
-    command starts. A WebSocket uses its connection up, so the next one is opened when it ends.
+    Scripts, `kubectl cp` and CI runners run one exec after another, and the TLS handshake is a third of the time until
+    a command starts. A WebSocket uses its connection up, so the next one is opened when it ends.
     """
 
     def __init__(self, config: ApiConfig) -> None:
@@ -141,8 +141,11 @@ class AgentConnections:
             try:
                 opened = await session.ws_connect(
                     URL(f"{url}?{query}", encoded=True),
-                    protocols=protocols, ssl=self.tls(), autoping=True, max_msg_size=MAX_MESSAGE_BYTES,
-                )  # fmt: skip
+                    protocols=protocols,
+                    ssl=self.tls(),
+                    autoping=True,
+                    max_msg_size=MAX_MESSAGE_BYTES,
+                )
             except aiohttp.WSServerHandshakeError as error:
                 raise agent_error(error.status, unquote(_header(error, ERROR_HEADER))) from error
             except (aiohttp.ClientError, OSError, TimeoutError) as error:
@@ -179,7 +182,10 @@ def _websocket_session() -> "aiohttp.ClientSession":
 async def reject_redirects(
     request: "aiohttp.ClientRequest", handler: "aiohttp.ClientHandlerType"
 ) -> "aiohttp.ClientResponse":
-    """Treat a redirect as a failed handshake. `ws_connect` would follow it with our certificate, and has no option for it."""
+    """Treat a redirect as a failed handshake.
+
+    `ws_connect` would follow it with our certificate, and has no option for it.
+    """
     import aiohttp  # noqa: PLC0415 - see above
 
     response = await handler(request)

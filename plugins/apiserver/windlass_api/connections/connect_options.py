@@ -30,11 +30,22 @@ async def admitted_options(request: ApiRequest, registry: Registry) -> Obj:
     kind = options_kind(registry.kind.kind, path.subresource)
     options = {"kind": kind, "apiVersion": "v1", **{name: value for name, value in _fields(request).items() if value}}
     review = AdmissionRequest(
-        operation="CONNECT", group=path.group, version=path.version, kind=kind, resource=path.plural,
-        subresource=path.subresource, namespace=path.namespace, name=path.name, obj=options, old=None,
-        user=request.context.user, dry_run=False, reader=backend.reader, warnings=[],
+        operation="CONNECT",
+        group=path.group,
+        version=path.version,
+        kind=kind,
+        resource=path.plural,
+        subresource=path.subresource,
+        namespace=path.namespace,
+        name=path.name,
+        obj=options,
+        old=None,
+        user=request.context.user,
+        dry_run=False,
+        reader=backend.reader,
+        warnings=[],
         authorize=backend.access.decide if backend.access else None,
-    )  # fmt: skip
+    )
     if await admit(backend, review):
         _check_types(review.obj or {})
     await validate(backend, review)

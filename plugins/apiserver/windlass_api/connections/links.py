@@ -17,12 +17,32 @@ MAX_PAGE_BYTES = 4 << 20
 """Larger pages are passed through unchanged."""
 ENCODINGS = ("", "identity", "gzip", "deflate")
 LINK_ATTRIBUTES = {
-    "a": "href", "applet": "codebase", "area": "href", "audio": "src", "base": "href", "blockquote": "cite",
-    "body": "background", "button": "formaction", "command": "icon", "del": "cite", "embed": "src", "form": "action",
-    "frame": "longdesc src", "head": "profile", "html": "manifest", "iframe": "longdesc src", "img": "longdesc src usemap",
-    "input": "formaction src usemap", "ins": "cite", "link": "href", "object": "classid codebase data usemap", "q": "cite",
-    "script": "src", "source": "src", "video": "poster src",
-}  # fmt: skip
+    "a": "href",
+    "applet": "codebase",
+    "area": "href",
+    "audio": "src",
+    "base": "href",
+    "blockquote": "cite",
+    "body": "background",
+    "button": "formaction",
+    "command": "icon",
+    "del": "cite",
+    "embed": "src",
+    "form": "action",
+    "frame": "longdesc src",
+    "head": "profile",
+    "html": "manifest",
+    "iframe": "longdesc src",
+    "img": "longdesc src usemap",
+    "input": "formaction src usemap",
+    "ins": "cite",
+    "link": "href",
+    "object": "classid codebase data usemap",
+    "q": "cite",
+    "script": "src",
+    "source": "src",
+    "video": "poster src",
+}
 _TAG = re.compile(
     r"""<!--.*?(?:-->|\Z)|<([a-zA-Z][^\s/>]*+)((?:[^>=]++|=\s*+(?:"[^"]*+"?|'[^']*+'?|[^\s>]*+))*+)""",
     re.DOTALL | re.ASCII,
@@ -59,7 +79,10 @@ class Links:
         return public + self.prefix + path
 
     def page(self, body: bytes, encoding: str) -> bytes:
-        """Return an HTML page with its links rewritten, in the same Content-Encoding. An unreadable one is unchanged."""
+        """Return an HTML page with its links rewritten, in the same Content-Encoding.
+
+        An unreadable one is unchanged.
+        """
         if encoding not in ("gzip", "deflate"):
             return self._html(body)
         inflater = zlib.decompressobj(zlib.MAX_WBITS | 32)  # 32 accepts both zlib and gzip headers

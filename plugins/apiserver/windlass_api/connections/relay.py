@@ -51,7 +51,10 @@ class Relay:
         await self.close_backend()
 
     async def close_backend(self) -> None:
-        """Close the backend's WebSocket with a short timeout. TLS would wait 30 s for a peer that has stopped reading."""
+        """Close the backend's WebSocket with a short timeout.
+
+        TLS would wait 30 s for a peer that has stopped reading.
+        """
         connection = self._backend.get_extra_info("socket")
         if connection is not None and hasattr(socket, "TCP_USER_TIMEOUT"):
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(CLOSE_SECONDS * 1000))

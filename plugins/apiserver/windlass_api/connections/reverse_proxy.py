@@ -35,7 +35,8 @@ class ProxyTarget:
     """`origin` is the scheme and authority. `path` and `query` are sent unchanged.
 
     `headers` are added to the client's. `hostname`, if set, is the name that the backend's certificate must have.
-    `prefix`, if set, is the path under which clients reach the backend; redirects and links in HTML are rewritten for it.
+    `prefix`, if set, is the path under which clients reach the backend; redirects and links in HTML are rewritten for
+    it.
     """
 
     origin: str

@@ -1,6 +1,7 @@
 """Which addresses a proxied request may reach, and which headers are forwarded. Pure.
 
-The backend is an untrusted pod. It must not see the caller's credentials, or gain access to the API server's own network.
+The backend is an untrusted pod. It must not see the caller's credentials, or gain access to the API server's own
+network.
 """
 
 import ipaddress
@@ -12,10 +13,17 @@ from windlass.errors import BadRequestError, UnavailableError
 SCHEMES = ("http", "https")
 HOP_BY_HOP = frozenset(
     {
-        "connection", "keep-alive", "proxy-authenticate", "proxy-authorization", "proxy-connection", "te", "trailer",
-        "transfer-encoding", "upgrade",
+        "connection",
+        "keep-alive",
+        "proxy-authenticate",
+        "proxy-authorization",
+        "proxy-connection",
+        "te",
+        "trailer",
+        "transfer-encoding",
+        "upgrade",
     }
-)  # fmt: skip
+)
 SERVER_HEADERS = frozenset({"host", "authorization", "windlass-fence", "expect", "forwarded"})
 SERVER_PREFIXES = ("impersonate-", "x-remote-", "x-forwarded-", "sec-websocket-")
 NOT_RETURNED = frozenset({"date", "server", "set-cookie", "audit-id", "strict-transport-security", "content-type"})

@@ -1,4 +1,7 @@
-"""`pods/{name}/sockets`: the TCP sockets that listen in a pod. Kubernetes has no such subresource, so discovery omits it."""
+"""`pods/{name}/sockets`: the TCP sockets that listen in a pod.
+
+Kubernetes has no such subresource, so discovery omits it.
+"""
 
 from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import ApiResponse

@@ -1,7 +1,7 @@
 """exec and attach for SPDY clients: translates their streams to and from the messages of `v5.channel.k8s.io`.
 
-The client opens one stream for errors and one for each stream that it requested. `channel.k8s.io` and v2 report errors as
-text, v3 adds the stream for terminal sizes, and v4 reports a Status, which carries the exit code.
+The client opens one stream for errors and one for each stream that it requested. `channel.k8s.io` and v2 report errors
+as text, v3 adds the stream for terminal sizes, and v4 reports a Status, which carries the exit code.
 """
 
 import asyncio
@@ -30,7 +30,10 @@ log = get_logger(__name__)
 
 
 class SpdyChannels:
-    """A SPDY client that behaves like a WebSocket peer. `flags` are the requested ones of stdin, stdout, stderr and tty."""
+    """A SPDY client that behaves like a WebSocket peer.
+
+    `flags` are the requested ones of stdin, stdout, stderr and tty.
+    """
 
     def __init__(self, peer: WebSocketPeer, version: str, flags: Collection[str]) -> None:
         self._peer = peer

@@ -1,7 +1,10 @@
-"""`pods/{name}/exec`, `attach` and `portforward`: relays the client's WebSocket or SPDY session to the pod's host agent.
+"""`pods/{name}/exec`, `attach` and `portforward`.
 
-The connection to the agent is always a WebSocket, and the agent implements its subprotocol. SPDY streams of exec and attach
-are translated to channels here. A SPDY port-forward is tunnelled unchanged, as kubectl 1.31 and later does itself.
+Relays the client's WebSocket or SPDY session to the pod's host agent.
+
+The connection to the agent is always a WebSocket, and the agent implements its subprotocol. SPDY streams of exec and
+attach are translated to channels here. A SPDY port-forward is tunnelled unchanged, as kubectl 1.31 and later does
+itself.
 """
 
 import asyncio
@@ -118,9 +121,15 @@ class StreamingHandler:
         return node
 
     async def _open(
-        self, pod: ObjView, node: ObjView, route: tuple[str, ...], query: list[tuple[str, str]], protocols: Sequence[str],
-        *, spdy_version: str = "",
-    ) -> Upgraded:  # fmt: skip
+        self,
+        pod: ObjView,
+        node: ObjView,
+        route: tuple[str, ...],
+        query: list[tuple[str, str]],
+        protocols: Sequence[str],
+        *,
+        spdy_version: str = "",
+    ) -> Upgraded:
         metadata = pod["metadata"]
         path = (route[0], metadata["namespace"], metadata["name"], *route[1:])
         opened = self._agents.websocket(node, path, urlencode([*query, ("uid", metadata["uid"])]), protocols)
@@ -148,8 +157,8 @@ class StreamingHandler:
 async def _head_start(peer: WebSocketPeer) -> None:
     """Wait until kubectl has created its streams. Version 1.32 drops earlier data (kubernetes/kubernetes#131189).
 
-    It does not signal that. But its reader, which responds to a ping, starts only microseconds before the streams are created.
-    The delays are real time, even under a virtual clock.
+    It does not signal that. But its reader, which responds to a ping, starts only microseconds before the streams are
+    created. The delays are real time, even under a virtual clock.
     """
     with suppress(TimeoutError):
         async with asyncio.timeout(HEAD_START_SECONDS):
@@ -166,7 +175,8 @@ def _spdy_version(request: ApiRequest, known: Sequence[str]) -> str:
         if version in known:
             return version
     raise ForbiddenError(
-        f"unable to upgrade: unable to negotiate protocol: client supports {list(offered)}, server accepts {list(known)}"
+        "unable to upgrade: unable to negotiate protocol: "
+        f"client supports {list(offered)}, server accepts {list(known)}"
     )
 
 

@@ -46,7 +46,10 @@ class WebhookConversion:
         return self._converted(obj, self._stored)
 
     async def prepare(self, objects: Iterable[Obj], *, for_storage: bool = False) -> None:
-        """Convert objects and cache the results. They are guaranteed to stay cached only until the caller's next await."""
+        """Convert objects and cache the results.
+
+        They are guaranteed to stay cached only until the caller's next await.
+        """
         wanted = self._stored if for_storage else self._served
         review_request = {_key(obj, wanted): obj for obj in objects if obj["apiVersion"] != wanted}
         missing = {key: obj for key, obj in review_request.items() if key not in self._cache}

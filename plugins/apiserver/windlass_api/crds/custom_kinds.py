@@ -162,7 +162,10 @@ def _kinds_of(definition: Obj, *, with_unserved: bool = False) -> list[KindDefin
 
 
 def _watch_signature(definition: Obj) -> tuple[object, ...]:
-    """Return the fields whose change ends all watches. Deletion is excluded, so that watchers get the DELETED events."""
+    """Return the fields whose change ends all watches.
+
+    Deletion is excluded, so that watchers get the DELETED events.
+    """
     return definition["spec"], (definition.get("status") or {}).get("acceptedNames"), is_established(definition)
 
 

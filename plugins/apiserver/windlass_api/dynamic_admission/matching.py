@@ -25,7 +25,10 @@ class ConvertedRequest(AdmissionRequest):
 
 
 def is_exempt(request: AdmissionRequest) -> bool:
-    """Return whether a write is exempt from all policies and webhooks. They must not read, change or block a rollout."""
+    """Return whether a write is exempt from all policies and webhooks.
+
+    They must not read, change or block a rollout.
+    """
     return request.group in (GROUP, MACHINES_GROUP)
 
 
@@ -99,10 +102,22 @@ def request_attributes(request: AdmissionRequest) -> dict[str, Any]:
     if request.kind_api_version:
         kind["group"], _, kind["version"] = request.kind_api_version.rpartition("/")
     resource = {"group": request.group, "version": request.version, "resource": request.resource}
-    user = {"username": request.user.name, "uid": request.user.uid, "groups": list(request.user.groups),
-            "extra": {key: list(values) for key, values in request.user.extra.items()}}  # fmt: skip
-    attributes = {"kind": kind, "resource": resource, "requestKind": kind, "requestResource": resource, "name": request.name,
-            "operation": request.operation, "userInfo": user, "dryRun": request.dry_run}  # fmt: skip
+    user = {
+        "username": request.user.name,
+        "uid": request.user.uid,
+        "groups": list(request.user.groups),
+        "extra": {key: list(values) for key, values in request.user.extra.items()},
+    }
+    attributes = {
+        "kind": kind,
+        "resource": resource,
+        "requestKind": kind,
+        "requestResource": resource,
+        "name": request.name,
+        "operation": request.operation,
+        "userInfo": user,
+        "dryRun": request.dry_run,
+    }
     if isinstance(request, ConvertedRequest):
         attributes["requestKind"] = {**kind, "version": request.request_version}
         attributes["requestResource"] = {**resource, "version": request.request_version}

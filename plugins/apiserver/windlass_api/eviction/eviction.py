@@ -125,9 +125,12 @@ def can_evict_unready(budget: Mapping[str, Any], pod: Mapping[str, Any]) -> bool
 
 
 async def _delete_if_unchanged(
-    backend: Backend, context: RequestContext, target: Target, options: DeleteOptions,
+    backend: Backend,
+    context: RequestContext,
+    target: Target,
+    options: DeleteOptions,
     seen: tuple[Mapping[str, Any], Mapping[str, Any]],
-) -> Written:  # fmt: skip
+) -> Written:
     """Delete an unready pod if it has not changed: it may have become ready."""
     pod, budget = seen
     exact = replace(options, resource_version=options.resource_version or pod["metadata"]["resourceVersion"])
@@ -143,8 +146,12 @@ async def _delete(backend: Backend, context: RequestContext, target: Target, opt
     def mark(pod: Obj) -> None:
         if pod["metadata"].get("deletionTimestamp"):
             return
-        condition = {"type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI",
-                "message": "Eviction API: evicting"}  # fmt: skip
+        condition = {
+            "type": "DisruptionTarget",
+            "status": "True",
+            "reason": "EvictionByEvictionAPI",
+            "message": "Eviction API: evicting",
+        }
         status = pod.setdefault("status", {})
         status["conditions"] = set_condition(status.get("conditions"), condition, rfc3339(backend.clock.now()))
 

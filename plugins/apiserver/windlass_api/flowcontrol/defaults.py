@@ -8,7 +8,9 @@ AUTO_UPDATE = "apf.kubernetes.io/autoupdate-spec"
 MANAGER_USER = "system:kube-controller-manager"
 EXEMPT, CATCH_ALL = "exempt", "catch-all"
 MANDATORY = (EXEMPT, CATCH_ALL)
-"""The schemas and levels whose specs are fixed, so that administrators are always served and every request has a level."""
+"""The schemas and levels whose specs are fixed, so that administrators are always served and every
+request has a level.
+"""
 
 
 def _object(kind: str, name: str, spec: Obj) -> Obj:

@@ -32,7 +32,10 @@ CONGESTED_SECONDS = 3.0
 
 
 class FlowControl(Collector):
-    """Gives each request a ticket. A request has a seat from here until its response begins, except while it reads its body."""
+    """Gives each request a ticket.
+
+    A request has a seat from here until its response begins, except while it reads its body.
+    """
 
     precedes_authorization = True
     """Requests that will be denied wait for their turn too."""
@@ -103,7 +106,8 @@ class FlowControl(Collector):
         if ticket is not None:
             ticket.release_seat()
         elif ADMIN_GROUP not in req.context.user.groups:
-            # Rejected before flow control, as with 401. Its response waits for a turn, which paces a client that repeats it.
+            # Rejected before flow control, as with 401. Its response waits for a turn, which paces a client that
+            # repeats it.
             connection.ticket = Ticket(self._classifier.schemas[CATCH_ALL], req.context.attributes)
         if resp.stream is None and resp.sse is None and connection.session is None:
             connection.occupy(None)

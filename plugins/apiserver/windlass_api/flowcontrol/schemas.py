@@ -22,7 +22,9 @@ ANY = "*"
 KNOWN_USERS = 8192
 UNLIMITED = 2**31
 EXEMPT_WEIGHT = 100
-"""Any client can send health checks, so even exempt requests take turns on the event loop, unless they are an administrator's."""
+"""Any client can send health checks, so even exempt requests take turns on the event loop, unless they are an
+administrator's.
+"""
 QUEUE_TIME_SHARE = 0.25
 """The share of the request timeout that a request may wait for a seat, as in Kubernetes."""
 Rule = Mapping[str, Any]

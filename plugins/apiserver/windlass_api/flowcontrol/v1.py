@@ -263,15 +263,24 @@ class FlowSchemaStrategy(FlowControlStrategy):
 
     defaults = SCHEMAS
     columns = (
-        Column("PriorityLevel", lambda obj, _now: (_spec(obj).get("priorityLevelConfiguration") or {}).get("name", ""),
-               description="Priority level of the requests."),
-        Column("MatchingPrecedence", lambda obj, _now: _spec(obj).get("matchingPrecedence", 0),
-               description="Matching precedence; the lowest wins."),
-        Column("DistinguisherMethod", lambda obj, _now: (_spec(obj).get("distinguisherMethod") or {}).get("type", "<none>"),
-               description="How requests are divided into flows."),
+        Column(
+            "PriorityLevel",
+            lambda obj, _now: (_spec(obj).get("priorityLevelConfiguration") or {}).get("name", ""),
+            description="Priority level of the requests.",
+        ),
+        Column(
+            "MatchingPrecedence",
+            lambda obj, _now: _spec(obj).get("matchingPrecedence", 0),
+            description="Matching precedence; the lowest wins.",
+        ),
+        Column(
+            "DistinguisherMethod",
+            lambda obj, _now: (_spec(obj).get("distinguisherMethod") or {}).get("type", "<none>"),
+            description="How requests are divided into flows.",
+        ),
         AGE,
         Column("MissingPL", _is_dangling, description="Whether its priority level does not exist."),
-    )  # fmt: skip
+    )
 
     def validate_spec(self, name: str | None, spec: Mapping[str, Any]) -> Iterator[FieldError]:
         """Check each rule's subjects and resources."""
@@ -340,13 +349,16 @@ class PriorityLevelStrategy(FlowControlStrategy):
     defaults = LEVELS
     columns = (
         Column("Type", lambda obj, _now: _spec(obj).get("type", ""), description="Limited or Exempt."),
-        Column("NominalConcurrencyShares", lambda obj, _now: _limited(obj).get("nominalConcurrencyShares", "<none>"),
-               description="Share of the server's concurrency."),
+        Column(
+            "NominalConcurrencyShares",
+            lambda obj, _now: _limited(obj).get("nominalConcurrencyShares", "<none>"),
+            description="Share of the server's concurrency.",
+        ),
         _queuing("Queues", "queues", "Number of queues."),
         _queuing("HandSize", "handSize", "Queues that a flow may use."),
         _queuing("QueueLengthLimit", "queueLengthLimit", "Requests that may wait in a queue."),
         AGE,
-    )  # fmt: skip
+    )
 
     def default(self, obj: Obj) -> None:
         """Give an exempt level no shares."""

@@ -1,8 +1,8 @@
 """`/apis/windlass.dev/v1/nodejoins`: issues a joining machine's certificate. Nothing but the Node is stored.
 
 The certificate covers the node's name and addresses, and both must be unused: the name grants access to that node's
-pods, and the API server trusts whatever serves at the address. Creating the Node reserves both in one write, so only one
-of two competing machines succeeds.
+pods, and the API server trusts whatever serves at the address. Creating the Node reserves both in one write, so only
+one of two competing machines succeeds.
 
 A dry run returns no certificate, but shows a machine whether it is behind a NAT. The same key may repeat a request.
 """

@@ -1,4 +1,7 @@
-"""Ends the watches of a node when its certificate is revoked. Otherwise it would receive Secrets until they time out."""
+"""Ends the watches of a node when its certificate is revoked.
+
+Otherwise it would receive Secrets until they time out.
+"""
 
 from functools import partial
 

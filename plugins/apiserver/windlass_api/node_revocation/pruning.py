@@ -30,7 +30,10 @@ class NodeRevocation:
                 await self._prune()
 
     async def _prune(self) -> None:
-        """Delete the records that had expired at the previous round too, so that a brief clock error restores no access."""
+        """Delete the records that had expired at the previous round too.
+
+        Waiting for two rounds ensures that a brief clock error restores no access.
+        """
         store, now = self._backend.store, self._backend.clock.now()
         expired_before = min(now, self._previous_time) - timedelta(seconds=LIFETIME_SECONDS)
         self._previous_time = now

@@ -1,8 +1,8 @@
 """Charge a write to its namespace's ResourceQuotas before the commit, so that usage never exceeds a limit.
 
-The ResourceQuota is the ledger. A charge updates its status, conditional on its revision, which serializes any number of
-API servers. Within one server a lock per namespace avoids conflicts. A failed commit is refunded. If the server dies in
-between, the quota controller lets the charge expire (`docs/decisions/0004`).
+The ResourceQuota is the ledger. A charge updates its status, conditional on its revision, which serializes any number
+of API servers. Within one server a lock per namespace avoids conflicts. A failed commit is refunded. If the server dies
+in between, the quota controller lets the charge expire (`docs/decisions/0004`).
 """
 
 import asyncio

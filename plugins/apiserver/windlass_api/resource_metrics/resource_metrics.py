@@ -144,7 +144,10 @@ async def _reject_watch(_request: ApiRequest) -> ApiResponse:
 
 
 def _brief(obj: Mapping[str, Any], node: str) -> bytes:
-    """Return what the metrics need of an object, and its node. Thousands of parsed objects would take milliseconds to free."""
+    """Return what the metrics need of an object, and its node.
+
+    Thousands of parsed objects would take milliseconds to free.
+    """
     metadata = {key: obj["metadata"].get(key) for key in ("name", "namespace", "uid", "labels")}
     return bytes(memoryview(orjson.dumps([{"metadata": metadata}, node])))  # without orjson's spare capacity
 

@@ -1,4 +1,7 @@
-"""metrics.k8s.io/v1beta1: the current usage of nodes and pods (`kubectl top`). Host agents measure it; it is never stored."""
+"""metrics.k8s.io/v1beta1: the current usage of nodes and pods (`kubectl top`).
+
+Host agents measure it; it is never stored.
+"""
 
 from datetime import datetime
 from typing import Any
@@ -17,16 +20,22 @@ class ContainerMetrics(ObjectSchema):
     """The resource usage of one container."""
 
     name = Str("Name of the container.", required=True)
-    usage = MapOf("Resource usage: average CPU over the window, and memory at its end.", Quantity("Amount of the resource."),
-                  required=True)  # fmt: skip
+    usage = MapOf(
+        "Resource usage: average CPU over the window, and memory at its end.",
+        Quantity("Amount of the resource."),
+        required=True,
+    )
 
 
 class NodeMetrics(ApiObject):
     """The resource usage of one node."""
 
     timestamp = Time("End of the measurement window.", required=True)
-    usage = MapOf("Resource usage: average CPU over the window, and memory at its end.", Quantity("Amount of the resource."),
-                  required=True)  # fmt: skip
+    usage = MapOf(
+        "Resource usage: average CPU over the window, and memory at its end.",
+        Quantity("Amount of the resource."),
+        required=True,
+    )
     window = Str("Duration of the window over which CPU usage was measured.", required=True)
 
 
@@ -61,9 +70,25 @@ class UsageStrategy(Strategy):
 
 
 KINDS = (
-    KindDefinition("metrics.k8s.io", "v1beta1", "NodeMetrics", "nodes", "", namespaced=False, schema=NodeMetrics,
-                   strategy=UsageStrategy()),
-    KindDefinition("metrics.k8s.io", "v1beta1", "PodMetrics", "pods", "", namespaced=True, schema=PodMetrics,
-                   strategy=UsageStrategy()),
-)  # fmt: skip
+    KindDefinition(
+        "metrics.k8s.io",
+        "v1beta1",
+        "NodeMetrics",
+        "nodes",
+        "",
+        namespaced=False,
+        schema=NodeMetrics,
+        strategy=UsageStrategy(),
+    ),
+    KindDefinition(
+        "metrics.k8s.io",
+        "v1beta1",
+        "PodMetrics",
+        "pods",
+        "",
+        namespaced=True,
+        schema=PodMetrics,
+        strategy=UsageStrategy(),
+    ),
+)
 NODE_METRICS, POD_METRICS = KINDS

@@ -65,8 +65,9 @@ class ServiceAllocator:
     def wrap(self, write: PendingWrite) -> AbstractAsyncContextManager[None] | None:
         """Allocate before a commit, and afterwards release what the Service no longer uses.
 
-        A failed commit releases its reservations. After an unknown outcome, a cancellation or a crash they stay, and the
-        repair controller releases the unused ones. Raises InvalidError for a value that is allocated or out of range.
+        A failed commit releases its reservations. After an unknown outcome, a cancellation or a crash they stay, and
+        the repair controller releases the unused ones. Raises InvalidError for a value that is allocated or out of
+        range.
         """
         only_marks_deletion = write.operation == "DELETE" and write.new is not None
         return None if only_marks_deletion else _allocated(_Allocation(write, self._ranges), write)
@@ -233,7 +234,10 @@ class _Allocation:
         ]
 
     async def free(self, what: Iterable[Reservation]) -> None:
-        """Release the reservations that no other write has renewed. The repair controller releases those that fail now."""
+        """Release the reservations that no other write has renewed.
+
+        The repair controller releases those that fail now.
+        """
         for reservation in what:
             try:
                 await self._stores[reservation.resource].drop(reservation)

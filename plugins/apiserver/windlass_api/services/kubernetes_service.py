@@ -30,7 +30,10 @@ log = get_logger(__name__)
 
 
 class KubernetesService:
-    """Maintains the Service, its Endpoints and its EndpointSlices. With an empty `address`, this server is not an endpoint."""
+    """Maintains the Service, its Endpoints and its EndpointSlices.
+
+    With an empty `address`, this server is not an endpoint.
+    """
 
     def __init__(self, backend: Backend, cidrs: Sequence[str], address: str, port: int) -> None:
         self._backend = backend
@@ -64,7 +67,10 @@ class KubernetesService:
             await self._write_slices(groups)
 
     async def _write_slices(self, groups: Sequence[Group]) -> None:
-        """Write a slice per port, because a slice's ports apply to all its endpoints. The first has the Service's name."""
+        """Write a slice per port, because a slice's ports apply to all its endpoints.
+
+        The first has the Service's name.
+        """
         suffixes = ["", *(f"-ipv{version}-{port}" for version, port, _ in groups[1:])]
         for suffix, group in zip(suffixes, groups, strict=True):
             await self._ensure(SLICE_KEY + suffix, _slice(NAME + suffix, group))

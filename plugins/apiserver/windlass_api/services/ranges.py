@@ -74,7 +74,10 @@ def candidate_node_ports(taken: Collection[str]) -> Iterator[str]:
 
 
 def _shuffled(numbers: range) -> Iterator[int]:
-    """Yield every number once: a few random picks, then a scan from a random start. This avoids shuffling a large range."""
+    """Yield every number once: a few random picks, then a scan from a random start.
+
+    This avoids shuffling a large range.
+    """
     generator = random.SystemRandom()
     tried: set[int] = set()
     for _ in range(min(RANDOM_ATTEMPTS, len(numbers))):

@@ -89,7 +89,10 @@ class Reservations:
         return Reservation(self.resource, value, owner, created, revision)
 
     async def renew(self, reservation: Reservation) -> bool:
-        """Rewrite a reservation, so that a release of its old revision fails. Return False if it has changed meanwhile."""
+        """Rewrite a reservation, so that a release of its old revision fails.
+
+        Return False if it has changed meanwhile.
+        """
         created = rfc3339(self._backend.clock.now())
         value = encode_reservation(reservation.value, reservation.owner, created)
         try:

@@ -1,7 +1,7 @@
 """Tracks the live API servers. Each renews a Lease, and each observer measures its age on its own clock.
 
-The only Lease is not renewed, which spares the disk. A server that joins starts to measure when it first sees that Lease,
-and its own Lease makes the holder renew again.
+The only Lease is not renewed, which spares the disk. A server that joins starts to measure when it first sees that
+Lease, and its own Lease makes the holder renew again.
 """
 
 import hashlib
@@ -37,7 +37,10 @@ def server_of(lease: Mapping[str, Any]) -> str:
 
 
 async def forget_servers(store: Store) -> None:
-    """Delete the Lease of every API server, while none is running. Otherwise a lost one stays an endpoint until it expires."""
+    """Delete the Lease of every API server, while none is running.
+
+    Otherwise a lost one stays an endpoint until it expires.
+    """
     for stored in (await store.list(NAMESPACE_KEY)).items:
         if stored.key.startswith(PREFIX) and server_of(orjson.loads(stored.value)):
             await store.delete(stored.key, revision=stored.revision)
@@ -65,8 +68,12 @@ class ServerLeases:
         try:
             if stored is None:
                 metadata: dict[str, Any] = {
-                    "name": name, "namespace": "kube-system", "labels": LABELS, "uid": new_uid(), "creationTimestamp": rfc3339(now),
-                }  # fmt: skip
+                    "name": name,
+                    "namespace": "kube-system",
+                    "labels": LABELS,
+                    "uid": new_uid(),
+                    "creationTimestamp": rfc3339(now),
+                }
                 lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}
                 await self._backend.store.create(key, orjson.dumps(lease))
             else:

@@ -1,4 +1,7 @@
-"""Notices a dead API server by connecting to its port. A shorter Lease would do too, but would write more to the store."""
+"""Notices a dead API server by connecting to its port.
+
+A shorter Lease would do too, but would write more to the store.
+"""
 
 import asyncio
 from collections.abc import Iterable

@@ -104,8 +104,13 @@ class ServiceRepair:
                     if await self._reservations[resource].take(value, owner) is not None:
                         made += 1
                 elif not holder.matches(owner):
-                    log.warning("allocated_twice", what=resource, value=value, first=f"{holder.namespace}/{holder.name}",
-                                second=f"{owner.namespace}/{owner.name}")  # fmt: skip
+                    log.warning(
+                        "allocated_twice",
+                        what=resource,
+                        value=value,
+                        first=f"{holder.namespace}/{holder.name}",
+                        second=f"{owner.namespace}/{owner.name}",
+                    )
         return made
 
 

@@ -19,7 +19,10 @@ MAX_RESPONSE_BYTES = 3 << 20
 
 @lru_cache(maxsize=256)
 def _tls_context(bundle: str) -> ssl.SSLContext:
-    """Return a TLS context that trusts a CA bundle (PEM in base64), or the system's CAs without one. Raises WebhookError."""
+    """Return a TLS context that trusts a CA bundle (PEM in base64), or the system's CAs without one.
+
+    Raises WebhookError.
+    """
     try:
         return client_context(base64.b64decode(bundle))
     except (ssl.SSLError, ValueError) as error:
@@ -27,7 +30,10 @@ def _tls_context(bundle: str) -> ssl.SSLContext:
 
 
 async def call_webhook(client: Part, body: bytes, seconds: float, reader: ObjectReader) -> bytes:
-    """Post a review and return the response body. Raises WebhookError on a timeout, an error status or an oversized body."""
+    """Post a review and return the response body.
+
+    Raises WebhookError on a timeout, an error status or an oversized body.
+    """
     with REDIRECTS.during_call(client) as target:
         return await _post(target, body, seconds, reader)
 

@@ -1,4 +1,7 @@
-"""Machines run what cluster.windlass.dev tells them, so only administrators may have a CRD or another server serve it."""
+"""Only administrators may have a CRD or another server serve cluster.windlass.dev.
+
+The reason is that machines run what this group specifies.
+"""
 
 from windlass.apimachinery.types import Obj
 from windlass.auth.chain import ADMIN_GROUP, MACHINES_GROUP

@@ -1,4 +1,7 @@
-"""The node authorizer: an agent may access its own Node, Lease and pods and the objects they refer to, and read all Nodes."""
+"""The node authorizer.
+
+An agent may access its own Node, Lease and pods and the objects they refer to, and read all Nodes.
+"""
 
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader, Rules, UserInfo
 from windlass_auth.authorizers.node_devices import authorize_devices
@@ -111,7 +114,10 @@ def _own_node(attributes: Attributes, node: str) -> Decision:
 
 
 def _own_record(attributes: Attributes, node: str) -> Decision:
-    """Allow a node's own Lease, CSINode and PluginReport. A create has no name in its path, so NodeRestriction checks it."""
+    """Allow a node's own Lease, CSINode and PluginReport.
+
+    A create has no name in its path, so NodeRestriction checks it.
+    """
     namespace = LEASE_NAMESPACE if attributes.resource == "leases" else ""
     own = attributes.namespace == namespace and (attributes.name == node or attributes.verb == "create")
     if own and attributes.verb in ("get", "create", "update", "patch", "delete"):

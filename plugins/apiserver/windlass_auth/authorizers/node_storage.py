@@ -1,4 +1,7 @@
-"""A node's access to claims, volumes, attachments and snapshots: it reads those of its pods and manages those it provisions."""
+"""A node's access to claims, volumes, attachments and snapshots.
+
+A node reads those of its pods and manages those it provisions.
+"""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -12,12 +15,14 @@ from windlass_kinds.rules.claimed_volumes import PROVISIONER_NODE, claims_of, is
 from windlass_kinds.rules.remote_volumes import holder_of, needs_grant, remote_class_of, secret_of_class
 
 CONTENTS, ATTACHMENTS = "volumesnapshotcontents", "volumeattachments"
-STORAGE = frozenset({
-    ("", "persistentvolumeclaims"),
-    ("", "persistentvolumes"),
-    ("snapshot.storage.k8s.io", CONTENTS),
-    ("storage.k8s.io", ATTACHMENTS),
-})  # fmt: skip
+STORAGE = frozenset(
+    {
+        ("", "persistentvolumeclaims"),
+        ("", "persistentvolumes"),
+        ("snapshot.storage.k8s.io", CONTENTS),
+        ("storage.k8s.io", ATTACHMENTS),
+    }
+)
 NODE_SECRETS = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
 """The fields of a CSI volume whose Secrets a node passes to the driver. The others are for the driver's controller."""
 ALLOWED = Decision(True)
@@ -41,7 +46,10 @@ def authorize_storage(attributes: Attributes, node: str, reader: ObjectReader) -
 
 
 def _may_use_claim(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
-    """Allow reading and expanding the claims of the node's pods, and provisioning the claims for which the node was selected."""
+    """Allow reading and expanding the claims of the node's pods.
+
+    Also allow provisioning the claims for which the node was selected.
+    """
     verb = attributes.verb
     name = requested_name(attributes)
     namespace = attributes.namespace
@@ -106,7 +114,10 @@ def _may_use_volume(attributes: Attributes, node: str, reader: ObjectReader) -> 
 
 
 def is_volume_secret(namespace: str, name: str, node: str, reader: ObjectReader) -> bool:
-    """Return whether a node needs a Secret for the PersistentVolume of one of its pods, which may be in any namespace."""
+    """Return whether a node needs a Secret for the PersistentVolume of one of its pods.
+
+    The Secret may be in any namespace.
+    """
     sources = (volume["spec"].get("csi") or {} for volume in _volumes_of(node, reader))
     references = (source.get(field) or {} for source in sources for field in NODE_SECRETS)
     return any((ref.get("namespace"), ref.get("name")) == (namespace, name) for ref in references)

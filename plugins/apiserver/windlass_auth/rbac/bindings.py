@@ -31,7 +31,10 @@ def changes_since(seen: dict[str, int], reader: ObjectReader) -> Iterator[tuple[
 
 
 class Bindings:
-    """The bindings of the namespaces that have been queried. Synchronous, so the index cannot change during a lookup."""
+    """The bindings of the namespaces that have been queried.
+
+    Synchronous, so the index cannot change during a lookup.
+    """
 
     def __init__(self) -> None:
         self._seen = dict.fromkeys(BINDINGS, -1)

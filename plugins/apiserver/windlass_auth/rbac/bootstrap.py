@@ -1,4 +1,7 @@
-"""Creates and repairs the default roles before an API server takes requests. Safe to run in several processes at once."""
+"""Creates and repairs the default roles before an API server takes requests.
+
+Safe to run in several processes at once.
+"""
 
 from collections.abc import Iterable
 

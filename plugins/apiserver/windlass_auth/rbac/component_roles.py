@@ -102,7 +102,7 @@ CLUSTER_ROLES: Mapping[str, Sequence[Obj]] = {
         rule("get list patch update watch", "", "persistentvolumes persistentvolumeclaims"),
         rule(READ, "storage.k8s.io", "storageclasses"),
     ),
-}  # fmt: skip
+}
 ROLES: Mapping[tuple[str, str], Sequence[Obj]] = {
     ("kube-public", "system:controller:bootstrap-signer"): (
         rule(READ, "", "configmaps"),
@@ -118,7 +118,7 @@ ROLES: Mapping[tuple[str, str], Sequence[Obj]] = {
     (SYSTEM, "system:controller:bootstrap-signer"): (rule(READ, "", "secrets"),),
     (SYSTEM, "system:controller:cloud-provider"): (rule("create get list watch", "", "configmaps"),),
     (SYSTEM, "system:controller:token-cleaner"): (rule("delete get list watch", "", "secrets"), EVENTS),
-}  # fmt: skip
+}
 MANAGER = subject("User", "system:kube-controller-manager")
 SCHEDULER = subject("User", "system:kube-scheduler")
 SUBJECTS: Mapping[str, Sequence[Obj]] = {

@@ -1,4 +1,7 @@
-"""The rules of Kubernetes' `system:controller:NAME` ClusterRoles. Each is bound to the ServiceAccount NAME in kube-system."""
+"""The rules of Kubernetes' `system:controller:NAME` ClusterRoles.
+
+Each is bound to the ServiceAccount NAME in kube-system.
+"""
 
 from collections.abc import Mapping, Sequence
 
@@ -18,9 +21,13 @@ CONTROLLER_ROLES: Mapping[str, Sequence[Obj]] = {
         rule("delete get list watch", "certificates.k8s.io", "certificatesigningrequests"),
         rule("update", "certificates.k8s.io", "certificatesigningrequests/approval certificatesigningrequests/status"),
         rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/kube-apiserver-client-kubelet"),
-        rule("sign", "certificates.k8s.io", "signers",
-             "kubernetes.io/kube-apiserver-client kubernetes.io/kube-apiserver-client-kubelet "
-             "kubernetes.io/kubelet-serving kubernetes.io/legacy-unknown"),
+        rule(
+            "sign",
+            "certificates.k8s.io",
+            "signers",
+            "kubernetes.io/kube-apiserver-client kubernetes.io/kube-apiserver-client-kubelet "
+            "kubernetes.io/kubelet-serving kubernetes.io/legacy-unknown",
+        ),
         rule("create", "authorization.k8s.io", "subjectaccessreviews"),
         EVENTS,
     ),
@@ -138,7 +145,11 @@ CONTROLLER_ROLES: Mapping[str, Sequence[Obj]] = {
         EVENTS,
         rule("watch", "", "events"),
     ),
-    "pod-garbage-collector": (rule("delete list watch", "", "pods"), rule(READ, "", "nodes"), rule("patch", "", "pods/status")),
+    "pod-garbage-collector": (
+        rule("delete list watch", "", "pods"),
+        rule(READ, "", "nodes"),
+        rule("patch", "", "pods/status"),
+    ),
     "pv-protection-controller": (rule("get list update watch", "", "persistentvolumes"), EVENTS),
     "pvc-protection-controller": (
         rule("get list update watch", "", "persistentvolumeclaims"),
@@ -210,4 +221,4 @@ CONTROLLER_ROLES: Mapping[str, Sequence[Obj]] = {
         rule("get list update watch", "storage.k8s.io", "volumeattributesclasses"),
         EVENTS,
     ),
-}  # fmt: skip
+}

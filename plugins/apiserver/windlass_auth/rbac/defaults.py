@@ -42,39 +42,63 @@ def _paths(*paths: str) -> Obj:
 
 
 VIEW = (
-    rule(READ, "", "bindings configmaps endpoints events limitranges namespaces namespaces/status persistentvolumeclaims "
-          "persistentvolumeclaims/status pods pods/log pods/status replicationcontrollers replicationcontrollers/scale "
-          "replicationcontrollers/status resourcequotas resourcequotas/status serviceaccounts services services/status"),
-    rule(READ, "apps", "controllerrevisions daemonsets daemonsets/status deployments deployments/scale deployments/status "
-          "replicasets replicasets/scale replicasets/status statefulsets statefulsets/scale statefulsets/status"),
+    rule(
+        READ,
+        "",
+        "bindings configmaps endpoints events limitranges namespaces namespaces/status persistentvolumeclaims "
+        "persistentvolumeclaims/status pods pods/log pods/status replicationcontrollers replicationcontrollers/scale "
+        "replicationcontrollers/status resourcequotas resourcequotas/status serviceaccounts services services/status",
+    ),
+    rule(
+        READ,
+        "apps",
+        "controllerrevisions daemonsets daemonsets/status deployments deployments/scale deployments/status "
+        "replicasets replicasets/scale replicasets/status statefulsets statefulsets/scale statefulsets/status",
+    ),
     rule(READ, "autoscaling", "horizontalpodautoscalers horizontalpodautoscalers/status"),
     rule(READ, "batch", "cronjobs cronjobs/status jobs jobs/status"),
     rule(READ, "discovery.k8s.io", "endpointslices"),
     rule(READ, "events.k8s.io", "events"),
-    rule(READ, "extensions", "daemonsets daemonsets/status deployments deployments/scale deployments/status ingresses "
-         "ingresses/status networkpolicies replicasets replicasets/scale replicasets/status replicationcontrollers/scale"),
+    rule(
+        READ,
+        "extensions",
+        "daemonsets daemonsets/status deployments deployments/scale deployments/status ingresses ingresses/status "
+        "networkpolicies replicasets replicasets/scale replicasets/status replicationcontrollers/scale",
+    ),
     rule(READ, "networking.k8s.io", "ingresses ingresses/status networkpolicies"),
     rule(READ, "policy", "poddisruptionbudgets poddisruptionbudgets/status"),
     rule(READ, "resource.k8s.io", "resourceclaims resourceclaims/status resourceclaimtemplates"),
-)  # fmt: skip
+)
 EDIT = (
     rule(READ, "", "pods/attach pods/exec pods/portforward pods/proxy secrets services/proxy"),
     rule("impersonate", "", "serviceaccounts"),
     rule("create", "", "pods/eviction serviceaccounts/token"),
-    rule(WRITE, "", "configmaps events persistentvolumeclaims pods pods/attach pods/exec pods/portforward pods/proxy "
-          "replicationcontrollers replicationcontrollers/scale secrets serviceaccounts services services/proxy"),
-    rule(WRITE, "apps", "daemonsets deployments deployments/rollback deployments/scale replicasets replicasets/scale "
-          "statefulsets statefulsets/scale"),
+    rule(
+        WRITE,
+        "",
+        "configmaps events persistentvolumeclaims pods pods/attach pods/exec pods/portforward pods/proxy "
+        "replicationcontrollers replicationcontrollers/scale secrets serviceaccounts services services/proxy",
+    ),
+    rule(
+        WRITE,
+        "apps",
+        "daemonsets deployments deployments/rollback deployments/scale replicasets replicasets/scale "
+        "statefulsets statefulsets/scale",
+    ),
     rule(WRITE, "autoscaling", "horizontalpodautoscalers"),
     rule(WRITE, "batch", "cronjobs jobs"),
     rule(f"{READ} {WRITE}", "coordination.k8s.io", "leases"),
     rule(WRITE, "events.k8s.io", "events"),
-    rule(WRITE, "extensions", "daemonsets deployments deployments/rollback deployments/scale ingresses networkpolicies "
-         "replicasets replicasets/scale replicationcontrollers/scale"),
+    rule(
+        WRITE,
+        "extensions",
+        "daemonsets deployments deployments/rollback deployments/scale ingresses networkpolicies "
+        "replicasets replicasets/scale replicationcontrollers/scale",
+    ),
     rule(WRITE, "networking.k8s.io", "ingresses networkpolicies"),
     rule(WRITE, "policy", "poddisruptionbudgets"),
     rule(WRITE, "resource.k8s.io", "resourceclaims resourceclaimtemplates"),
-)  # fmt: skip
+)
 ADMIN = (
     rule("create", "authorization.k8s.io", "localsubjectaccessreviews"),
     rule(f"{READ} {WRITE}", GROUP, "rolebindings roles"),

@@ -88,7 +88,8 @@ class _Writer:
             not_held = sorted({compact(rule) for rule in missing(held, rules)})
         except TooManyCombinationsError:
             raise self._forbidden(
-                f"its rules name more than {MAX_COMBINATIONS} combinations of groups, resources and names; split it into several roles"
+                f"its rules name more than {MAX_COMBINATIONS} combinations of groups, resources and names; "
+                "split it into several roles"
             ) from None
         if not_held:
             who = f'user "{self._user.name}" (groups={quoted(self._user.groups)})'

@@ -1,7 +1,7 @@
 """Keeps a restore from granting permissions. Pure.
 
-A role or a binding goes back only if that grants nothing beyond its present version. So a mistaken grant is undone, and a
-revocation is not. A deleted namespace comes back with its Roles and the bindings of its own ServiceAccounts, whose
+A role or a binding goes back only if that grants nothing beyond its present version. So a mistaken grant is undone, and
+a revocation is not. A deleted namespace comes back with its Roles and the bindings of its own ServiceAccounts, whose
 earlier tokens stay revoked.
 """
 

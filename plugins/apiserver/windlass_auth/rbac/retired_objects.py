@@ -1,6 +1,7 @@
 """Deletes the default objects that earlier releases created and this one does not, unless a user has adopted them.
 
-It runs once per start. An API server of an earlier release creates them again, and must not be fought during an upgrade.
+It runs once per start. An API server of an earlier release creates them again, and must not be fought during an
+upgrade.
 """
 
 from contextlib import suppress

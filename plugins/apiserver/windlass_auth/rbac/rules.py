@@ -54,7 +54,10 @@ class RuleSet:
         return any(request.verb in verbs or ALL in verbs for verbs in found)
 
     def verbs(self, group: str, resource: str, name: str | None) -> Iterator[frozenset[str]]:
-        """Yield the verbs that are allowed on a named object of a resource such as `pods/log`. None means all objects."""
+        """Yield the verbs that are allowed on a named object of a resource such as `pods/log`.
+
+        None means all objects.
+        """
         _, slash, subresource = resource.partition("/")
         for key in (resource, ALL, f"{ALL}/{subresource}") if slash else (resource, ALL):
             for allowed in self._resources.get(key, ()):
@@ -105,8 +108,13 @@ def _missing_verbs(wanted: Sequence[str], held: Iterable[frozenset[str]]) -> lis
 
 def compact(rule: Rule) -> str:
     """Format a rule as Kubernetes' errors do: `{APIGroups:[""], Resources:["pods"], Verbs:["get"]}`."""
-    shown = {"APIGroups": "apiGroups", "Resources": "resources", "NonResourceURLs": "nonResourceURLs",
-             "ResourceNames": "resourceNames", "Verbs": "verbs"}  # fmt: skip
+    shown = {
+        "APIGroups": "apiGroups",
+        "Resources": "resources",
+        "NonResourceURLs": "nonResourceURLs",
+        "ResourceNames": "resourceNames",
+        "Verbs": "verbs",
+    }
     return "{" + ", ".join(f"{name}:{quoted(rule[key])}" for name, key in shown.items() if rule.get(key)) + "}"
 
 

@@ -34,8 +34,10 @@ class PolicyRule(RbacSchema):
     """Grants verbs on resources or on non-resource URLs."""
 
     api_groups = _names("API groups of the resources. An empty string is the core group, and `*` matches all.")
-    non_resource_urls = _names("URL paths such as `/healthz`. A trailing `*` matches any suffix. Only allowed in ClusterRoles.",
-                               data_key="nonResourceURLs")  # fmt: skip
+    non_resource_urls = _names(
+        "URL paths such as `/healthz`. A trailing `*` matches any suffix. Only allowed in ClusterRoles.",
+        data_key="nonResourceURLs",
+    )
     resource_names = _names("Restricts the rule to objects with these names. If empty, it applies to all objects.")
     resources = _names("Resources, such as `pods`, `pods/log` or `*/scale`. `*` matches all.")
     verbs = _names("Allowed verbs, such as `get`, `list` or `create`. `*` matches all.", required=True, default=[])
@@ -164,13 +166,21 @@ class BindingStrategy(RbacStrategy):
     """Behaviour of bindings."""
 
     columns = (
-        Column("Role", lambda obj, _now: f"{obj['roleRef']['kind']}/{obj['roleRef']['name']}",
-               description="Role that is granted."),
+        Column(
+            "Role",
+            lambda obj, _now: f"{obj['roleRef']['kind']}/{obj['roleRef']['name']}",
+            description="Role that is granted.",
+        ),
         AGE,
         Column("Users", _subjects("User"), priority=1, description="Users in the binding."),
         Column("Groups", _subjects("Group"), priority=1, description="Groups in the binding."),
-        Column("ServiceAccounts", _subjects(ACCOUNT, qualified=True), priority=1, description="Service accounts in the binding."),
-    )  # fmt: skip
+        Column(
+            "ServiceAccounts",
+            _subjects(ACCOUNT, qualified=True),
+            priority=1,
+            description="Service accounts in the binding.",
+        ),
+    )
 
     def default(self, obj: Obj) -> None:
         """Default the API groups."""

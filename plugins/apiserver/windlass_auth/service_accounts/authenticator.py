@@ -45,7 +45,10 @@ class ServiceAccountAuthenticator:
         self._verified.clear()
 
     def authenticate(self, credentials: Credentials) -> UserInfo | None:
-        """Return the account, or None for no token or another issuer's. Raises 401, or 503 before the caches are synced."""
+        """Return the account, or None for no token or another issuer's.
+
+        Raises 401, or 503 before the caches are synced.
+        """
         if not credentials.bearer_token:
             return None
         try:

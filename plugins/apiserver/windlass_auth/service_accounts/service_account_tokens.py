@@ -159,8 +159,9 @@ class TokenRequestHandler:
         uid = obj["metadata"]["uid"]
         if ref.get("uid") and ref["uid"] != uid:
             raise ConflictError(
-                f'Operation cannot be fulfilled on {ref["kind"]} "{name}": the UID in the bound object reference ({ref["uid"]}) '
-                f"does not match the UID in record. The object might have been deleted and then recreated"
+                f'Operation cannot be fulfilled on {ref["kind"]} "{name}": '
+                f"the UID in the bound object reference ({ref['uid']}) "
+                "does not match the UID in record. The object might have been deleted and then recreated"
             )
         if resource == "pods" and obj["spec"].get("serviceAccountName") != account["metadata"]["name"]:
             raise BadRequestError(

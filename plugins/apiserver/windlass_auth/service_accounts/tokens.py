@@ -114,9 +114,13 @@ class ServiceAccountTokens:
                     raise jwt.InvalidAudienceError("the token of a Secret is valid only for the API server")
                 return jwt.decode(token, key, algorithms=[ALGORITHM], options={"require": ["sub"]})
             claims: Claims = jwt.decode(
-                token, key, algorithms=[ALGORITHM], audience=list(audiences) or [self.issuer], issuer=self.issuer,
+                token,
+                key,
+                algorithms=[ALGORITHM],
+                audience=list(audiences) or [self.issuer],
+                issuer=self.issuer,
                 options=options,
-            )  # fmt: skip
+            )
         except jwt.InvalidTokenError as error:
             raise UnauthorizedError(f"the service account token is invalid: {error}") from error
         self.check_times(claims)

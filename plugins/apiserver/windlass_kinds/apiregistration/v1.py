@@ -38,8 +38,9 @@ class APIServiceSpec(ObjectSchema):
     ca_bundle = Bytes("PEM-encoded CA certificates for verifying the server. Defaults to the system's trust store.")
     group = Str("Name of the API group.")
     group_priority_minimum = Int("Sort order of the group in discovery. Higher values come first.", required=True)
-    insecure_skip_tls_verify = Bool("Whether to skip verification of the server's certificate.",
-                                    data_key="insecureSkipTLSVerify")  # fmt: skip
+    insecure_skip_tls_verify = Bool(
+        "Whether to skip verification of the server's certificate.", data_key="insecureSkipTLSVerify"
+    )
     service = Nested(
         "Service of the extension API server. If unset, the API server handles this version itself.", ServiceReference
     )

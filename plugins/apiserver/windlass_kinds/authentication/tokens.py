@@ -65,11 +65,23 @@ class TokenReview(ApiObject):
 
 
 TOKEN_REQUESTS = KindDefinition(
-    "authentication.k8s.io", "v1", "TokenRequest", "tokenrequests", "tokenrequest",
-    namespaced=True, schema=TokenRequest, verbs=("create",),
-)  # fmt: skip
+    "authentication.k8s.io",
+    "v1",
+    "TokenRequest",
+    "tokenrequests",
+    "tokenrequest",
+    namespaced=True,
+    schema=TokenRequest,
+    verbs=("create",),
+)
 """Posted to `serviceaccounts/NAME/token`. It is not a resource of its own."""
 TOKEN_REVIEWS = KindDefinition(
-    "authentication.k8s.io", "v1", "TokenReview", "tokenreviews", "tokenreview",
-    namespaced=False, schema=TokenReview, verbs=("create",),
-)  # fmt: skip
+    "authentication.k8s.io",
+    "v1",
+    "TokenReview",
+    "tokenreviews",
+    "tokenreview",
+    namespaced=False,
+    schema=TokenReview,
+    verbs=("create",),
+)

@@ -27,6 +27,12 @@ class SelfSubjectReview(ApiObject):
 
 
 SELF_SUBJECT_REVIEWS = KindDefinition(
-    "authentication.k8s.io", "v1", "SelfSubjectReview", "selfsubjectreviews", "selfsubjectreview",
-    namespaced=False, schema=SelfSubjectReview, verbs=("create",),
-)  # fmt: skip
+    "authentication.k8s.io",
+    "v1",
+    "SelfSubjectReview",
+    "selfsubjectreviews",
+    "selfsubjectreview",
+    namespaced=False,
+    schema=SelfSubjectReview,
+    verbs=("create",),
+)

@@ -155,7 +155,10 @@ class SelfSubjectRulesReview(ApiObject):
 
 
 def validate_selector_attributes(name: str, selector: Obj) -> Iterator[FieldError]:
-    """Check the `fieldSelector` or `labelSelector` of a review. Unknown operators are allowed: a newer client may send them."""
+    """Check the `fieldSelector` or `labelSelector` of a review.
+
+    Unknown operators are allowed: a newer client may send them.
+    """
     path = f"spec.resourceAttributes.{name}"
     if bool(selector.get("rawSelector")) == bool(selector.get("requirements")):
         yield required(f"{path}.requirements", "exactly one of rawSelector and requirements must be specified")

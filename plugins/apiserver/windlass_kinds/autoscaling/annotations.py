@@ -8,8 +8,19 @@ from windlass.apimachinery.types import Obj
 Part = Mapping[str, Any]
 AMOUNTS = {"averageUtilization": "Utilization", "averageValue": "AverageValue", "value": "Value"}
 """The amounts of a v2 target, and the type of the target that the first one present implies."""
-ORDER = ("name", "", "target", "metricName", "metricSelector", "Value", "AverageUtilization", "AverageValue", "selector",
-         "averageValue", "container")  # fmt: skip
+ORDER = (
+    "name",
+    "",
+    "target",
+    "metricName",
+    "metricSelector",
+    "Value",
+    "AverageUtilization",
+    "AverageValue",
+    "selector",
+    "averageValue",
+    "container",
+)
 """The order of the v1 fields, without the prefix `target` or `current`."""
 
 

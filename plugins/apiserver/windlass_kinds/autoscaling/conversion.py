@@ -16,8 +16,10 @@ ANNOTATION = "autoscaling.alpha.kubernetes.io/"
 """The prefix of the annotations for fields that v1 lacks: `metrics`, `behavior`, `current-metrics` and `conditions`."""
 FIELDS = {**HorizontalPodAutoscalerSpec.wire_fields(), **HorizontalPodAutoscalerStatus.wire_fields()}
 SIDES = {"metrics": "target", "currentMetrics": "current"}
-KEPT = {"spec": (("metrics", "metrics"), ("behavior", "behavior")),
-        "status": (("current-metrics", "currentMetrics"), ("conditions", "conditions"))}  # fmt: skip
+KEPT = {
+    "spec": (("metrics", "metrics"), ("behavior", "behavior")),
+    "status": (("current-metrics", "currentMetrics"), ("conditions", "conditions")),
+}
 
 
 def to_storage(older: Obj) -> Obj:

@@ -36,7 +36,8 @@ class HPAScalingRules(ObjectSchema):
     policies = ListOf("Rate limits. At least one is required.", HPAScalingPolicy)
     policies.keeps_empty = True
     select_policy = Str(
-        "Which policy applies: the one that allows the largest change (Max), the smallest (Min), or no scaling (Disabled)."
+        "Which policy applies: the one that allows the largest change (Max), the smallest (Min), "
+        "or no scaling (Disabled)."
     )
     stabilization_window_seconds = Int("Seconds for which earlier recommendations are considered, to prevent flapping.")
     tolerance = Quantity("Relative deviation from the target that causes no scaling.")
@@ -112,12 +113,18 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         Column("Reference", _reference, description="Workload that is scaled."),
         Column("Targets", lambda obj, _now: targets(obj), description="Current and target values of the metrics."),
         Column("MinPods", _minimum, description="Minimum number of replicas."),
-        Column("MaxPods", lambda obj, _now: (obj.get("spec") or {}).get("maxReplicas", 0),
-               description="Maximum number of replicas."),
-        Column("Replicas", lambda obj, _now: (obj.get("status") or {}).get("currentReplicas") or 0,
-               description="Last observed number of replicas."),
+        Column(
+            "MaxPods",
+            lambda obj, _now: (obj.get("spec") or {}).get("maxReplicas", 0),
+            description="Maximum number of replicas.",
+        ),
+        Column(
+            "Replicas",
+            lambda obj, _now: (obj.get("status") or {}).get("currentReplicas") or 0,
+            description="Last observed number of replicas.",
+        ),
         AGE,
-    )  # fmt: skip
+    )
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
         """Drop an invalid tolerance. Windlass 0.4 dropped all of them."""

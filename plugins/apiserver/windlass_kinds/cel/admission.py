@@ -15,19 +15,43 @@ _USER = object_of(
     "kubernetes.UserInfo", username="string", uid="string", groups="list(string)", extra="map(string, list(string))"
 )
 _REQUEST = object_of(
-    "kubernetes.AdmissionRequest", kind=_KIND, resource=_RESOURCE, subResource="string", requestKind=_KIND,
-    requestResource=_RESOURCE, requestSubResource="string", name="string", namespace="string", operation="string",
-    userInfo=_USER, dryRun="bool", options="dyn",
-)  # fmt: skip
+    "kubernetes.AdmissionRequest",
+    kind=_KIND,
+    resource=_RESOURCE,
+    subResource="string",
+    requestKind=_KIND,
+    requestResource=_RESOURCE,
+    requestSubResource="string",
+    name="string",
+    namespace="string",
+    operation="string",
+    userInfo=_USER,
+    dryRun="bool",
+    options="dyn",
+)
 _METADATA = object_of(
-    "kubernetes.NamespaceMetadata", name="string", generateName="string", namespace="string", UID="string",
-    labels="map(string, string)", annotations="map(string, string)", finalizers="list(string)", resourceVersion="string",
-    generation="int", creationTimestamp="timestamp", deletionTimestamp="timestamp", deletionGracePeriodSeconds="int",
-)  # fmt: skip
+    "kubernetes.NamespaceMetadata",
+    name="string",
+    generateName="string",
+    namespace="string",
+    UID="string",
+    labels="map(string, string)",
+    annotations="map(string, string)",
+    finalizers="list(string)",
+    resourceVersion="string",
+    generation="int",
+    creationTimestamp="timestamp",
+    deletionTimestamp="timestamp",
+    deletionGracePeriodSeconds="int",
+)
 _CONDITION = object_of(
-    "kubernetes.NamespaceCondition", type="string", status="string", reason="string", message="string",
+    "kubernetes.NamespaceCondition",
+    type="string",
+    status="string",
+    reason="string",
+    message="string",
     lastTransitionTime="timestamp",
-)  # fmt: skip
+)
 _NAMESPACE = object_of(
     "kubernetes.Namespace",
     metadata=_METADATA,

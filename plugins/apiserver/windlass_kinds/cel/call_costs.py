@@ -180,7 +180,9 @@ _RULES: dict[str, Callable[..., Estimate]] = {
     "_!=_": _comparison,
     "_+_(string, string)": _concatenation,
     "_+_(bytes, bytes)": _concatenation,
-    "_+_(list, list)": lambda first, second: Estimate(1, first.size + second.size, merged_entries(first.estimate, second.estimate)),
+    "_+_(list, list)": lambda first, second: Estimate(
+        1, first.size + second.size, merged_entries(first.estimate, second.estimate)
+    ),
     "@in(T, list)": lambda _item, items: Estimate(items.size),
     "bytes(string)": lambda text: Estimate(_scan(text.size), 4 * text.size),
     "strings.quote": lambda text: Estimate(_scan(text.size), 2 * text.size + 2),
@@ -196,11 +198,13 @@ _RULES: dict[str, Callable[..., Estimate]] = {
     ".distinct": lambda items: _new_list(items.size * items.size, 2),
     ".reverse": lambda items: _new_list(items.size),
     "lists.range": lambda count: _new_list(_count(count, UNKNOWN)),
-    ".validate": lambda _format, text: Estimate(math.ceil(_scan(text.size) * _LONGEST_FORMAT_PATTERN * _PER_PATTERN_CHARACTER)),
+    ".validate": lambda _format, text: Estimate(
+        math.ceil(_scan(text.size) * _LONGEST_FORMAT_PATTERN * _PER_PATTERN_CHARACTER)
+    ),
     ".containsIP": lambda *_operands: Estimate(_CONTAINS_IP),
     ".containsIP(net.CIDR, string)": lambda _cidr, text: Estimate(_CONTAINS_IP + _scan(text.size)),
     ".containsCIDR": lambda *_operands: Estimate(_CONTAINS_CIDR),
     ".containsCIDR(net.CIDR, string)": lambda _cidr, text: Estimate(_CONTAINS_CIDR + _scan(text.size)),
     ".check": lambda *_operands: Estimate(_AUTHORIZATION_CHECK),
-}  # fmt: skip
+}
 """By the name of a function, or by its name and parameters. Methods start with a dot. Any other call costs 1."""

@@ -1,4 +1,6 @@
-"""What a call is charged at run time. `call_costs` has Kubernetes' estimate, which only decides whether a rule is accepted.
+"""What a call is charged at run time.
+
+`call_costs` has Kubernetes' estimate, which only decides whether a rule is accepted.
 
 A function is charged before it runs, for the worst case of its arguments. Where the work is the product of two
 arguments, so is the charge. A result that can be much larger than the arguments is charged too.

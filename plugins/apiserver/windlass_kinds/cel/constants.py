@@ -30,7 +30,10 @@ def check_expression(
 
 
 def _fold(checked: Checked, node: Node, budget: Budget, *, may_mix: bool) -> Any:
-    """Check a node and return its value, if it is constant. `may_mix`: a list or map may have values of several types."""
+    """Check a node and return its value, if it is constant.
+
+    `may_mix`: a list or map may have values of several types.
+    """
     if node.kind == "literal":
         return node.value
     is_format = (node.kind, node.value) == ("method", "format")

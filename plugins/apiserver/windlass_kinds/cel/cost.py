@@ -27,11 +27,17 @@ _NOWHERE = Type("nowhere")
 """The place of a value that is not in the schema."""
 _APPEND = 2 + _NEW_LIST
 _LOOP_COSTS = {
-    "all": (1, 3), "exists": (1, 4), "exists_one": (2, 2), "existsOne": (2, 2),
-    "map": (1 + _NEW_LIST, _APPEND), "transformList": (1 + _NEW_LIST, _APPEND), "filter": (1 + _NEW_LIST, _APPEND + 1),
+    "all": (1, 3),
+    "exists": (1, 4),
+    "exists_one": (2, 2),
+    "existsOne": (2, 2),
+    "map": (1 + _NEW_LIST, _APPEND),
+    "transformList": (1 + _NEW_LIST, _APPEND),
+    "filter": (1 + _NEW_LIST, _APPEND + 1),
     "sortBy": (2 * _NEW_LIST + 3, _APPEND),
-    "transformMap": (1 + _NEW_MAP, 3), "transformMapEntry": (1 + _NEW_MAP, 2),
-}  # fmt: skip
+    "transformMap": (1 + _NEW_MAP, 3),
+    "transformMapEntry": (1 + _NEW_MAP, 2),
+}
 """What a macro costs once and for each item, apart from its arguments."""
 
 

@@ -24,7 +24,10 @@ _EXPRESSIONS = {
     ),
 }
 _MAX_CONTRIBUTORS = 4
-_ADVICE = "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are declared"
+_ADVICE = (
+    "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, "
+    "and strings are declared"
+)
 
 
 class _Place(NamedTuple):

@@ -17,8 +17,11 @@ from windlass_kinds.cel.values import NONE, Optional
 
 RULES = "x-kubernetes-validations"
 OLD = "oldSelf"
-_REASONS = {"FieldValueRequired": "Required value", "FieldValueForbidden": "Forbidden",
-            "FieldValueDuplicate": "Duplicate value"}  # fmt: skip
+_REASONS = {
+    "FieldValueRequired": "Required value",
+    "FieldValueForbidden": "Forbidden",
+    "FieldValueDuplicate": "Duplicate value",
+}
 
 
 @dataclass(frozen=True, slots=True)

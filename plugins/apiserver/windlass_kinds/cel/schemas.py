@@ -39,7 +39,10 @@ def unescaped(identifier: str) -> str:
 
 
 def _tolerant(kind: type, read: Read) -> Read:
-    """Leave a value as it is if it does not match the schema, which may have changed. Only rules that use it then fail."""
+    """Leave a value as it is if it does not match the schema, which may have changed.
+
+    Only rules that use it then fail.
+    """
 
     def tolerant(value: Any) -> Any:
         try:
@@ -63,10 +66,14 @@ _SCALARS = {
     "number": Type("double", min_bytes=1, read=_tolerant(int, float)),
 }
 _FORMATS = {
-    "date-time": Type("timestamp", max_size=32, min_bytes=21, read=_tolerant(str, lambda text: parse_timestamp(text.upper()))),
-    "date": Type("timestamp", max_size=12, min_bytes=12, read=_tolerant(str, lambda text: parse_timestamp(f"{text}T00:00:00Z"))),
+    "date-time": Type(
+        "timestamp", max_size=32, min_bytes=21, read=_tolerant(str, lambda text: parse_timestamp(text.upper()))
+    ),
+    "date": Type(
+        "timestamp", max_size=12, min_bytes=12, read=_tolerant(str, lambda text: parse_timestamp(f"{text}T00:00:00Z"))
+    ),
     "duration": Type("duration", max_size=32, min_bytes=3, read=_tolerant(str, _read_duration)),
-}  # fmt: skip
+}
 _BYTES = Type("bytes", read=_tolerant(str, base64.urlsafe_b64decode))
 
 

@@ -14,10 +14,31 @@ T = TypeVar("T")
 MAX_LENGTH = 100_000
 MAX_DEPTH = 100
 """Each level takes several frames of Python's stack."""
-RESERVED = frozenset({
-    "true", "false", "null", "in", "as", "break", "const", "continue", "else", "for", "function", "if", "import", "let",
-    "loop", "package", "namespace", "return", "var", "void", "while",
-})  # fmt: skip
+RESERVED = frozenset(
+    {
+        "true",
+        "false",
+        "null",
+        "in",
+        "as",
+        "break",
+        "const",
+        "continue",
+        "else",
+        "for",
+        "function",
+        "if",
+        "import",
+        "let",
+        "loop",
+        "package",
+        "namespace",
+        "return",
+        "var",
+        "void",
+        "while",
+    }
+)
 _PRECEDENCE = {
     sign: level
     for level, signs in enumerate(("||", "&&", "== != < <= > >= in", "+ -", "* / %"))

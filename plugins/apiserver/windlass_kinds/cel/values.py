@@ -77,7 +77,10 @@ NONE = Optional(None, is_present=False)
 
 
 class KeyedList(list[Any]):
-    """A list of type `map` with these keys, or of type `set` if it has none. The order of its items is insignificant."""
+    """A list of type `map` with these keys, or of type `set` if it has none.
+
+    The order of its items is insignificant.
+    """
 
     def __init__(self, items: Iterable[Any], keys: tuple[str, ...]) -> None:
         super().__init__(items)
@@ -107,8 +110,17 @@ def _frozen(value: Any) -> Hashable:
     return cast("Hashable", value)
 
 
-_BUILT_IN = {bool: "bool", int: "int", float: "double", str: "string", bytes: "bytes", list: "list", dict: "map",
-             KeyedList: "list", type(None): "null"}  # fmt: skip
+_BUILT_IN = {
+    bool: "bool",
+    int: "int",
+    float: "double",
+    str: "string",
+    bytes: "bytes",
+    list: "list",
+    dict: "map",
+    KeyedList: "list",
+    type(None): "null",
+}
 _FULL_NAMES = {"null": "null_type", "duration": "google.protobuf.Duration", "timestamp": "google.protobuf.Timestamp"}
 TYPE_NAMES = {
     _FULL_NAMES.get(name, name): name

@@ -86,10 +86,13 @@ class CertificateSigningRequestStrategy(Strategy):
         AGE,
         Column("SignerName", lambda obj, _now: obj["spec"].get("signerName"), description="Name of the signer."),
         Column("Requestor", lambda obj, _now: obj["spec"].get("username"), description="User who created the request."),
-        Column("RequestedDuration", lambda obj, _now: _duration(obj["spec"].get("expirationSeconds")),
-               description="Requested lifetime."),
+        Column(
+            "RequestedDuration",
+            lambda obj, _now: _duration(obj["spec"].get("expirationSeconds")),
+            description="Requested lifetime.",
+        ),
         Column("Condition", _state, description="Approval and issuance status."),
-    )  # fmt: skip
+    )
 
     def check_name(self, name: str) -> list[str]:
         """Allow any name that fits into a URL path."""

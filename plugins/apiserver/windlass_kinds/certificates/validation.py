@@ -13,11 +13,30 @@ DECISIONS = ("Approved", "Denied")
 FINAL = (*DECISIONS, "Failed")
 """Conditions that are only ever True, and never removed."""
 USAGES = (
-    "signing", "digital signature", "content commitment", "key encipherment", "key agreement", "data encipherment",
-    "cert sign", "crl sign", "encipher only", "decipher only", "any", "server auth", "client auth", "code signing",
-    "email protection", "s/mime", "ipsec end system", "ipsec tunnel", "ipsec user", "timestamping", "ocsp signing",
-    "microsoft sgc", "netscape sgc",
-)  # fmt: skip
+    "signing",
+    "digital signature",
+    "content commitment",
+    "key encipherment",
+    "key agreement",
+    "data encipherment",
+    "cert sign",
+    "crl sign",
+    "encipher only",
+    "decipher only",
+    "any",
+    "server auth",
+    "client auth",
+    "code signing",
+    "email protection",
+    "s/mime",
+    "ipsec end system",
+    "ipsec tunnel",
+    "ipsec user",
+    "timestamping",
+    "ocsp signing",
+    "microsoft sgc",
+    "netscape sgc",
+)
 MIN_SECONDS = 600
 # As in Kubernetes: a domain (253), a slash, a namespace (63), a dot and a name (253).
 MAX_SIGNER_LENGTH = 571

@@ -24,7 +24,10 @@ COUNTS = ("currentHealthy", "desiredHealthy", "disruptionsAllowed", "expectedPod
 
 
 class Eviction(ApiObject):
-    """Requests the deletion of the pod of the same name. It fails with 429 if that would violate a disruption budget."""
+    """Requests the deletion of the pod of the same name.
+
+    It fails with 429 if that would violate a disruption budget.
+    """
 
     delete_options = Nested("Options for deleting the pod.", DeleteOptions)
 
@@ -39,7 +42,8 @@ class PodDisruptionBudgetSpec(ObjectSchema):
         "Number or percentage of pods that must be available after an eviction. Excludes `maxUnavailable`."
     )
     selector = Nested(
-        "Selects the protected pods. An empty selector matches all pods in the namespace, and a missing one matches none.",
+        "Selects the protected pods. An empty selector matches all pods in the namespace, "
+        "and a missing one matches none.",
         LabelSelector,
         patch_strategy="replace",
     )
@@ -56,7 +60,8 @@ class PodDisruptionBudgetStatus(ObjectSchema):
     current_healthy = Int("Number of pods that are ready and not being deleted.", default=0)
     desired_healthy = Int("Minimum number of healthy pods.", default=0)
     disrupted_pods = MapOf(
-        "Pods whose eviction was accepted but whose deletion has not been observed yet, with the time of each eviction.",
+        "Pods whose eviction was accepted but whose deletion has not been observed yet, "
+        "with the time of each eviction.",
         Time("When it was granted."),
     )
     disruptions_allowed = Int("Number of pods that can be evicted now.", default=0)
@@ -88,10 +93,14 @@ class PodDisruptionBudgetStrategy(Strategy):
     columns = (
         Column("Min Available", _bound("minAvailable"), description="Minimum number of available pods."),
         Column("Max Unavailable", _bound("maxUnavailable"), description="Maximum number of unavailable pods."),
-        Column("Allowed Disruptions", lambda obj, _now: (obj.get("status") or {}).get("disruptionsAllowed") or 0,
-               type="integer", description="Pods that may be evicted now."),
+        Column(
+            "Allowed Disruptions",
+            lambda obj, _now: (obj.get("status") or {}).get("disruptionsAllowed") or 0,
+            type="integer",
+            description="Pods that may be evicted now.",
+        ),
         AGE,
-    )  # fmt: skip
+    )
 
     def check_name(self, name: str) -> list[str]:
         """Allow any name that fits into a URL path."""

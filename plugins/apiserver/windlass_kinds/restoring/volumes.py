@@ -1,7 +1,7 @@
 """Keeps claims on their current data.
 
-A backup of the store has no files. Claims and volumes only describe where the files are, so an earlier description would
-give an application an outdated copy, or make a provisioner delete the current one.
+A backup of the store has no files. Claims and volumes only describe where the files are, so an earlier description
+would give an application an outdated copy, or make a provisioner delete the current one.
 """
 
 from copy import deepcopy

@@ -34,7 +34,8 @@ _NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}")
 class DockerVolumeRequest:
     """A Docker volume's name, and the labels of a new one.
 
-    With `adopts`, one that others have created may be used. One that `is_external` is not created again if it was removed.
+    With `adopts`, one that others have created may be used. One that `is_external` is not created again if it was
+    removed.
     """
 
     name: str

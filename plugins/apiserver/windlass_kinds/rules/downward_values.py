@@ -15,8 +15,17 @@ def format_map(values: Mapping[str, str]) -> str:
 
 def quote(text: str) -> str:
     """Quote a string as Go's `%q` does: printable characters as they are, the others escaped."""
-    short = {'"': '\\"', "\\": "\\\\", "\a": "\\a", "\b": "\\b", "\f": "\\f", "\n": "\\n", "\r": "\\r", "\t": "\\t",
-             "\v": "\\v"}  # fmt: skip
+    short = {
+        '"': '\\"',
+        "\\": "\\\\",
+        "\a": "\\a",
+        "\b": "\\b",
+        "\f": "\\f",
+        "\n": "\\n",
+        "\r": "\\r",
+        "\t": "\\t",
+        "\v": "\\v",
+    }
     return '"' + "".join(short.get(char) or (char if char.isprintable() else _escaped(char)) for char in text) + '"'
 
 
@@ -57,7 +66,9 @@ def field_value(path: str, pod: ObjView, ips: Sequence[str] = (), host_ips: Sequ
 
 
 def resource_value(ref: ObjView, pod: ObjView, container: ObjView | None, allocatable: Mapping[str, str]) -> str:
-    """Return a limit or request in units of the divisor, rounded up. An unset limit is the pod's, or the node's allocatable amount.
+    """Return a limit or request in units of the divisor, rounded up.
+
+    An unset limit is the pod's, or the node's allocatable amount.
 
     `container` is used if the reference names no container. Raises KeyError for an unknown container.
     """

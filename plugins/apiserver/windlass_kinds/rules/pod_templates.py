@@ -9,7 +9,9 @@ from windlass_kinds.core.v1.pods.template import PodTemplateSpec
 
 @memoize_by_value
 def comparable_template(template: Obj) -> Obj:
-    """Return a pod template in the form in which equivalent templates are equal. The result is shared: do not change it.
+    """Return a pod template in the form in which equivalent templates are equal.
+
+    The result is shared: do not change it.
 
     Stored templates can differ in zero values and defaults, depending on the release that stored them.
     """

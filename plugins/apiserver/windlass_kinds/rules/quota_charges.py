@@ -21,7 +21,10 @@ EXPIRES_SECONDS = 60.0
 """Longer than any request, so an object that has not appeared by then was never stored."""
 MAX_PENDING = 1000
 PREVIEW = "quota.windlass.dev/preview"
-"""With this annotation, a dry run succeeds although a quota is used up. It shows the object as it would be admitted later."""
+"""With this annotation, a dry run succeeds although a quota is used up.
+
+It shows the object as it would be admitted later.
+"""
 
 
 class QuotaExceededError(Exception):

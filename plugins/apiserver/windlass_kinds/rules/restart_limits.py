@@ -1,11 +1,11 @@
 """Containers of a ReplicaSet's pod that may exit for good, although its restart policy is Always. Pure.
 
-A container that `RESTART_LIMITS` lists is not restarted after it has exited with 0 by itself, or has failed more often than
-its limit. A pod whose containers have all exited with 0 has completed, and is not replaced. A pod with a failed container stays
-in the phase Running, so it is not replaced either, and a higher limit starts the container again.
+A container that `RESTART_LIMITS` lists is not restarted after it has exited with 0 by itself, or has failed more often
+than its limit. A pod whose containers have all exited with 0 has completed, and is not replaced. A pod with a failed
+container stays in the phase Running, so it is not replaced either, and a higher limit starts the container again.
 
-A container that `RUNS_ONCE` lists is not started again even if the node has stopped or lost it. That annotation is set on
-the workload and copied to its pods, so that adding it replaces none of them.
+A container that `RUNS_ONCE` lists is not started again even if the node has stopped or lost it. That annotation is set
+on the workload and copied to its pods, so that adding it replaces none of them.
 """
 
 import math

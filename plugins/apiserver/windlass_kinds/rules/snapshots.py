@@ -6,4 +6,7 @@ CONTENT_FINALIZER = "snapshot.storage.kubernetes.io/volumesnapshotcontent-bound-
 BEING_DELETED = "snapshot.storage.kubernetes.io/volumesnapshot-being-deleted"
 """A content annotation: its snapshot is deleted. Until then, deleting a bound content does not delete its data."""
 RESTORED_CONTENT = "windlass.dev/snapshot-content"
-"""A claim annotation: the content of the snapshot in its dataSource. The binder sets it, because nodes cannot read snapshots."""
+"""A claim annotation: the content of the snapshot in its dataSource.
+
+The binder sets it, because nodes cannot read snapshots.
+"""

@@ -28,7 +28,9 @@ def is_attach_required(csi_driver: ObjView | None) -> bool:
 
 
 def node_ids(node: ObjView | None) -> dict[str, str]:
-    """Return a Node's ID for each CSI driver that has registered there. Windlass's own volume drivers are not among them.
+    """Return a Node's ID for each CSI driver that has registered there.
+
+    Windlass's own volume drivers are not among them.
 
     As in Kubernetes, the volumes of such a driver must be attached if it has no CSIDriver.
     """

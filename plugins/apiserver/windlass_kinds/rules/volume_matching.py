@@ -19,7 +19,10 @@ def claim_ref(volume: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def keep_for(volume: Obj, claim: Mapping[str, Any]) -> Obj:
-    """Return a copy of a volume whose claimRef names the claim. If it named none before, mark it as bound by the controller."""
+    """Return a copy of a volume whose claimRef names the claim.
+
+    If it named none before, mark it as bound by the controller.
+    """
     metadata = claim["metadata"]
     reference = {
         "apiVersion": "v1",
@@ -127,6 +130,9 @@ def default_class(classes: Iterable[Obj], is_default: Any) -> Obj | None:
 
 
 def content_to_restore(contents: Iterable[Obj], name: str) -> Obj | None:
-    """Return the content that the annotation names, once it is ready. Other contents belong to earlier snapshots of that name."""
+    """Return the content that the annotation names, once it is ready.
+
+    Other contents belong to earlier snapshots of that name.
+    """
     found = next((content for content in contents if content["metadata"]["name"] == name), None)
     return found if found and (found.get("status") or {}).get("readyToUse") else None

@@ -6,7 +6,9 @@ SYSTEM_CLASSES = {"system-node-critical": 2_000_001_000, "system-cluster-critica
 DEFAULT_PREEMPTION_POLICY = "PreemptLowerPriority"
 DESCRIPTIONS = {
     "system-node-critical": "Used for system critical pods that must not be moved from their current node.",
-    "system-cluster-critical": "Used for system critical pods that must run in the cluster, but can be moved to another node.",
+    "system-cluster-critical": (
+        "Used for system critical pods that must run in the cluster, but can be moved to another node."
+    ),
 }
 
 

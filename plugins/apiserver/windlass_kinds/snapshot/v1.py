@@ -122,8 +122,12 @@ def _column(name: str, *path: str, description: str, priority: int = 0) -> Colum
 
 
 def _readiness() -> Column:
-    return Column("ReadyToUse", lambda obj, _now: (obj.get("status") or {}).get("readyToUse"), type="boolean",
-                  description="Whether it can be restored.")  # fmt: skip
+    return Column(
+        "ReadyToUse",
+        lambda obj, _now: (obj.get("status") or {}).get("readyToUse"),
+        type="boolean",
+        description="Whether it can be restored.",
+    )
 
 
 def _one_of(source: Mapping[str, Any], first: str, second: str) -> list[FieldError]:
@@ -148,10 +152,14 @@ class VolumeSnapshotStrategy(Strategy):
         _column("RestoreSize", "status", "restoreSize", description="Minimum size for a restore."),
         _column("SnapshotClass", "spec", "volumeSnapshotClassName", description="Class."),
         _column("SnapshotContent", "status", "boundVolumeSnapshotContentName", description="Content."),
-        Column("CreationTime", lambda obj, _now: _part(obj, "status", "creationTime"), type="date",
-               description="Time when the snapshot was taken."),
+        Column(
+            "CreationTime",
+            lambda obj, _now: _part(obj, "status", "creationTime"),
+            type="date",
+            description="Time when the snapshot was taken.",
+        ),
         AGE,
-    )  # fmt: skip
+    )
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the source."""
@@ -179,7 +187,7 @@ class VolumeSnapshotContentStrategy(Strategy):
         _column("VolumeSnapshot", "spec", "volumeSnapshotRef", "name", description="The snapshot."),
         _column("VolumeSnapshotNamespace", "spec", "volumeSnapshotRef", "namespace", description="Its namespace."),
         AGE,
-    )  # fmt: skip
+    )
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check driver, source and snapshot."""

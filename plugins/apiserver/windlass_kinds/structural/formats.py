@@ -18,8 +18,16 @@ _ATOMS = r'[^\s()<>\[\]:;@\\,".]+(\.[^\s()<>\[\]:;@\\,".]+)*'
 _ADDRESS = rf'({_ATOMS}|"[^"]+")@({_ATOMS}|\[[^\]]+\])'
 _URI_PATH = r"(/([^%?\x00-\x1f]|%[0-9a-f]{2})*)?(\?[^\x00-\x1f]*)?"
 _BYTE = r" *(25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d) *"
-_UNITS = {"ns|nano.*": 1e-9, "us|µs|micro.*": 1e-6, "ms|milli.*": 1e-3, "s|sec.*": 1, "m|min.*": 60, "h|hr|hour.*": 3600,
-          "d|day.*": 86400, "w|wk|week.*": 604800}  # fmt: skip
+_UNITS = {
+    "ns|nano.*": 1e-9,
+    "us|µs|micro.*": 1e-6,
+    "ms|milli.*": 1e-3,
+    "s|sec.*": 1,
+    "m|min.*": 60,
+    "h|hr|hour.*": 3600,
+    "d|day.*": 86400,
+    "w|wk|week.*": 604800,
+}
 # Kubernetes accepts leading zeros in IPv4 addresses, which `ipaddress` rejects.
 _LEADING_ZEROS = re.compile(r"(?<![0-9a-fA-F])0+(?=\d+(\.|/|$))")
 
@@ -133,7 +141,10 @@ def is_of_format(name: str, text: str) -> bool:
 
 
 def unknown_formats(schema: Mapping[str, Any]) -> set[str]:
-    """Return the formats of a structural schema's strings that mean nothing. `password` is known, and allows any text."""
+    """Return the formats of a structural schema's strings that mean nothing.
+
+    `password` is known, and allows any text.
+    """
     name = schema.get("format") if schema.get("type") == "string" else None
     own = {name} if name and name != "password" and name.replace("-", "") not in FORMATS else set()
     children = (*(schema.get("properties") or {}).values(), schema.get("items"), schema.get("additionalProperties"))

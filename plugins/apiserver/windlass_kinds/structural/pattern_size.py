@@ -1,7 +1,7 @@
 """Estimate the work that RE2 needs for a regular expression, without compiling it.
 
-RE2 is linear in the text, but the factor is the size of the pattern with its repetitions expanded, and a short pattern can
-take many seconds to compile. The estimate accepts any text; RE2 reports syntax errors.
+RE2 is linear in the text, but the factor is the size of the pattern with its repetitions expanded, and a short pattern
+can take many seconds to compile. The estimate accepts any text; RE2 reports syntax errors.
 """
 
 import re

@@ -240,8 +240,11 @@ def _format(value: Any, name: str, _schema: Schema, place: Node) -> Iterable[Fie
     if type(value) is not str or is_of_format(name, value):
         return ()
     path = path_of(place)
-    return (FieldError(path, f"Invalid value: {shown(value)}: {path} in body must be of type {name}: {shown(value)}",
-                       TYPE_INVALID),)  # fmt: skip
+    return (
+        FieldError(
+            path, f"Invalid value: {shown(value)}: {path} in body must be of type {name}: {shown(value)}", TYPE_INVALID
+        ),
+    )
 
 
 def _list_type(value: Any, list_type: str, schema: Schema, place: Node) -> Iterable[FieldError]:

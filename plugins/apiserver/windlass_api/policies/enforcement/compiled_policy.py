@@ -40,10 +40,13 @@ class CompiledPolicy:
             environment.compile(condition["expression"]) for condition in spec.get("matchConditions") or ()
         ]
         self._rules = [
-            (validation, environment.compile(validation["expression"]),
-             environment.compile(validation["messageExpression"]) if validation.get("messageExpression") else None)
+            (
+                validation,
+                environment.compile(validation["expression"]),
+                environment.compile(validation["messageExpression"]) if validation.get("messageExpression") else None,
+            )
             for validation in spec.get("validations") or ()
-        ]  # fmt: skip
+        ]
 
     def violations(self, inputs: Mapping[str, Any]) -> Iterator[Violation]:
         """Yield the violated rules and, unless `failurePolicy` is Ignore, the expressions that raise an error."""

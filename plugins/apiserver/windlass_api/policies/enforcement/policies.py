@@ -28,8 +28,10 @@ Part = Mapping[str, Any]
 POLICIES = "validatingadmissionpolicies.admissionregistration.k8s.io"
 BINDINGS = "validatingadmissionpolicybindings.admissionregistration.k8s.io"
 ERRORS: Mapping[str, type[ApiError]] = {
-    "Forbidden": ForbiddenError, "Unauthorized": UnauthorizedError, "RequestEntityTooLarge": TooLargeError,
-}  # fmt: skip
+    "Forbidden": ForbiddenError,
+    "Unauthorized": UnauthorizedError,
+    "RequestEntityTooLarge": TooLargeError,
+}
 POLICY_COST = 30
 log = get_logger(__name__)
 
@@ -109,8 +111,16 @@ def _enforce(policy: str, binding: Part, violation: Violation, request: Admissio
             f"Validation failed for ValidatingAdmissionPolicy '{policy}' with binding '{name}': {violation.message}"
         )
     if "Audit" in actions:
-        log.info("policy_broken", policy=policy, binding=name, user=request.user.name, resource=request.resource,
-                 namespace=request.namespace, name=request.name, reason=violation.message)  # fmt: skip
+        log.info(
+            "policy_broken",
+            policy=policy,
+            binding=name,
+            user=request.user.name,
+            resource=request.resource,
+            namespace=request.namespace,
+            name=request.name,
+            reason=violation.message,
+        )
     if "Deny" in actions:
         group = f".{request.group}" if request.group else ""
         text = f"ValidatingAdmissionPolicy '{policy}' with binding '{name}' denied request: {violation.message}"

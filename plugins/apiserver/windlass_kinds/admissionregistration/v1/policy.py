@@ -139,8 +139,9 @@ class ValidatingAdmissionPolicyBindingSpec(ObjectSchema):
     match_resources = Nested("Further restricts the requests that the policy matches.", MatchResources)
     param_ref = Nested("Parameter objects for the policy.", ParamRef)
     policy_name = Str("Name of the policy.", checks=(checks.dns_subdomain,))
-    validation_actions = ListOf("Actions for a failed validation: Deny, Warn or Audit.", Str("An action."),
-                                list_type="set")  # fmt: skip
+    validation_actions = ListOf(
+        "Actions for a failed validation: Deny, Warn or Audit.", Str("An action."), list_type="set"
+    )
 
 
 class ValidatingAdmissionPolicyBinding(ApiObject):
@@ -164,11 +165,15 @@ class PolicyStrategy(Strategy):
     allow_unconditional_update = False
     has_generation = True
     columns = (
-        Column("Validations", lambda obj, _now: len((obj.get("spec") or {}).get("validations") or ()), type="integer",
-               description="Number of validation rules."),
+        Column(
+            "Validations",
+            lambda obj, _now: len((obj.get("spec") or {}).get("validations") or ()),
+            type="integer",
+            description="Number of validation rules.",
+        ),
         PARAM_KIND,
         AGE,
-    )  # fmt: skip
+    )
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the rules and compile their expressions."""
@@ -281,12 +286,19 @@ def _validate_binding(spec: Obj) -> Iterator[FieldError]:
     yield from duplicates("spec.validationActions", actions)
     if not actions:
         yield required("spec.validationActions", "at least one validation action is required")
-    yield from (not_supported(f"spec.validationActions[{index}]", action, ACTIONS)
-                for index, action in enumerate(actions) if action not in ACTIONS)  # fmt: skip
+    yield from (
+        not_supported(f"spec.validationActions[{index}]", action, ACTIONS)
+        for index, action in enumerate(actions)
+        if action not in ACTIONS
+    )
     if {"Deny", "Warn"} <= set(actions):
-        yield invalid("spec.validationActions", actions, "must not contain both Deny and Warn (repeating the same validation "
-                                                         "failure information in the API response and headers serves no "
-                                                         "purpose)")  # fmt: skip
+        yield invalid(
+            "spec.validationActions",
+            actions,
+            "must not contain both Deny and Warn (repeating the same validation "
+            "failure information in the API response and headers serves no "
+            "purpose)",
+        )
 
 
 POLICIES = builtin_kind(

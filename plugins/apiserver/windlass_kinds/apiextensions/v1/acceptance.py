@@ -8,8 +8,13 @@ from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
 from windlass_kinds.apiextensions.v1.definition import ESTABLISHED, NAMES_ACCEPTED
 
-_CONFLICT_REASONS = (("plural", "PluralConflict"), ("singular", "SingularConflict"), ("shortNames", "ShortNamesConflict"),
-          ("kind", "KindConflict"), ("listKind", "ListKindConflict"))  # fmt: skip
+_CONFLICT_REASONS = (
+    ("plural", "PluralConflict"),
+    ("singular", "SingularConflict"),
+    ("shortNames", "ShortNamesConflict"),
+    ("kind", "KindConflict"),
+    ("listKind", "ListKindConflict"),
+)
 
 
 def names_of_kinds(kinds: Iterable[KindDefinition]) -> tuple[set[str], set[str]]:
@@ -34,8 +39,12 @@ def plan_status(definition: Obj, others: Iterable[Obj], builtin: tuple[set[str],
             kinds |= theirs[1] - ours[1] if keeps else theirs[1]
     before = status.get("acceptedNames") or {"plural": "", "kind": ""}
     accepted, reason, message = _accept(spec["names"], before, resources, kinds)
-    condition = {"type": NAMES_ACCEPTED, "status": "False" if reason else "True", "reason": reason or "NoConflicts",
-                 "message": message or "no conflicts found"}  # fmt: skip
+    condition = {
+        "type": NAMES_ACCEPTED,
+        "status": "False" if reason else "True",
+        "reason": reason or "NoConflicts",
+        "message": message or "no conflicts found",
+    }
     conditions = set_condition(status.get("conditions"), condition, now)
     established = any(condition["type"] == ESTABLISHED and condition["status"] == "True" for condition in conditions)
     if not established:
@@ -67,13 +76,19 @@ def _age(definition: Obj) -> tuple[str, str]:
 def _accept(
     wanted: Mapping[str, Any], before: Mapping[str, Any], resources: set[str], kinds: set[str]
 ) -> tuple[Obj, str, str]:
-    """Return the accepted names, with the reason and message of the first conflict. A conflicting name keeps its old value."""
+    """Return the accepted names, with the reason and message of the first conflict.
+
+    A conflicting name keeps its old value.
+    """
     accepted: Obj = {**wanted}
     reason = message = ""
     for key, conflict in _CONFLICT_REASONS:
         requested = wanted.get(key) or ""
-        taken = [name for name in (requested if isinstance(requested, list) else [requested])
-                 if name in (kinds if key.endswith("ind") else resources) and name]  # fmt: skip
+        taken = [
+            name
+            for name in (requested if isinstance(requested, list) else [requested])
+            if name in (kinds if key.endswith("ind") else resources) and name
+        ]
         if taken:
             reason, message = reason or conflict, message or f'"{taken[0]}" is already in use'
             accepted[key] = before.get(key, [] if isinstance(requested, list) else "")

@@ -91,8 +91,9 @@ class WebhookConversion(ObjectSchema):
     """The configuration of a conversion webhook."""
 
     client_config = Nested("How to connect to the webhook.", WebhookClientConfig)
-    conversion_review_versions = ListOf("ConversionReview versions that the webhook accepts.", Str("A version."),
-                                        required=True)  # fmt: skip
+    conversion_review_versions = ListOf(
+        "ConversionReview versions that the webhook accepts.", Str("A version."), required=True
+    )
 
 
 class CustomResourceConversion(ObjectSchema):

@@ -107,9 +107,11 @@ class DefinitionStrategy(Strategy):
         if CLEANUP not in finalizers:
             metadata["finalizers"] = [*finalizers, CLEANUP]
         condition = {
-            "type": TERMINATING, "status": "True", "reason": "InstanceDeletionPending",
+            "type": TERMINATING,
+            "status": "True",
+            "reason": "InstanceDeletionPending",
             "message": "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon",
-        }  # fmt: skip
+        }
         conditions = set_condition(status.get("conditions"), condition, metadata["deletionTimestamp"])
         obj["status"] = {**status, "conditions": conditions}
 

@@ -43,8 +43,9 @@ class JSONSchemaProps(ObjectSchema):
     ref = Str("Not supported. Write schemas inline, without references.", data_key="$ref")
     schema_ = Str("Dialect of the schema; unused.", data_key="$schema")
     additional_items = Either("Not allowed in structural schemas.", lambda: JSONSchemaProps, bool)
-    additional_properties = Either("Schema for the values of a map, or whether arbitrary keys are allowed.",
-                                   lambda: JSONSchemaProps, bool)  # fmt: skip
+    additional_properties = Either(
+        "Schema for the values of a map, or whether arbitrary keys are allowed.", lambda: JSONSchemaProps, bool
+    )
     all_of = ListOf("The value must match all of these schemas.", Nested("A schema.", lambda: JSONSchemaProps))
     any_of = ListOf("The value must match at least one of these schemas.", Nested("A schema.", lambda: JSONSchemaProps))
     default = AnyValue("Default value for a missing field.")
@@ -81,21 +82,27 @@ class JSONSchemaProps(ObjectSchema):
     title = Str("Short title of the field.")
     type = Str("JSON type of the value.")
     unique_items = Bool("Must be false. Use `x-kubernetes-list-type: set` instead.")
-    x_kubernetes_embedded_resource = Bool("Whether the value is a complete API object, with its own `apiVersion`, `kind` and `metadata`.",
-                                          data_key="x-kubernetes-embedded-resource")  # fmt: skip
+    x_kubernetes_embedded_resource = Bool(
+        "Whether the value is a complete API object, with its own `apiVersion`, `kind` and `metadata`.",
+        data_key="x-kubernetes-embedded-resource",
+    )
     x_kubernetes_int_or_string = Bool(
         "Whether the value can be either an integer or a string.", data_key="x-kubernetes-int-or-string"
     )
-    x_kubernetes_list_map_keys = ListOf("Fields that identify an item in a list of type `map`.", Str("Name of a field."),
-                                        data_key="x-kubernetes-list-map-keys")  # fmt: skip
+    x_kubernetes_list_map_keys = ListOf(
+        "Fields that identify an item in a list of type `map`.",
+        Str("Name of a field."),
+        data_key="x-kubernetes-list-map-keys",
+    )
     x_kubernetes_list_type = Str(
         "How server-side apply merges the list: `atomic`, `set` or `map`.", data_key="x-kubernetes-list-type"
     )
     x_kubernetes_map_type = Str(
         "How server-side apply merges the object: `atomic` or `granular`.", data_key="x-kubernetes-map-type"
     )
-    x_kubernetes_preserve_unknown_fields = Bool("Whether undeclared fields are kept instead of pruned.",
-                                                data_key="x-kubernetes-preserve-unknown-fields")  # fmt: skip
+    x_kubernetes_preserve_unknown_fields = Bool(
+        "Whether undeclared fields are kept instead of pruned.", data_key="x-kubernetes-preserve-unknown-fields"
+    )
     x_kubernetes_validations = MergedList(
         "CEL rules that the value must satisfy.", ValidationRule, "rule", data_key="x-kubernetes-validations"
     )

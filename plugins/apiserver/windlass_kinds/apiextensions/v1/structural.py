@@ -24,10 +24,32 @@ TYPES = frozenset({"array", "boolean", "integer", "number", "object", "string"})
 UNSUPPORTED = ("$ref", "$schema", "additionalItems", "definitions", "dependencies", "id", "patternProperties")
 COMBINATIONS = ("allOf", "anyOf", "oneOf")
 RULES = "x-kubernetes-validations"
-NOT_IN_COMBINATIONS = ("type", "description", "default", "title", "nullable", "additionalProperties", KEEPS_UNKNOWN, EMBEDDED,
-                       INT_OR_STRING, LIST_TYPE, MAP_KEYS, MAP_TYPE, RULES)  # fmt: skip
-NOT_AT_ROOT_WITH_STATUS = (*COMBINATIONS, "not", "default", "enum", "maxProperties", "minProperties", EMBEDDED,
-                           INT_OR_STRING, MAP_TYPE)  # fmt: skip
+NOT_IN_COMBINATIONS = (
+    "type",
+    "description",
+    "default",
+    "title",
+    "nullable",
+    "additionalProperties",
+    KEEPS_UNKNOWN,
+    EMBEDDED,
+    INT_OR_STRING,
+    LIST_TYPE,
+    MAP_KEYS,
+    MAP_TYPE,
+    RULES,
+)
+NOT_AT_ROOT_WITH_STATUS = (
+    *COMBINATIONS,
+    "not",
+    "default",
+    "enum",
+    "maxProperties",
+    "minProperties",
+    EMBEDDED,
+    INT_OR_STRING,
+    MAP_TYPE,
+)
 """A status update is validated against `properties.status` alone, so nothing else may restrict the status."""
 EITHER = [{"type": "integer"}, {"type": "string"}]
 ROOT, FIELD, ITEM = "at the root", "for specified object fields", "for specified array items"
@@ -80,8 +102,10 @@ def _validate_root(schema: Schema, path: str, *, has_status: bool) -> Iterator[F
     metadata = properties.get("metadata") or {}
     names = metadata.get("properties") or {}
     if metadata.keys() - {"type", "properties", "default"} or names.keys() - {"name", "generateName"}:
-        yield forbidden(f"{path}.properties[metadata]",
-                        "must not specify anything other than name and generateName, but metadata is implicitly specified")  # fmt: skip
+        yield forbidden(
+            f"{path}.properties[metadata]",
+            "must not specify anything other than name and generateName, but metadata is implicitly specified",
+        )
     for name in TYPE_FIELDS:
         if any(
             "default" in member
@@ -147,8 +171,9 @@ def _validate_keywords(schema: Schema, path: str) -> Iterator[FieldError]:
         if key in schema:
             yield forbidden(f"{path}.{key}", f"{key} is not supported")
     if schema.get("uniqueItems"):
-        yield forbidden(f"{path}.uniqueItems",
-                        "uniqueItems cannot be set to true since the runtime complexity becomes quadratic")  # fmt: skip
+        yield forbidden(
+            f"{path}.uniqueItems", "uniqueItems cannot be set to true since the runtime complexity becomes quadratic"
+        )
     if isinstance(schema.get("items"), list) and schema["items"]:
         yield forbidden(f"{path}.items", "items must be a schema object and not an array")
     if schema.get(KEEPS_UNKNOWN) is False:

@@ -53,8 +53,11 @@ def validate_definition(obj: Part, excused: Collection[str] = ()) -> list[FieldE
     found += _validate_conversion(spec.get("conversion") or {}, "spec.conversion")
     stored = (obj.get("status") or {}).get("storedVersions") or ()
     known = {version["name"] for version in spec["versions"]}
-    found += [invalid(f"status.storedVersions[{index}]", name, "must appear in spec.versions")
-              for index, name in enumerate(stored) if name not in known]  # fmt: skip
+    found += [
+        invalid(f"status.storedVersions[{index}]", name, "must appear in spec.versions")
+        for index, name in enumerate(stored)
+        if name not in known
+    ]
     return found
 
 
@@ -127,8 +130,11 @@ def _validate_versions(versions: Sequence[Part], excused: Collection[str]) -> It
         seen.add(name)
         yield from _validate_version(version, path, excused)
     if sum(bool(version.get("storage")) for version in versions) != 1:
-        yield invalid("spec.versions", [version["name"] for version in versions],
-                      "must have exactly one version marked as storage version")  # fmt: skip
+        yield invalid(
+            "spec.versions",
+            [version["name"] for version in versions],
+            "must have exactly one version marked as storage version",
+        )
 
 
 def _validate_version(version: Part, path: str, excused: Collection[str]) -> Iterator[FieldError]:
@@ -180,8 +186,12 @@ def _validate_selectable(schema: Part, text: str, path: str) -> Iterator[FieldEr
     elif node is None:
         yield invalid(path, text, f"is an invalid path: does not refer to a valid field: {text}")
     elif node.get("type") not in ("string", "boolean", "integer"):
-        yield invalid(path, text, "must point to a field of type string, boolean or integer. Enum string fields and "
-                                  "strings with formats are allowed.")  # fmt: skip
+        yield invalid(
+            path,
+            text,
+            "must point to a field of type string, boolean or integer. Enum string fields and "
+            "strings with formats are allowed.",
+        )
 
 
 def _validate_scale(scale: Part, path: str) -> Iterator[FieldError]:
@@ -196,8 +206,13 @@ def _validate_scale(scale: Part, path: str) -> Iterator[FieldError]:
             continue
         problems = list(_validate_json_path(text or "", f"{path}.{key}"))
         if not problems and not str(text).startswith(prefixes):
-            problems = [invalid(f"{path}.{key}", text,
-                                f"should be a json path under {' or '.join(prefix.rstrip('.') for prefix in prefixes)}")]  # fmt: skip
+            problems = [
+                invalid(
+                    f"{path}.{key}",
+                    text,
+                    f"should be a json path under {' or '.join(prefix.rstrip('.') for prefix in prefixes)}",
+                )
+            ]
         yield from problems
 
 

@@ -102,16 +102,24 @@ class DaemonSetBehaviour(WorkloadStrategy):
     """Behaviour of DaemonSets."""
 
     columns = (
-        Column("Desired", status_count("desiredNumberScheduled"), type="integer", description="Desired number of pods."),
-        Column("Current", status_count("currentNumberScheduled"), type="integer", description="Current number of pods."),
+        Column(
+            "Desired", status_count("desiredNumberScheduled"), type="integer", description="Desired number of pods."
+        ),
+        Column(
+            "Current", status_count("currentNumberScheduled"), type="integer", description="Current number of pods."
+        ),
         Column("Ready", status_count("numberReady"), type="integer", description="Number of ready pods."),
-        Column("Up-to-date", status_count("updatedNumberScheduled"), type="integer",
-               description="Number of pods that use the current template."),
+        Column(
+            "Up-to-date",
+            status_count("updatedNumberScheduled"),
+            type="integer",
+            description="Number of pods that use the current template.",
+        ),
         Column("Available", status_count("numberAvailable"), type="integer", description="Number of available pods."),
         Column("Node Selector", _node_selector, description="Node selector of the pods."),
         AGE,
         *TEMPLATE_COLUMNS,
-    )  # fmt: skip
+    )
 
     def default(self, obj: Obj) -> None:
         """Default the rolling update's limits and the template."""

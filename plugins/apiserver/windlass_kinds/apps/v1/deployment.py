@@ -57,8 +57,12 @@ class DeploymentSpec(ObjectSchema):
     selector = Nested(
         "Selects the managed pods. It must match the template's labels. Immutable.", LabelSelector, required=True
     )
-    strategy = Nested("How pods are replaced when the template changes.", DeploymentStrategy, default={"type": "RollingUpdate"},
-                      patch_strategy="retainKeys")  # fmt: skip
+    strategy = Nested(
+        "How pods are replaced when the template changes.",
+        DeploymentStrategy,
+        default={"type": "RollingUpdate"},
+        patch_strategy="retainKeys",
+    )
     template = Nested("Template for the pods. Changing it starts a rollout.", PodTemplateSpec, required=True)
 
 

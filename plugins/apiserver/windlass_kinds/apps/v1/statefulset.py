@@ -203,7 +203,10 @@ class StatefulSetBehaviour(WorkloadStrategy):
         ]
 
     def inheritable(self, found: list[FieldError], obj: Obj) -> list[FieldError]:  # noqa: ARG002
-        """Pass on only the errors of portability. Earlier releases stored any template, and left its checks to the pods."""
+        """Pass on only the errors of portability.
+
+        Earlier releases stored any template, and left its checks to the pods.
+        """
         return [
             *validate_pod_annotations(value_at(obj, "spec.template"), "spec.template.metadata.annotations"),
             *validate_portability(self.pod_spec(obj), "spec.template.spec"),

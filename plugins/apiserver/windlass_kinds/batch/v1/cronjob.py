@@ -86,17 +86,31 @@ class CronJobStrategy(WorkloadStrategy):
     unchecked_paths = ("spec.jobTemplate.metadata", *unchecked_template_metadata(template_path))
     columns = (
         Column("Schedule", lambda obj, _now: _spec(obj).get("schedule", ""), description="When."),
-        Column("Timezone", lambda obj, _now: _spec(obj).get("timeZone") or NONE, description="Time zone of the schedule."),
-        Column("Suspend", lambda obj, _now: str(bool(_spec(obj).get("suspend"))), type="boolean",
-               description="Whether the CronJob is suspended."),
-        Column("Active", lambda obj, _now: len((obj.get("status") or {}).get("active") or ()), type="integer",
-               description="Number of running Jobs."),
+        Column(
+            "Timezone", lambda obj, _now: _spec(obj).get("timeZone") or NONE, description="Time zone of the schedule."
+        ),
+        Column(
+            "Suspend",
+            lambda obj, _now: str(bool(_spec(obj).get("suspend"))),
+            type="boolean",
+            description="Whether the CronJob is suspended.",
+        ),
+        Column(
+            "Active",
+            lambda obj, _now: len((obj.get("status") or {}).get("active") or ()),
+            type="integer",
+            description="Number of running Jobs.",
+        ),
         Column("Last Schedule", _last, description="Time since a Job was last scheduled."),
         AGE,
         *container_columns(template_path),
-        Column("Selector", lambda obj, _now: describe_label_selector(value_at(obj, "spec.jobTemplate.spec.selector")),
-               priority=1, description="Label selector of the Jobs' pods."),
-    )  # fmt: skip
+        Column(
+            "Selector",
+            lambda obj, _now: describe_label_selector(value_at(obj, "spec.jobTemplate.spec.selector")),
+            priority=1,
+            description="Label selector of the Jobs' pods.",
+        ),
+    )
 
     def prepare_for_create(self, obj: Obj) -> None:
         """Reset the status."""

@@ -64,8 +64,9 @@ class JobStatus(ObjectSchema):
     active = Int("Number of pending and running pods.")
     completed_indexes = Str("Indexes that have succeeded, such as `1,3-5`.")
     completion_time = Time("Time when the Job completed successfully.")
-    conditions = ListOf("Status conditions.", JobCondition, patch_strategy="merge", patch_merge_key="type",
-                        list_type="atomic")  # fmt: skip
+    conditions = ListOf(
+        "Status conditions.", JobCondition, patch_strategy="merge", patch_merge_key="type", list_type="atomic"
+    )
     failed = Int("Number of failed pods.")
     failed_indexes = Str("Indexes that have exceeded `backoffLimitPerIndex`.")
     ready = Int("Number of ready pods.")

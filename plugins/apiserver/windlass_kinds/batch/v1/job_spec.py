@@ -80,7 +80,8 @@ class JobSpec(ObjectSchema):
         enum=("NonIndexed", "Indexed"),
     )
     completions = Int(
-        "Number of pods that must succeed. If unset, the Job completes once one pod has succeeded and the rest have exited.",
+        "Number of pods that must succeed. "
+        "If unset, the Job completes once one pod has succeeded and the rest have exited.",
         minimum=0,
     )
     managed_by = Str("Name of an external controller that manages the Job instead of the built-in one.")
@@ -89,7 +90,8 @@ class JobSpec(ObjectSchema):
     parallelism = Int("Maximum number of pods that run at the same time.", minimum=0)
     pod_failure_policy = Nested("Rules that handle pod failures by exit code or pod condition.", PodFailurePolicy)
     pod_replacement_policy = Str(
-        "When to create a replacement: as soon as a pod is terminating (TerminatingOrFailed), or only once it has Failed.",
+        "When to create a replacement: as soon as a pod is terminating (TerminatingOrFailed), "
+        "or only once it has Failed.",
         enum=("TerminatingOrFailed", "Failed"),
     )
     selector = Nested("Selects the Job's pods. The server generates it unless `manualSelector` is true.", LabelSelector)

@@ -119,7 +119,10 @@ def validate_selector(spec: Mapping[str, Any], path: str) -> list[FieldError]:
 
 
 def validate_job_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> list[FieldError]:
-    """Reject changes to the selector, the template, the policies and, except in an elastic indexed Job, the completions."""
+    """Reject changes to the selector, the template, the policies and the completions.
+
+    An elastic indexed Job may change its completions.
+    """
     after, before = new.get("spec") or {}, old.get("spec") or {}
     found: list[FieldError] = []
     if after.get("completions") != before.get("completions"):

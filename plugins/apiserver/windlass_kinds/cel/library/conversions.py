@@ -15,8 +15,17 @@ _BOOLS = dict.fromkeys(("1", "t", "T", "true", "True", "TRUE"), True) | dict.fro
 )
 _DECIMAL = re.compile(r"[+-]?(\d++\.?\d*+|\.\d++)(e[+-]?\d++)?", re.ASCII | re.IGNORECASE)
 _HEXADECIMAL = re.compile(r"[+-]?0x([\da-f]++\.?[\da-f]*+|\.[\da-f]++)p[+-]?\d++", re.ASCII | re.IGNORECASE)
-_WRAPPERS = {"Bool": False, "Bytes": b"", "Double": 0.0, "Float": 0.0, "Int32": 0, "Int64": 0, "String": "",
-             "UInt32": Uint(0), "UInt64": Uint(0)}  # fmt: skip
+_WRAPPERS = {
+    "Bool": False,
+    "Bytes": b"",
+    "Double": 0.0,
+    "Float": 0.0,
+    "Int32": 0,
+    "Int64": 0,
+    "String": "",
+    "UInt32": Uint(0),
+    "UInt64": Uint(0),
+}
 MESSAGES: dict[str, dict[str, Any]] = {
     "google.protobuf.Duration": {"seconds": 0, "nanos": 0},
     "google.protobuf.Timestamp": {"seconds": 0, "nanos": 0},

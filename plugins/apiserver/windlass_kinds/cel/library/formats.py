@@ -32,10 +32,17 @@ def _unless(is_valid: Callable[[str], bool], problem: str) -> Check:
     return lambda text: [] if is_valid(text) else [problem]
 
 
-_NAMES = {"dns1123Label": names.validate_dns1123_label, "dns1123Subdomain": names.validate_dns1123_subdomain,
-          "dns1035Label": names.validate_dns1035_label}  # fmt: skip
-_PROBLEMS = {"uuid": "does not match the UUID format", "byte": "invalid base64", "date": "invalid date",
-             "datetime": "invalid datetime"}  # fmt: skip
+_NAMES = {
+    "dns1123Label": names.validate_dns1123_label,
+    "dns1123Subdomain": names.validate_dns1123_subdomain,
+    "dns1035Label": names.validate_dns1035_label,
+}
+_PROBLEMS = {
+    "uuid": "does not match the UUID format",
+    "byte": "invalid base64",
+    "date": "invalid date",
+    "datetime": "invalid datetime",
+}
 _CHECKS: dict[str, Check] = {
     **_NAMES,
     **{f"{name}Prefix": _prefix(check) for name, check in _NAMES.items()},

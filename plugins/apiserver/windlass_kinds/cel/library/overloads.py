@@ -87,7 +87,10 @@ def succeeds(parse: Callable[..., Any]) -> Callable[..., bool]:
 
 
 class Dispatch(dict[tuple[type, ...], Callable[..., Any]]):
-    """The implementation of a call for the classes of its arguments. If there is none, one that raises EvaluationError."""
+    """The implementation of a call for the classes of its arguments.
+
+    If there is none, one that raises EvaluationError.
+    """
 
     def __init__(self, name: str, overloads: Sequence[Overload]) -> None:
         super().__init__()

@@ -1,4 +1,7 @@
-"""The types `Object` and `JSONPatch`, and the function `jsonpatch.escapeKey`. Only a policy's mutations may use them."""
+"""The types `Object` and `JSONPatch`, and the function `jsonpatch.escapeKey`.
+
+Only a policy's mutations may use them.
+"""
 
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,7 @@
 """Resource quantities.
 
-`isInteger` and `asApproximateFloat` depend on how Kubernetes stores a quantity: `1000m` is not an integer, but `1` is. So
-this module keeps the same digits and scale, which `apimachinery.quantity` does not.
+`isInteger` and `asApproximateFloat` depend on how Kubernetes stores a quantity: `1000m` is not an integer, but `1` is.
+So this module keeps the same digits and scale, which `apimachinery.quantity` does not.
 """
 
 import operator

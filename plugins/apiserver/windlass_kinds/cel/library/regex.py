@@ -43,7 +43,10 @@ def _charge_compilation(budget: Budget, pattern: str) -> PatternSize:
 
 
 def _regex(budget: Budget, pattern: str) -> tuple[Any, PatternSize]:
-    """Compile a pattern. Each budget pays once, even if the process has it cached, so the cost depends only on the input."""
+    """Compile a pattern.
+
+    Each budget pays once, even if the process has it cached, so the cost depends only on the input.
+    """
     if pattern not in budget.patterns:
         size = _charge_compilation(budget, pattern)
         try:

@@ -21,8 +21,11 @@ class ReplicationControllerSpec(ObjectSchema):
 
     min_ready_seconds = Int("Seconds that a new pod must stay ready before it counts as available.", minimum=0)
     replicas = Int("Desired number of pods.", default=1, minimum=0)
-    selector = MapOf("Labels that the managed pods must have. Defaults to the template's labels.", Str("Value wanted."),
-                     map_type="atomic")  # fmt: skip
+    selector = MapOf(
+        "Labels that the managed pods must have. Defaults to the template's labels.",
+        Str("Value wanted."),
+        map_type="atomic",
+    )
     template = Nested("Template for the pods.", PodTemplateSpec)
 
 

@@ -148,14 +148,20 @@ class IngressStrategy(Strategy):
     metadata_written_by_status = ALL_STATUS_METADATA
     has_generation = True
     columns = (
-        Column("Class", lambda obj, _now: (obj.get("spec") or {}).get("ingressClassName") or "<none>",
-               description="Class whose controller serves it."),
+        Column(
+            "Class",
+            lambda obj, _now: (obj.get("spec") or {}).get("ingressClassName") or "<none>",
+            description="Class whose controller serves it.",
+        ),
         Column("Hosts", _hosts, description="The first hosts."),
         Column("Address", _address, description="Address of the load balancer."),
-        Column("Ports", lambda obj, _now: "80, 443" if (obj.get("spec") or {}).get("tls") else "80",
-               description="Ports that it listens on."),
+        Column(
+            "Ports",
+            lambda obj, _now: "80, 443" if (obj.get("spec") or {}).get("tls") else "80",
+            description="Ports that it listens on.",
+        ),
         AGE,
-    )  # fmt: skip
+    )
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check rules, paths, backends and TLS hosts."""

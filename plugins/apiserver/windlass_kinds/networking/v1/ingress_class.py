@@ -54,11 +54,14 @@ class IngressClassStrategy(Strategy):
 
     has_generation = True
     columns = (
-        Column("Controller", lambda obj, _now: (obj.get("spec") or {}).get("controller") or "",
-               description="Name of the controller."),
+        Column(
+            "Controller",
+            lambda obj, _now: (obj.get("spec") or {}).get("controller") or "",
+            description="Name of the controller.",
+        ),
         Column("Parameters", _parameters, description="Object that configures it."),
         AGE,
-    )  # fmt: skip
+    )
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the controller's name and the parameters' scope."""

@@ -1,8 +1,8 @@
 """IPAddresses, which are stored as the allocator's reservations of cluster IPs.
 
-A reservation has only a name, a creation time and an `owner`, as in earlier releases. The rest of its IPAddress is derived
-when it is read, so a Service costs no additional write. In turn, an IPAddress that a client creates is a reservation: no
-Service gets that address.
+A reservation has only a name, a creation time and an `owner`, as in earlier releases. The rest of its IPAddress is
+derived when it is read, so a Service costs no additional write. In turn, an IPAddress that a client creates is a
+reservation: no Service gets that address.
 """
 
 import ipaddress
@@ -80,7 +80,10 @@ class _Reservation:
 
 
 def _to_storage(obj: Obj) -> Obj:
-    """Add the owner, which is empty unless the address is the allocator's. An IPAddress does not have its Service's uid."""
+    """Add the owner, which is empty unless the address is the allocator's.
+
+    An IPAddress does not have its Service's uid.
+    """
     parent = obj["spec"]["parentRef"]
     is_allocated = labels_of(obj).get(MANAGED_BY) == ALLOCATOR
     service = parent if is_allocated and (parent.get("group"), parent["resource"]) == (None, "services") else {}

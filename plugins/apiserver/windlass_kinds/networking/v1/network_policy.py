@@ -91,7 +91,10 @@ class NetworkPolicySpec(ObjectSchema):
 
 
 class NetworkPolicy(ApiObject):
-    """Restricts the network traffic of the selected pods. Policies are additive: traffic passes if any of them allows it."""
+    """Restricts the network traffic of the selected pods.
+
+    Policies are additive: traffic passes if any of them allows it.
+    """
 
     spec = Nested("Selected pods and allowed traffic.", NetworkPolicySpec, default={})
 

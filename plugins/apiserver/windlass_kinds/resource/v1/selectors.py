@@ -13,7 +13,8 @@ class CELDeviceSelector(ObjectSchema):
     """Selects devices with a CEL expression."""
 
     expression = Str(
-        "Expression that is true for a suitable device. It can read `device.driver`, `device.attributes` and `device.capacity`.",
+        "Expression that is true for a suitable device. "
+        "It can read `device.driver`, `device.attributes` and `device.capacity`.",
         required=True,
     )
 

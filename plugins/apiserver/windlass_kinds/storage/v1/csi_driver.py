@@ -30,8 +30,11 @@ class CSIDriverSpec(ObjectSchema):
     """The capabilities and requirements of a CSI driver."""
 
     attach_required = Bool("Whether volumes must be attached to a node before they are mounted.", default=True)
-    fs_group_policy = Str("Whether the ownership of a volume is changed to the pod's `fsGroup`.",
-                          default="ReadWriteOnceWithFSType", enum=("File", "None", "ReadWriteOnceWithFSType"))  # fmt: skip
+    fs_group_policy = Str(
+        "Whether the ownership of a volume is changed to the pod's `fsGroup`.",
+        default="ReadWriteOnceWithFSType",
+        enum=("File", "None", "ReadWriteOnceWithFSType"),
+    )
     node_allocatable_update_period_seconds = Int("Seconds between updates of a node's volume limit.", bits=64)
     pod_info_on_mount = Bool(
         "Whether the driver receives the pod's name, namespace and UID when it mounts a volume.", default=False
@@ -47,8 +50,12 @@ class CSIDriverSpec(ObjectSchema):
         default=False,
     )
     token_requests = ListOf("Service account tokens of the pod to pass to the driver.", TokenRequest)
-    volume_lifecycle_modes = ListOf("Supported kinds of volume: Persistent, Ephemeral (inline in a pod), or both.", Str("One entry."),
-                                    list_type="set", default=["Persistent"])  # fmt: skip
+    volume_lifecycle_modes = ListOf(
+        "Supported kinds of volume: Persistent, Ephemeral (inline in a pod), or both.",
+        Str("One entry."),
+        list_type="set",
+        default=["Persistent"],
+    )
 
 
 class CSIDriver(ApiObject):
@@ -77,18 +84,34 @@ class CSIDriverStrategy(Strategy):
     delete_returns_object = True
     allow_unconditional_update = False
     columns = (
-        Column("AttachRequired", lambda obj, _now: _flag(obj, "attachRequired", default=True), type="boolean",
-               description="Whether volumes are attached to nodes."),
-        Column("PodInfoOnMount", lambda obj, _now: _flag(obj, "podInfoOnMount"), type="boolean",
-               description="Whether the driver receives pod details."),
-        Column("StorageCapacity", lambda obj, _now: _flag(obj, "storageCapacity"), type="boolean",
-               description="Whether the scheduler considers capacity."),
+        Column(
+            "AttachRequired",
+            lambda obj, _now: _flag(obj, "attachRequired", default=True),
+            type="boolean",
+            description="Whether volumes are attached to nodes.",
+        ),
+        Column(
+            "PodInfoOnMount",
+            lambda obj, _now: _flag(obj, "podInfoOnMount"),
+            type="boolean",
+            description="Whether the driver receives pod details.",
+        ),
+        Column(
+            "StorageCapacity",
+            lambda obj, _now: _flag(obj, "storageCapacity"),
+            type="boolean",
+            description="Whether the scheduler considers capacity.",
+        ),
         Column("TokenRequests", _tokens, description="Audiences of the tokens that the driver gets."),
-        Column("RequiresRepublish", lambda obj, _now: _flag(obj, "requiresRepublish"), type="boolean",
-               description="Whether volumes are republished."),
+        Column(
+            "RequiresRepublish",
+            lambda obj, _now: _flag(obj, "requiresRepublish"),
+            type="boolean",
+            description="Whether volumes are republished.",
+        ),
         Column("Modes", _modes, description="Supported volume lifecycle modes."),
         AGE,
-    )  # fmt: skip
+    )
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
         """Drop the gated field, and invalid values of the fields that Windlass 0.4 dropped."""
@@ -106,8 +129,9 @@ class CSIDriverStrategy(Strategy):
         """Check the lifecycle modes and the tokens."""
         spec = obj.get("spec") or {}
         modes = spec.get("volumeLifecycleModes") or []
-        found = [not_supported("spec.volumeLifecycleModes", mode, LIFECYCLES) for mode in modes
-                  if mode not in LIFECYCLES]  # fmt: skip
+        found = [
+            not_supported("spec.volumeLifecycleModes", mode, LIFECYCLES) for mode in modes if mode not in LIFECYCLES
+        ]
         audiences: set[str] = set()
         for index, request in enumerate(spec.get("tokenRequests") or []):
             path, audience = f"spec.tokenRequests[{index}]", request.get("audience") or ""
@@ -125,9 +149,10 @@ class CSIDriverStrategy(Strategy):
         return [
             # Kubernetes misspells the path in this error too.
             *immutable("spec.attachedRequired", after.get("attachRequired"), before.get("attachRequired")),
-            *immutable("spec.volumeLifecycleModes", after.get("volumeLifecycleModes"),
-                       before.get("volumeLifecycleModes")),
-        ]  # fmt: skip
+            *immutable(
+                "spec.volumeLifecycleModes", after.get("volumeLifecycleModes"), before.get("volumeLifecycleModes")
+            ),
+        ]
 
 
 def _unusable_fields(spec: Obj) -> dict[str, FieldError]:

@@ -42,7 +42,8 @@ class StorageClass(ApiObject):
     provisioner = Str("Name of the provisioner that creates the volumes.", required=True)
     reclaim_policy = Str("Reclaim policy of the provisioned volumes: Delete or Retain.", default="Delete")
     volume_binding_mode = Str(
-        "When claims are bound: Immediate, or WaitForFirstConsumer to wait until a pod that uses the claim is scheduled.",
+        "When claims are bound: Immediate, "
+        "or WaitForFirstConsumer to wait until a pod that uses the claim is scheduled.",
         default="Immediate",
         enum=("Immediate", "WaitForFirstConsumer"),
     )
@@ -60,14 +61,23 @@ class StorageClassStrategy(Strategy):
     columns = (
         Column("Name", lambda obj, _now: _name(obj), format="name", description="Name, and whether it is the default."),
         Column("Provisioner", lambda obj, _now: obj.get("provisioner") or "", description="Name of the provisioner."),
-        Column("ReclaimPolicy", lambda obj, _now: obj.get("reclaimPolicy") or "Delete",
-               description="Reclaim policy of the volumes."),
-        Column("VolumeBindingMode", lambda obj, _now: obj.get("volumeBindingMode") or "Immediate",
-               description="When claims are bound."),
-        Column("AllowVolumeExpansion", lambda obj, _now: bool(obj.get("allowVolumeExpansion")),
-               description="Whether claims can be expanded."),
+        Column(
+            "ReclaimPolicy",
+            lambda obj, _now: obj.get("reclaimPolicy") or "Delete",
+            description="Reclaim policy of the volumes.",
+        ),
+        Column(
+            "VolumeBindingMode",
+            lambda obj, _now: obj.get("volumeBindingMode") or "Immediate",
+            description="When claims are bound.",
+        ),
+        Column(
+            "AllowVolumeExpansion",
+            lambda obj, _now: bool(obj.get("allowVolumeExpansion")),
+            description="Whether claims can be expanded.",
+        ),
         AGE,
-    )  # fmt: skip
+    )
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check provisioner, parameters and topologies."""

@@ -97,15 +97,26 @@ class VolumeAttachmentStrategy(Strategy):
     allow_unconditional_update = False
     columns = (
         NAME,
-        Column("Attacher", lambda obj, _now: _spec(obj).get("attacher") or "", format="name",
-               description="Driver that attaches."),
-        Column("PV", lambda obj, _now: (_spec(obj).get("source") or {}).get("persistentVolumeName") or "",
-               description="The volume."),
+        Column(
+            "Attacher",
+            lambda obj, _now: _spec(obj).get("attacher") or "",
+            format="name",
+            description="Driver that attaches.",
+        ),
+        Column(
+            "PV",
+            lambda obj, _now: (_spec(obj).get("source") or {}).get("persistentVolumeName") or "",
+            description="The volume.",
+        ),
         Column("Node", lambda obj, _now: _spec(obj).get("nodeName") or "", description="The node."),
-        Column("Attached", lambda obj, _now: bool((obj.get("status") or {}).get("attached")), type="boolean",
-               description="Whether the volume is attached."),
+        Column(
+            "Attached",
+            lambda obj, _now: bool((obj.get("status") or {}).get("attached")),
+            type="boolean",
+            description="Whether the volume is attached.",
+        ),
         AGE,
-    )  # fmt: skip
+    )
 
     def prepare_for_create(self, obj: Obj) -> None:
         """Start detached."""

@@ -63,7 +63,8 @@ class Container(ObjectSchema):
         Str("One entry."),
     )
     command = ListOf(
-        "Command that replaces the image's ENTRYPOINT. It is not run in a shell. `$(NAME)` expands environment variables.",
+        "Command that replaces the image's ENTRYPOINT. It is not run in a shell. "
+        "`$(NAME)` expands environment variables.",
         Str("One entry."),
     )
     env = MergedList("Environment variables to set. They override variables from `envFrom`.", EnvVar, "name")
@@ -77,7 +78,8 @@ class Container(ObjectSchema):
     liveness_probe = Nested("Probe that restarts the container if it fails.", Probe)
     name = Str("Name of the container. It must be a DNS label that is unique in the pod.", required=True)
     ports = ListOf(
-        "Ports that the container listens on. Unlisted ports are still reachable; list a port to name it or set a host port.",
+        "Ports that the container listens on. Unlisted ports are still reachable; "
+        "list a port to name it or set a host port.",
         ContainerPort,
         list_type="map",
         list_map_keys=("containerPort", "protocol"),
@@ -99,7 +101,8 @@ class Container(ObjectSchema):
         "Security settings of the container. They override the pod's `securityContext`.", SecurityContext
     )
     startup_probe = Nested(
-        "Probe for slow starts. Liveness and readiness probes wait until it succeeds; if it fails, the container is restarted.",
+        "Probe for slow starts. Liveness and readiness probes wait until it succeeds; "
+        "if it fails, the container is restarted.",
         Probe,
     )
     stdin = Bool("Whether to keep standard input open, for example for `kubectl attach`.")
@@ -109,7 +112,8 @@ class Container(ObjectSchema):
         default="/dev/termination-log",
     )
     termination_message_policy = Str(
-        "Source of the termination message. FallbackToLogsOnError uses the end of the log if a failed container wrote none.",
+        "Source of the termination message. "
+        "FallbackToLogsOnError uses the end of the log if a failed container wrote none.",
         default="File",
         enum=("FallbackToLogsOnError", "File"),
     )

@@ -72,7 +72,8 @@ class PodAffinityTerm(ObjectSchema):
         Str("One entry."),
     )
     topology_key = Str(
-        "Node label that defines the topology domain, such as `kubernetes.io/hostname`. Nodes with equal values form a domain.",
+        "Node label that defines the topology domain, such as `kubernetes.io/hostname`. "
+        "Nodes with equal values form a domain.",
         required=True,
     )
 
@@ -94,7 +95,8 @@ class PodAffinity(ObjectSchema):
         WeightedPodAffinityTerm,
     )
     required_during_scheduling_ignored_during_execution = ListOf(
-        "Required affinity terms. The pod is only scheduled in a topology domain that runs a matching pod for each term.",
+        "Required affinity terms. The pod is only scheduled in a topology domain that runs a matching pod "
+        "for each term.",
         PodAffinityTerm,
     )
 

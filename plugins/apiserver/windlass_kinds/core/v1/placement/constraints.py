@@ -8,7 +8,8 @@ class Taint(ObjectSchema):
     """A mark on a node that repels pods without a matching toleration."""
 
     effect = Str(
-        "Effect on pods without a toleration: NoSchedule, PreferNoSchedule, or NoExecute, which also evicts running pods.",
+        "Effect on pods without a toleration: "
+        "NoSchedule, PreferNoSchedule, or NoExecute, which also evicts running pods.",
         required=True,
         enum=("NoExecute", "NoSchedule", "PreferNoSchedule"),
     )
@@ -60,7 +61,8 @@ class TopologySpreadConstraint(ObjectSchema):
         "Node label that defines the topology domain, such as `topology.kubernetes.io/zone`.", required=True
     )
     when_unsatisfiable = Str(
-        "DoNotSchedule keeps the pod Pending if the constraint cannot be met. ScheduleAnyway treats it as a preference.",
+        "DoNotSchedule keeps the pod Pending if the constraint cannot be met. "
+        "ScheduleAnyway treats it as a preference.",
         required=True,
         enum=("DoNotSchedule", "ScheduleAnyway"),
     )

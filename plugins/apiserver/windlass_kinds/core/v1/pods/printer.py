@@ -57,7 +57,10 @@ def summarize(pod: Obj) -> PodSummary:
 def _sum_init(
     spec: Mapping[str, Any], status: Mapping[str, Any], sidecars: set[Any]
 ) -> tuple[str, int, _Count, _Count]:
-    """Return why an init container blocks the pod (or ''), the ready sidecars, and the restarts of all and of sidecars."""
+    """Summarize the init containers.
+
+    Return why an init container blocks the pod (or ''), the ready sidecars, and the restarts of all and of sidecars.
+    """
     everyone, sidecar_count = _Count(), _Count()
     ready = 0
     for index, container in enumerate(status.get("initContainerStatuses") or []):

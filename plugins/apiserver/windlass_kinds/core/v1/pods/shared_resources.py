@@ -42,7 +42,10 @@ def validate_shared_resources(spec: Mapping[str, Any], path: str) -> Iterator[Fi
 
 
 def _validate_fit(spec: Mapping[str, Any], path: str) -> Iterator[FieldError]:
-    """Containers may have more limits than the pod in total, but no single one may. Huge pages are not overcommitted."""
+    """Containers may have more limits than the pod in total, but no single one may.
+
+    Huge pages are not overcommitted.
+    """
     needs = {
         "requests": containers_total(spec, "requests").items(),
         "limits": _huge_pages(containers_total(spec, "limits")),

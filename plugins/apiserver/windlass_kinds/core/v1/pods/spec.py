@@ -80,7 +80,8 @@ class PodSpec(ObjectSchema):
     )
     dns_config = Nested("DNS settings to merge with those from `dnsPolicy`.", PodDNSConfig)
     dns_policy = Str(
-        "Source of the pod's DNS settings. ClusterFirst uses cluster DNS, Default uses the node's, None uses only `dnsConfig`.",
+        "Source of the pod's DNS settings. "
+        "ClusterFirst uses cluster DNS, Default uses the node's, None uses only `dnsConfig`.",
         default="ClusterFirst",
         enum=("ClusterFirst", "ClusterFirstWithHostNet", "Default", "None"),
     )
@@ -97,7 +98,8 @@ class PodSpec(ObjectSchema):
     host_network = Bool("Whether the pod uses the node's network namespace instead of getting its own IP address.")
     host_pid = Bool("Whether the pod uses the node's PID namespace.", data_key="hostPID")
     host_users = Bool(
-        "Whether the pod uses the node's user namespace. If false, its root user is unprivileged on the node. Defaults to true."
+        "Whether the pod uses the node's user namespace. If false, its root user is unprivileged on the node. "
+        "Defaults to true."
     )
     hostname = Str("Host name of the pod. Defaults to the pod's name.")
     hostname_override = Str("Host name that the pod sees, without an effect on its DNS records.")
@@ -107,7 +109,8 @@ class PodSpec(ObjectSchema):
         "name",
     )
     init_containers = MergedList(
-        "Containers that run in order before the application containers. Each must succeed first, unless it is a sidecar.",
+        "Containers that run in order before the application containers. "
+        "Each must succeed first, unless it is a sidecar.",
         Container,
         "name",
     )

@@ -9,10 +9,22 @@ from typing import Any, NamedTuple
 from windlass_kinds.core.v1.volumes.volume import Volume
 
 AGENT = "host agent"
-SERVED_VOLUMES = frozenset({
-    "name", "configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "hostPath", "image", "nfs",
-    "persistentVolumeClaim", "projected", "secret",
-})  # fmt: skip
+SERVED_VOLUMES = frozenset(
+    {
+        "name",
+        "configMap",
+        "csi",
+        "downwardAPI",
+        "emptyDir",
+        "ephemeral",
+        "hostPath",
+        "image",
+        "nfs",
+        "persistentVolumeClaim",
+        "projected",
+        "secret",
+    }
+)
 """The volume sources that have a built-in driver. A `csi` volume needs the third-party driver that it names."""
 
 

@@ -105,7 +105,10 @@ def _hidden(spec: Mapping[str, Any], path: str) -> Iterator[str]:
         for index, variable in enumerate(container.get("env") or []):
             name = variable.get("name") or ""
             if name in seen:
-                yield f'{place}.env[{index}]: hides previous definition of "{name}", which may be dropped when using apply'
+                yield (
+                    f'{place}.env[{index}]: hides previous definition of "{name}", '
+                    "which may be dropped when using apply"
+                )
             seen.add(name)
 
 

@@ -109,11 +109,16 @@ def container_columns(template_path: str, *, priority: int = 1) -> tuple[Column,
         return ",".join(one.get(field) or "" for one in value_at(obj, f"{template_path}.spec").get("containers") or ())
 
     return (
-        Column("Containers", lambda obj, _now: joined(obj, "name"), priority=priority,
-               description="Names of the containers."),
-        Column("Images", lambda obj, _now: joined(obj, "image"), priority=priority,
-               description="Images of the containers."),
-    )  # fmt: skip
+        Column(
+            "Containers",
+            lambda obj, _now: joined(obj, "name"),
+            priority=priority,
+            description="Names of the containers.",
+        ),
+        Column(
+            "Images", lambda obj, _now: joined(obj, "image"), priority=priority, description="Images of the containers."
+        ),
+    )
 
 
 def _selector(obj: Obj, _now: datetime) -> str:
@@ -134,13 +139,17 @@ class ReplicaStrategy(WorkloadStrategy):
 
     scale = ScalePaths()
     columns = (
-        Column("Desired", lambda obj, _now: (obj.get("spec") or {}).get("replicas") or 0, type="integer",
-               description="Desired number of pods."),
+        Column(
+            "Desired",
+            lambda obj, _now: (obj.get("spec") or {}).get("replicas") or 0,
+            type="integer",
+            description="Desired number of pods.",
+        ),
         Column("Current", status_count("replicas"), type="integer", description="Current number of pods."),
         Column("Ready", status_count("readyReplicas"), type="integer", description="Number of ready pods."),
         AGE,
         *TEMPLATE_COLUMNS,
-    )  # fmt: skip
+    )
 
     def prepare_for_create(self, obj: Obj) -> None:
         """Reset the status to zero pods."""

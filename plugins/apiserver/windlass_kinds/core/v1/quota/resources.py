@@ -11,10 +11,20 @@ from windlass.errors import FieldError
 
 COMPUTE = frozenset({"cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory"})
 STANDARD = COMPUTE | {
-    "ephemeral-storage", "requests.ephemeral-storage", "limits.ephemeral-storage", "requests.storage", "pods",
-    "resourcequotas", "services", "replicationcontrollers", "secrets", "persistentvolumeclaims", "configmaps",
-    "services.nodeports", "services.loadbalancers",
-}  # fmt: skip
+    "ephemeral-storage",
+    "requests.ephemeral-storage",
+    "limits.ephemeral-storage",
+    "requests.storage",
+    "pods",
+    "resourcequotas",
+    "services",
+    "replicationcontrollers",
+    "secrets",
+    "persistentvolumeclaims",
+    "configmaps",
+    "services.nodeports",
+    "services.loadbalancers",
+}
 HUGE_PAGES = ("hugepages-", "requests.hugepages-")
 LEGACY_COUNTS = frozenset({"configmaps", "secrets", "replicationcontrollers", "resourcequotas"})
 """Core resources whose objects are also counted under their bare name; pods, services and claims count their own."""
@@ -68,6 +78,13 @@ def validate_amounts(amounts: Mapping[str, Any] | None, path: str) -> list[Field
 
 def _is_counted(name: str) -> bool:
     return name in {
-        "pods", "resourcequotas", "services", "replicationcontrollers", "secrets", "persistentvolumeclaims",
-        "configmaps", "services.nodeports", "services.loadbalancers",
-    }  # fmt: skip
+        "pods",
+        "resourcequotas",
+        "services",
+        "replicationcontrollers",
+        "secrets",
+        "persistentvolumeclaims",
+        "configmaps",
+        "services.nodeports",
+        "services.loadbalancers",
+    }

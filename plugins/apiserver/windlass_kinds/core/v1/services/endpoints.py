@@ -40,7 +40,10 @@ def endpoint_ip(value: str, path: str) -> Sequence[FieldError]:
 @transient
 @lru_cache(maxsize=KNOWN_ADDRESSES)
 def _special_range_problem(value: str) -> str:
-    """Return why an address is rejected, or ''. Cached, because each new pod has all addresses of its Service checked."""
+    """Return why an address is rejected, or ''.
+
+    Cached, because each new pod has all addresses of its Service checked.
+    """
     address = ip_address_of(value)
     if address.is_unspecified:
         return f"may not be unspecified ({value})"

@@ -1,4 +1,7 @@
-"""The Service `kube-dns`. It has no EndpointSlices in the API: each node's proxy forwards it to that node's DNS server."""
+"""The Service `kube-dns`.
+
+It has no EndpointSlices in the API: each node's proxy forwards it to that node's DNS server.
+"""
 
 from collections.abc import Sequence
 

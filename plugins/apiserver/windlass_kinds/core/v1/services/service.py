@@ -80,26 +80,31 @@ class ServiceSpec(ObjectSchema):
     )
     external_name = Str("DNS name that cluster DNS returns as a CNAME, for type ExternalName.")
     external_traffic_policy = Str(
-        "Routing of external traffic. Cluster uses all endpoints. Local uses the node's own and preserves the client's IP.",
+        "Routing of external traffic. Cluster uses all endpoints. "
+        "Local uses the node's own and preserves the client's IP.",
         enum=("Cluster", "Local"),
     )
     health_check_node_port = Int(
         "Node port that reports whether a node has local endpoints, for load balancers with the Local traffic policy."
     )
     internal_traffic_policy = Str(
-        "Routing of traffic from inside the cluster. Cluster uses all endpoints. Local uses only those on the same node.",
+        "Routing of traffic from inside the cluster. Cluster uses all endpoints. "
+        "Local uses only those on the same node.",
         enum=("Cluster", "Local"),
     )
-    ip_families = ListOf("IP families of the Service (IPv4, IPv6). The first is the primary one.",
-                         Str("IPv4 or IPv6.", enum=("IPv4", "IPv6")))  # fmt: skip
+    ip_families = ListOf(
+        "IP families of the Service (IPv4, IPv6). The first is the primary one.",
+        Str("IPv4 or IPv6.", enum=("IPv4", "IPv6")),
+    )
     ip_family_policy = Str(
         "Number of IP families to use: SingleStack, PreferDualStack or RequireDualStack.",
         enum=("SingleStack", "PreferDualStack", "RequireDualStack"),
     )
     load_balancer_class = Str("Load balancer implementation that handles the Service. If unset, the default one does.")
     load_balancer_ip = Str("IP address to request from the load balancer.", data_key="loadBalancerIP")
-    load_balancer_source_ranges = ListOf("CIDR ranges of the clients that can connect through the load balancer.",
-                                         Str("One CIDR."))  # fmt: skip
+    load_balancer_source_ranges = ListOf(
+        "CIDR ranges of the clients that can connect through the load balancer.", Str("One CIDR.")
+    )
     ports = ListOf(
         "Ports that the Service exposes.",
         ServicePort,
@@ -252,7 +257,10 @@ class ServiceStrategy(Strategy):
         return list(validate_service_status(obj))
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Reject changes to the cluster IPs, the health check port and the load balancer class while the type has them."""
+        """Reject changes to the cluster IPs, the health check port and the load balancer class.
+
+        This applies while the Service's type has them.
+        """
         return validate_service_update(_spec(new), _spec(old))
 
     def warnings(self, obj: Obj) -> list[str]:

@@ -180,8 +180,13 @@ def _validate_traffic(spec: Spec) -> list[FieldError]:
     """Reject the fields that are valid only for externally accessible Services."""
     found: list[FieldError] = []
     if spec.get("externalTrafficPolicy") and not is_external(spec):
-        found.append(invalid("spec.externalTrafficPolicy", spec["externalTrafficPolicy"],
-                             "may only be set for externally-accessible services"))  # fmt: skip
+        found.append(
+            invalid(
+                "spec.externalTrafficPolicy",
+                spec["externalTrafficPolicy"],
+                "may only be set for externally-accessible services",
+            )
+        )
     if spec.get("healthCheckNodePort") and not has_health_check(spec):
         detail = "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"
         found.append(invalid("spec.healthCheckNodePort", spec["healthCheckNodePort"], detail))

@@ -126,21 +126,37 @@ class PersistentVolumeStrategy(Strategy):
     delete_returns_object = True
     columns = (
         Column("Capacity", lambda obj, _now: shown_storage(_spec(obj).get("capacity")), description="Size."),
-        Column("Access Modes", lambda obj, _now: short_modes(_spec(obj).get("accessModes")),
-               description="Access modes of the volume."),
-        Column("Reclaim Policy", lambda obj, _now: _spec(obj).get("persistentVolumeReclaimPolicy") or "",
-               description="Reclaim policy of the volume."),
+        Column(
+            "Access Modes",
+            lambda obj, _now: short_modes(_spec(obj).get("accessModes")),
+            description="Access modes of the volume.",
+        ),
+        Column(
+            "Reclaim Policy",
+            lambda obj, _now: _spec(obj).get("persistentVolumeReclaimPolicy") or "",
+            description="Reclaim policy of the volume.",
+        ),
         Column("Status", lambda obj, _now: shown_phase(obj), description="Phase."),
         Column("Claim", _claim, description="Claim that the volume is bound to."),
         Column("StorageClass", lambda obj, _now: storage_class_of(obj), description="Class."),
-        Column("VolumeAttributesClass", lambda obj, _now: _spec(obj).get("volumeAttributesClassName") or UNSET,
-               description="VolumeAttributesClass of the volume."),
-        Column("Reason", lambda obj, _now: (obj.get("status") or {}).get("reason") or "",
-               description="Why the volume failed."),
+        Column(
+            "VolumeAttributesClass",
+            lambda obj, _now: _spec(obj).get("volumeAttributesClassName") or UNSET,
+            description="VolumeAttributesClass of the volume.",
+        ),
+        Column(
+            "Reason",
+            lambda obj, _now: (obj.get("status") or {}).get("reason") or "",
+            description="Why the volume failed.",
+        ),
         AGE,
-        Column("VolumeMode", lambda obj, _now: _spec(obj).get("volumeMode") or UNSET, priority=1,
-               description="File system or block device."),
-    )  # fmt: skip
+        Column(
+            "VolumeMode",
+            lambda obj, _now: _spec(obj).get("volumeMode") or UNSET,
+            priority=1,
+            description="File system or block device.",
+        ),
+    )
 
     def default(self, obj: Obj) -> None:
         """Round the capacity, and set the phase."""

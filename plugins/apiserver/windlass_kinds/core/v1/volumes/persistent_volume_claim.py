@@ -79,17 +79,30 @@ class PersistentVolumeClaimStrategy(Strategy):
     columns = (
         Column("Status", lambda obj, _now: shown_phase(obj), description="Phase."),
         Column("Volume", lambda obj, _now: _spec(obj).get("volumeName") or "", description="Volume of the claim."),
-        Column("Capacity", lambda obj, _now: shown_storage(_of_bound(obj, "capacity"))
-               if _spec(obj).get("volumeName") else "", description="Size of the volume."),
-        Column("Access Modes", lambda obj, _now: short_modes(_of_bound(obj, "accessModes")),
-               description="Access modes of the volume."),
+        Column(
+            "Capacity",
+            lambda obj, _now: shown_storage(_of_bound(obj, "capacity")) if _spec(obj).get("volumeName") else "",
+            description="Size of the volume.",
+        ),
+        Column(
+            "Access Modes",
+            lambda obj, _now: short_modes(_of_bound(obj, "accessModes")),
+            description="Access modes of the volume.",
+        ),
         Column("StorageClass", lambda obj, _now: storage_class_of(obj), description="Class."),
-        Column("VolumeAttributesClass", lambda obj, _now: _spec(obj).get("volumeAttributesClassName") or UNSET,
-               description="VolumeAttributesClass of the volume."),
+        Column(
+            "VolumeAttributesClass",
+            lambda obj, _now: _spec(obj).get("volumeAttributesClassName") or UNSET,
+            description="VolumeAttributesClass of the volume.",
+        ),
         AGE,
-        Column("VolumeMode", lambda obj, _now: _spec(obj).get("volumeMode") or UNSET, priority=1,
-               description="File system or block device."),
-    )  # fmt: skip
+        Column(
+            "VolumeMode",
+            lambda obj, _now: _spec(obj).get("volumeMode") or UNSET,
+            priority=1,
+            description="File system or block device.",
+        ),
+    )
 
     unchecked_paths = ("status.conditions", "status.modifyVolumeStatus")
 

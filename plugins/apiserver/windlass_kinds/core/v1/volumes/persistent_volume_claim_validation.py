@@ -17,9 +17,12 @@ from windlass_kinds.core.v1.volumes.access_modes import (
 )
 
 RESIZE_STATES = (
-    "ControllerResizeInProgress", "ControllerResizeInfeasible", "NodeResizeInProgress", "NodeResizeInfeasible",
+    "ControllerResizeInProgress",
+    "ControllerResizeInfeasible",
+    "NodeResizeInProgress",
+    "NodeResizeInfeasible",
     "NodeResizePending",
-)  # fmt: skip
+)
 SNAPSHOT_GROUP = "snapshot.storage.k8s.io"
 FROZEN = "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims"
 Spec = Mapping[str, Any]

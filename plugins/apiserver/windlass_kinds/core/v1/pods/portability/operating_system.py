@@ -10,10 +10,23 @@ from windlass.errors import FieldError
 from windlass_kinds.core.v1.pods.defaults import containers_with_paths
 
 LINUX_ONLY = (
-    "allowPrivilegeEscalation", "appArmorProfile", "capabilities", "fsGroup", "fsGroupChangePolicy", "privileged",
-    "procMount", "readOnlyRootFilesystem", "runAsGroup", "runAsUser", "seLinuxChangePolicy", "seLinuxOptions",
-    "seccompProfile", "supplementalGroups", "supplementalGroupsPolicy", "sysctls",
-)  # fmt: skip
+    "allowPrivilegeEscalation",
+    "appArmorProfile",
+    "capabilities",
+    "fsGroup",
+    "fsGroupChangePolicy",
+    "privileged",
+    "procMount",
+    "readOnlyRootFilesystem",
+    "runAsGroup",
+    "runAsUser",
+    "seLinuxChangePolicy",
+    "seLinuxOptions",
+    "seccompProfile",
+    "supplementalGroups",
+    "supplementalGroupsPolicy",
+    "sysctls",
+)
 LINUX_ONLY_IN_SPEC = ("hostIPC", "hostPID", "hostUsers", "resources", "shareProcessNamespace")
 MAX_CREDENTIAL_SPEC = 64 * 1024
 MAX_DOMAIN = 255

@@ -21,9 +21,18 @@ CPU_DIVISORS = ("1m", "1")
 BYTE_DIVISORS = ("1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei")
 IPC_SYSCTLS = ("kernel.sem", "kernel.shm", "kernel.msg", "fs.mqueue.")
 NOT_EMPTY = (
-    "fsGroupChangePolicy", "mountPropagation", "nodeAffinityPolicy", "nodeTaintsPolicy", "preemptionPolicy", "procMount",
-    "recursiveReadOnly", "restartPolicy", "runtimeClassName", "seLinuxChangePolicy", "supplementalGroupsPolicy",
-)  # fmt: skip
+    "fsGroupChangePolicy",
+    "mountPropagation",
+    "nodeAffinityPolicy",
+    "nodeTaintsPolicy",
+    "preemptionPolicy",
+    "procMount",
+    "recursiveReadOnly",
+    "restartPolicy",
+    "runtimeClassName",
+    "seLinuxChangePolicy",
+    "supplementalGroupsPolicy",
+)
 MAX_APPARMOR_PROFILE = 4095
 MAX_CSI_DRIVER = 63
 

@@ -40,7 +40,9 @@ def _check_time(_ctx: click.Context, _param: click.Parameter, text: str) -> str:
 @click.option(
     "--process",
     default="",
-    help="For node/NAME: apiserver, manager, hostagent, zookeeper, ingress, supervisor or rollout.  [default: hostagent]",
+    help=(
+        "For node/NAME: apiserver, manager, hostagent, zookeeper, ingress, supervisor or rollout.  [default: hostagent]"
+    ),
 )
 @selector_option
 @click.option("--tail", type=click.IntRange(-1), default=-1, help="Last lines of each container.  [default: all]")

@@ -12,10 +12,22 @@ INDENT = "  "
 FIELD = re.compile(r"[a-z][a-zA-Z0-9]*")
 WORD = re.compile(r"[A-Z]{2,}s?(?![a-z])|[A-Z]?[a-z0-9]+|[A-Z]")
 ACRONYMS = frozenset({"api", "cidr", "cpu", "dns", "http", "id", "ip", "os", "qos", "tcp", "tls", "uid", "url"})
-DATA_MAPS = frozenset({
-    "allocatable", "annotations", "capacity", "hard", "labels", "limits", "matchLabels", "nodeSelector", "parameters",
-    "requests", "selector", "used",
-})  # fmt: skip
+DATA_MAPS = frozenset(
+    {
+        "allocatable",
+        "annotations",
+        "capacity",
+        "hard",
+        "labels",
+        "limits",
+        "matchLabels",
+        "nodeSelector",
+        "parameters",
+        "requests",
+        "selector",
+        "used",
+    }
+)
 """The maps whose keys are data. They are shown as they are, not as titles."""
 COMMAND_LINES = frozenset({"command", "args"})
 MAX_INLINE_CHARACTERS = 100

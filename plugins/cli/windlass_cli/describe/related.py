@@ -1,4 +1,7 @@
-"""Reads the other objects that belong in a description: events, the pods of a workload, Service or node, and devices."""
+"""Reads the other objects that belong in a description.
+
+These are events, the pods of a workload, Service or node, and devices.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache, partial

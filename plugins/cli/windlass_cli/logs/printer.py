@@ -24,7 +24,10 @@ class Labelled(Protocol):
 
 
 class Printer:
-    """Prints lines. `timestamps` is whether the user wants to see them. With `redraws`, a terminal gets a line's last state."""
+    """Prints lines.
+
+    `timestamps` is whether the user wants to see them. With `redraws`, a terminal gets a line's last state.
+    """
 
     def __init__(self, *, prefixes: bool, timestamps: bool, colours: bool = True, redraws: bool = False) -> None:
         self._hidden = REDRAWING if redraws else DECORATION

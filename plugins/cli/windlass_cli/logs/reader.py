@@ -31,14 +31,20 @@ class LogReader:
     redraws: bool = False
 
     def recorded(self) -> list[Obj]:
-        """Return the pods that the history knows, newest first, each with its `record`. Without a history, there are none.
+        """Return the pods that the history knows, newest first, each with its `record`.
 
-        They include deleted pods, and have only their metadata and their containers' names. `print` reads all their runs.
+        Without a history, there are none.
+
+        They include deleted pods, and have only their metadata and their containers' names. `print` reads all their
+        runs.
         """
         return with_records([], read_records(self.scope, {"labelSelector": self.selector}, self.params) or [])
 
     def print(self, pods: Sequence[Obj]) -> bool:
-        """Print the lines that exist now, merged by time. Report the logs that cannot be read, and return whether all could."""
+        """Print the lines that exist now, merged by time.
+
+        Report the logs that cannot be read, and return whether all could.
+        """
         sources = [source for pod in pods for source in self._query().written(pod)]
         return print_merged(self.scope, sources, self.params, self._printer)
 

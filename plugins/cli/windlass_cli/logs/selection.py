@@ -28,7 +28,10 @@ class Selection(NamedTuple):
 
 
 def select(scope: Scope, target: Target | None, query: Query, *, history: bool | None) -> Selection:
-    """Return the pods of a target, or else of the query's selector. `history` is None by default. Raises WindlassError."""
+    """Return the pods of a target, or else of the query's selector.
+
+    `history` is None by default. Raises WindlassError.
+    """
     try:
         obj = scope.get(target.kind.resource, target.name) if target else {}
     except NotFoundError:

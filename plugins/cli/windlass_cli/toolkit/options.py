@@ -47,7 +47,10 @@ class AppGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find the subcommand. A word that is none is often a name, before which the user has left the subcommand out."""
+        """Find the subcommand.
+
+        A word that is none is often a name, before which the user has left the subcommand out.
+        """
         if ctx.resilient_parsing or args[0].startswith("-") or self.get_command(ctx, args[0]):
             return super().resolve_command(ctx, args)
         names = ", ".join(self.list_commands(ctx))

@@ -122,7 +122,8 @@ async def _send_input(channels: Channels, stdin: int) -> None:
                 loop.call_soon_threadsafe(chunks.put_nowait, _read_input(stdin))
                 sent.acquire()
 
-    # The event loop cannot wait for a regular file, or for a terminal on macOS. A daemon thread does not delay the exit.
+    # The event loop cannot wait for a regular file, or for a terminal on macOS. A daemon thread does not delay the
+    # exit.
     threading.Thread(target=read, daemon=True).start()
     while (data := await chunks.get()) and await channels.send(STDIN, data):
         sent.release()

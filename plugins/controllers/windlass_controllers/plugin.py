@@ -71,7 +71,10 @@ def register_metrics_sources() -> Sequence[DriverRegistration]:
 
 @hookimpl(specname="register_metrics_sources", trylast=True)
 def register_metrics_apis() -> Sequence[DriverRegistration]:
-    """Return the sources for the aggregated metrics APIs. They are last, because an adapter may claim any metric name."""
+    """Return the sources for the aggregated metrics APIs.
+
+    They are last, because an adapter may claim any metric name.
+    """
 
     def build_custom(context: MetricsContext) -> Any:
         from windlass_controllers.horizontalpodautoscaler.metrics_apis import CustomMetrics  # noqa: PLC0415

@@ -16,7 +16,9 @@ from windlass_kinds.objects.workloads import comparable_template
 
 HASH_LABEL = "controller-revision-hash"
 NAME_HASH_LABEL = "controller.kubernetes.io/hash"
-"""A StatefulSet's revisions have their hash under this label, because its pods have the revision's name under the other."""
+"""A StatefulSet's revisions have their hash under this label, because its pods have the revision's name under the
+other.
+"""
 HASH_LENGTH = 10
 
 

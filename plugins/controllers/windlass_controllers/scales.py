@@ -30,7 +30,10 @@ class Scales:
         return self._resources[group, kind]
 
     async def get(self, api_version: str, kind: str, namespace: str, name: str) -> Obj:
-        """Return an object's Scale. Raises NotFoundError, with the name in its details when only the object is missing."""
+        """Return an object's Scale.
+
+        Raises NotFoundError, with the name in its details when only the object is missing.
+        """
         resource = await self.resource(api_version, kind)
         try:
             return await self._client.get(resource, name, namespace, subresource="scale")

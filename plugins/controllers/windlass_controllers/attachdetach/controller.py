@@ -27,7 +27,10 @@ from windlass_controllers.storageprotection.controller import USED_CLAIMS, claim
 from windlass_kinds.objects.volumes import claim_ref, claims_of, driver_of, is_attach_required, is_claimed_by, node_ids
 
 VOLUME_INDEX, NODE_INDEX, DRIVER_INDEX = "attached-volume", "attached-node", "csi-driver"
-BLOCKED = 'Multi-Attach error for volume "%s" Volume is already exclusively attached to one node and can\'t be attached to another'
+BLOCKED = (
+    'Multi-Attach error for volume "%s" Volume is already exclusively attached to one node and can\'t be '
+    "attached to another"
+)
 
 
 def _volume_of(attachment: Mapping[str, Any]) -> list[str]:
@@ -93,7 +96,10 @@ class AttachDetachController(KeyedController):
         return [volume["metadata"]["name"] for volume in self._volumes.by_index(DRIVER_INDEX, name)]
 
     async def reconcile(self, name: str) -> float | None:
-        """Take the next step for one volume's attachments. The watch event of each write triggers the following step."""
+        """Take the next step for one volume's attachments.
+
+        The watch event of each write triggers the following step.
+        """
         volume = self._volumes.get("", name)
         attachments = [one for one in self._attachments.by_index(VOLUME_INDEX, name) if is_managed(one, volume)]
         if volume is not None and not self._is_attachable(volume, attachments):

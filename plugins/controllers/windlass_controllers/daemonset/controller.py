@@ -27,7 +27,10 @@ class DaemonSetController(WorkloadController):
         self.loop.feed(self._history.informer, keys_of_owner("DaemonSet", lambda _revision: ()))
 
     def _sets_of_node(self, changed: Obj) -> list[str]:
-        """Return all DaemonSets if a node was added or deleted, or its labels or taints changed; none for a heartbeat."""
+        """Return all DaemonSets if a node was added or deleted, or its labels or taints changed.
+
+        Return none for a heartbeat.
+        """
         name = changed["metadata"]["name"]
         node, before = self._nodes.get("", name), self._node_facts.pop(name, None)
         if node is not None:

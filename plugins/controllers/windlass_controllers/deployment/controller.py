@@ -28,7 +28,10 @@ RECREATING = "recreating"
 TICK_SECONDS = 0.001
 """A shorter wait is a rounding error."""
 FIRST_STATUS_SECONDS = 5.0
-"""How long a new Deployment's first status may wait for that of its ReplicaSet. It then takes one write instead of two."""
+"""How long a new Deployment's first status may wait for that of its ReplicaSet.
+
+It then takes one write instead of two.
+"""
 
 
 def _recreating(deployment: Mapping[str, Any]) -> list[str]:

@@ -86,7 +86,10 @@ def plan_deployment(observed: Observed) -> DeploymentPlan:
 
 
 def _sizes_behind_gate(deployment: Obj, new: Obj | None, old: Sequence[Obj]) -> Sizes:
-    """Scale what runs. If nothing does, an earlier revision starts only once the gate has failed, and not while it waits."""
+    """Scale what runs.
+
+    If nothing does, an earlier revision starts only once the gate has failed, and not while it waits.
+    """
     sets = [*old, *([new] if new is not None else [])]
     if any(map(wanted_replicas, sets)):
         return plan_resize(deployment, new, old)

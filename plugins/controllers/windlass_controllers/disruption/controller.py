@@ -31,7 +31,8 @@ KNOWN: Mapping[tuple[str, str], Resource] = {
 }
 RECHECK_SECONDS = 60.0
 UNMANAGED = (
-    "Pods selected by this PodDisruptionBudget (selector: {}) were found to be unmanaged. As a result, the status of the PDB "
+    "Pods selected by this PodDisruptionBudget (selector: {}) were found to be unmanaged. "
+    "As a result, the status of the PDB "
     "cannot be calculated correctly, which may result in undefined behavior. To account for these pods please set "
     '".spec.minAvailable" field of the PDB to an integer value.'
 )

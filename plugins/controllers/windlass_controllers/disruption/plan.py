@@ -87,7 +87,12 @@ def _disrupted(
 def failed_status(budget: Mapping[str, Any], why: str, now: datetime) -> Obj:
     """Return a status that allows no disruption, because the expected number of pods is unknown."""
     before, generation = budget.get("status") or {}, budget["metadata"].get("generation") or 0
-    condition = {"type": DISRUPTION_ALLOWED, "status": "False", "reason": SYNC_FAILED, "message": why,
-            "observedGeneration": generation}  # fmt: skip
+    condition = {
+        "type": DISRUPTION_ALLOWED,
+        "status": "False",
+        "reason": SYNC_FAILED,
+        "message": why,
+        "observedGeneration": generation,
+    }
     conditions = set_condition(before.get("conditions"), condition, rfc3339(now))
     return {**before, "disruptionsAllowed": 0, "observedGeneration": generation, "conditions": conditions}

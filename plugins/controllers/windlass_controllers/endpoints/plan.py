@@ -64,9 +64,14 @@ def plan_subsets(
 def desired_object(service: Mapping[str, Any], pods: Sequence[Mapping[str, Any]], existing: Obj | None) -> Obj:
     """Return the desired Endpoints object, based on the existing one."""
     subsets, cut = plan_subsets(service, pods)
-    metadata = dict(existing["metadata"]) if existing else {
-        "name": service["metadata"]["name"], "namespace": service["metadata"]["namespace"],
-    }  # fmt: skip
+    metadata = (
+        dict(existing["metadata"])
+        if existing
+        else {
+            "name": service["metadata"]["name"],
+            "namespace": service["metadata"]["namespace"],
+        }
+    )
     labels = {**labels_of(service), MANAGED_BY: MANAGER}
     labels.pop(HEADLESS, None)
     if (service.get("spec") or {}).get("clusterIP") == "None":

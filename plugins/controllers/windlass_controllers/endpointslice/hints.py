@@ -1,7 +1,8 @@
 """Topology hints, which tell each node's proxy the endpoints to prefer. Pure.
 
-With `trafficDistribution`, a ready endpoint is hinted for its own zone, and with `PreferSameNode` also for its node. The
-annotation `topology-mode: Auto` takes precedence. It divides the endpoints among the zones in proportion to their CPUs.
+With `trafficDistribution`, a ready endpoint is hinted for its own zone, and with `PreferSameNode` also for its node.
+The annotation `topology-mode: Auto` takes precedence. It divides the endpoints among the zones in proportion to their
+CPUs.
 """
 
 import math
@@ -39,7 +40,10 @@ def weight_of(node: Mapping[str, Any]) -> tuple[str, int] | None:
 
 
 def add_hints(service: Mapping[str, Any], desired: Desired, nodes: Sequence[Obj]) -> str:
-    """Set the hints of the desired endpoints. Return why the mode Auto sets none, or ''. Only that mode reads `nodes`."""
+    """Set the hints of the desired endpoints.
+
+    Return why the mode Auto sets none, or ''. Only that mode reads `nodes`.
+    """
     distribution = (service.get("spec") or {}).get("trafficDistribution")
     if not distribution and not is_automatic(service):
         return ""

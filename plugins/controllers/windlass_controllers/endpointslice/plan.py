@@ -49,7 +49,10 @@ def ports_key(obj: Mapping[str, Any]) -> PortSet:
 
 @dataclass(frozen=True, slots=True)
 class SliceOwner:
-    """The owner of the planned slices. They are deleted with `obj`, and have `labels`, and `annotations` unless it is None."""
+    """The owner of the planned slices.
+
+    They are deleted with `obj`, and have `labels`, and `annotations` unless it is None.
+    """
 
     obj: Mapping[str, Any]
     labels: Mapping[str, str]

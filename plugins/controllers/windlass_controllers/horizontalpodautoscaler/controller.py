@@ -118,7 +118,10 @@ class HorizontalPodAutoscalerController(KeyedController):
             self._recorder.event(autoscaler, "Warning", failure.reason, failure.message)
         decision = decide(autoscaler["spec"], replicas, results, state.history, self._clock.monotonic())
         if decision.replicas is None:
-            text = f"invalid metrics ({len(failures)} invalid out of {len(results)}), first error is: {failures[0].event_message}"
+            text = (
+                f"invalid metrics ({len(failures)} invalid out of {len(results)}), first error is: "
+                f"{failures[0].event_message}"
+            )
             self._recorder.event(autoscaler, "Warning", "FailedComputeMetricsReplicas", text)
         return decision
 

@@ -147,8 +147,12 @@ class MetricReader:
         raise MetricError(f"unable to get metric {query.name}: no metrics source provides it (queried: {queried})")
 
     _readers: Mapping[str, Callable[["MetricReader", Part, Target], Awaitable[tuple[int, str, Obj]]]] = {
-        "ContainerResource": _resource, "Resource": _resource, "Pods": _pods, "Object": _object, "External": _external,
-    }  # fmt: skip
+        "ContainerResource": _resource,
+        "Resource": _resource,
+        "Pods": _pods,
+        "Object": _object,
+        "External": _external,
+    }
 
 
 def _query(source: Part, target: Target) -> MetricQuery:

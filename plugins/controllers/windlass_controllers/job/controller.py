@@ -94,7 +94,10 @@ class JobController(KeyedController):
         return plan.again_seconds
 
     async def _apply(self, key: str, job: Obj, plan: JobPlan) -> ApiError | None:
-        """Apply the plan and return any error. One status write covers new pods too, unless finished pods wait for it."""
+        """Apply the plan and return any error.
+
+        One status write covers new pods too, unless finished pods wait for it.
+        """
         created: list[Obj] = []
         if plan.release:
             create_error, status_error = await asyncio.gather(

@@ -43,7 +43,10 @@ def match_failure_policy(job: Mapping[str, Any], pod: Mapping[str, Any]) -> Fail
             matched = _matches_code(rule["onExitCodes"], pod)
             if matched:
                 name, code = matched
-                text = f"Container {name} for pod {where} failed with exit code {code} matching {rule['action']} rule at index {index}"
+                text = (
+                    f"Container {name} for pod {where} failed with exit code {code} matching {rule['action']} rule at "
+                    f"index {index}"
+                )
                 return FailureAction(rule["action"], text)
         elif any(_has_condition(pattern, pod) for pattern in rule.get("onPodConditions") or ()):
             kind = next(p["type"] for p in rule["onPodConditions"] if _has_condition(p, pod))

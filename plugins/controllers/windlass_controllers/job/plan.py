@@ -33,7 +33,9 @@ class PodWanted:
 
 @dataclass(slots=True)
 class JobPlan:
-    """The actions of one sync. `status` lists the pods in `release`, so it is written before they lose their finalizers.
+    """The actions of one sync.
+
+    `status` lists the pods in `release`, so it is written before they lose their finalizers.
 
     `status` does not count the pods in `create`. `delete` are the pods of a finishing Job, which are counted as they
     terminate. `withdraw` are excess pods, after parallelism was lowered or the Job was suspended. They are not

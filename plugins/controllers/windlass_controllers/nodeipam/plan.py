@@ -41,7 +41,10 @@ class ClusterRange:
         return {other for part in self._held.get(node, ()) for other in self._owners[part]} - {node}
 
     def allocate(self, node: str) -> str | None:
-        """Allocate the next free subnet, round-robin so that a freed one is reused last. Return None if none is free."""
+        """Allocate the next free subnet, round-robin so that a freed one is reused last.
+
+        Return None if none is free.
+        """
         if len(self._owners) >= self._count:
             return None
         while self._next in self._owners:

@@ -98,7 +98,10 @@ class OrphanedStorageController(KeyedController):
             self._recorder.event(obj, "Warning", "DataNotDeleted", f"Node {node} was deleted, so the data stays there")
             return None
         if is_deleted:
-            text = f"Node {node} has the data and was deleted. Join the machine again under that name, or delete this object"
+            text = (
+                f"Node {node} has the data and was deleted. "
+                "Join the machine again under that name, or delete this object"
+            )
             self._recorder.event(obj, "Warning", "NodeDeleted", text)
         elif is_held:
             text = f"Node {node} must delete the data, and is not Ready. If it will not return, delete the Node"

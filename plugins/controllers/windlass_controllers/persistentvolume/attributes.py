@@ -1,7 +1,7 @@
 """Reports a VolumeAttributesClass that nothing will apply. Pure.
 
-A CSI driver's provisioner applies the class to a new volume, and its resizer to an existing one. The drivers that run in
-the host agent have neither.
+A CSI driver's provisioner applies the class to a new volume, and its resizer to an existing one. The drivers that run
+in the host agent have neither.
 """
 
 from windlass import Obj
@@ -16,7 +16,8 @@ MODIFICATION = "modifyVolumeStatus"
 def reject_provisioning(claim: Obj, provisioner: str) -> Step:
     """Keep a claim Pending whose provisioner would ignore its class."""
     text = (
-        f'the provisioner {provisioner} cannot apply the VolumeAttributesClass "{attributes_class_of(claim)}"; create the '
+        f"the provisioner {provisioner} cannot apply the VolumeAttributesClass "
+        f'"{attributes_class_of(claim)}"; create the '
         "claim without volumeAttributesClassName, or with the StorageClass of a CSI driver"
     )
     return claim_phase(claim, "Pending", StepEvent("ProvisioningFailed", text, "Warning"))
@@ -31,7 +32,8 @@ def plan_modification(claim: Obj, volume: Obj) -> Step:
     if wanted and wanted != attributes_class_of(volume):
         status[MODIFICATION] = {"targetVolumeAttributesClassName": wanted, "status": "Infeasible"}
         text = (
-            f'the VolumeAttributesClass "{wanted}" is not applied, because volume {volume["metadata"]["name"]} does not '
+            f'the VolumeAttributesClass "{wanted}" is not applied, '
+            f"because volume {volume['metadata']['name']} does not "
             "belong to a CSI driver; remove volumeAttributesClassName from the claim"
         )
         event = StepEvent("VolumeModifyFailed", text, "Warning")

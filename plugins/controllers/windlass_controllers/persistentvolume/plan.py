@@ -58,8 +58,8 @@ NO_PLUGIN = f"no volume plugin matched name: {NO_PROVISIONER}"
 class View:
     """The lookups for planning a claim. `candidates` are the volumes of its class and those that name it.
 
-    `provisioner_nodes` are the nodes on which a provisioner creates volumes. An external provisioner has none. `origin` is the
-    only node that has the claim's data source: '' for any node, None while the source is unavailable.
+    `provisioner_nodes` are the nodes on which a provisioner creates volumes. An external provisioner has none. `origin`
+    is the only node that has the claim's data source: '' for any node, None while the source is unavailable.
     `snapshot_content` is that source if it is a snapshot.
     """
 

@@ -17,7 +17,10 @@ PODS_STARTED = "PodsStarted"
 
 
 class SingleRuns(NamedTuple):
-    """The names of the pods that have started and not completed, and the terminated pods that no longer have a place."""
+    """The names of the pods that have started and not completed.
+
+    It also holds the terminated pods that no longer have a place.
+    """
 
     active: Sequence[str] = ()
     lost: Sequence[str] = ()

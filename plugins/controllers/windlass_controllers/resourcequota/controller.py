@@ -52,7 +52,10 @@ class ResourceQuotaController(KeyedController):
                 )
 
     async def reconcile(self, key: str) -> float | None:
-        """Recompute a quota's usage and write any change. Requeue it soon while charges are pending, else periodically."""
+        """Recompute a quota's usage and write any change.
+
+        Requeue it soon while charges are pending, else periodically.
+        """
         quota = self._quotas.get(*split_key(key))
         if quota is None:
             self._sizes.pop(key, None)

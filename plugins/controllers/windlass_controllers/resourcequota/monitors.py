@@ -30,7 +30,10 @@ def _is_extended_request(name: str) -> bool:
 
 
 class Monitors:
-    """Calls `notify(namespace, change)` when a namespace's usage may have fallen (`DECREASED`) or risen (`INCREASED`)."""
+    """Calls `notify(namespace, change)` when a namespace's usage may have changed.
+
+    It may have fallen (`DECREASED`) or risen (`INCREASED`).
+    """
 
     def __init__(self, client: Client, informers: InformerFactory, clock: Clock, notify: Notify) -> None:
         self._informers, self._clock, self._notify = informers, clock, notify
@@ -126,7 +129,10 @@ class Monitors:
         return usage
 
     async def settled(self, charges: Sequence[Pending], listed: Mapping[Sort, Sequence[Obj]]) -> set[str]:
-        """Return the keys of the charges whose write is in `listed`, or whose object was deleted, or that have expired."""
+        """Return the keys of the charges that no longer count.
+
+        These are the charges whose write is in `listed`, or whose object was deleted, or that have expired.
+        """
         uids, revisions, now = {charge.uid for charge in charges}, {}, self._clock.now()
         for resource_key in {charge.sort for charge in charges}:
             async for obj in each(listed.get(resource_key, ()), LOOKUP_COST):

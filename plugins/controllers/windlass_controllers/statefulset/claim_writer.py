@@ -59,7 +59,10 @@ class ClaimWriter:
         self._recorder.event(stateful_set, event_type, reason, text)
 
     async def settle(self, stateful_set: Obj, pods: Sequence[Obj]) -> None:
-        """Create the missing claims of pending pods, and set each claim's owner by the policy before pods are deleted."""
+        """Create the missing claims of pending pods, and set each claim's owner by the policy.
+
+        The owners are set before pods are deleted.
+        """
         if not claim_templates(stateful_set):
             return
         async for pod in each(pods, POD_COST):

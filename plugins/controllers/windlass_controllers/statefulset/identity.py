@@ -32,7 +32,10 @@ def ordinals(stateful_set: Mapping[str, Any]) -> range:
 
 
 def revision_label(revision: Mapping[str, Any]) -> str:
-    """Return the `controller-revision-hash` of a revision's pods: its name, or its hash if that is too long for a label."""
+    """Return the `controller-revision-hash` of a revision's pods.
+
+    It is the revision's name, or its hash if the name is too long for a label.
+    """
     name: str = revision["metadata"]["name"]
     return name if len(name) <= MAX_LABEL_VALUE else hash_of(revision)
 

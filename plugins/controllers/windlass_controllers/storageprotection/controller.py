@@ -1,4 +1,8 @@
-"""Keeps claims while they are used or copied, volumes while they are bound, and attributes classes while either uses them."""
+"""Protects storage objects that are in use from deletion.
+
+It keeps claims while they are used or copied, volumes while they are bound, and attributes classes while either uses
+them.
+"""
 
 from collections.abc import Mapping
 from functools import partial

@@ -209,7 +209,10 @@ class VolumeSnapshotController(KeyedController):
         return None
 
     def _started_restores(self, content: Obj) -> list[Obj]:
-        """Return the claims that a provisioner may be restoring, if their snapshot was deleted before it got its finalizer."""
+        """Return the claims that a provisioner may be restoring.
+
+        This applies if their snapshot was deleted before it got its finalizer.
+        """
         claims = self._claims.by_index(RESTORE_INDEX, snapshot_key(content))
         return [claim for claim in claims if STORAGE_PROVISIONER in annotations_of(claim)]
 

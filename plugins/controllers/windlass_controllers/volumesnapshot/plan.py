@@ -4,8 +4,8 @@ A snapshot of a claim gets a content object that specifies what to copy and wher
 and reports it in the content's status, which the snapshot mirrors. A content is deleted with its snapshot, unless its
 policy is Retain.
 
-A content is served by its node, or by a CSI driver's sidecar csi-snapshotter. Both delete a copy only if the content has
-the annotation `BEING_DELETED`, and then remove the content's finalizer.
+A content is served by its node, or by a CSI driver's sidecar csi-snapshotter. Both delete a copy only if the content
+has the annotation `BEING_DELETED`, and then remove the content's finalizer.
 
 A snapshot has a finalizer only while a claim waits to be restored from it. Kubernetes' controller adds permanent ones,
 which release 0.2.0 would never remove. The source claim is kept by `storageprotection`.
@@ -128,8 +128,8 @@ def secret_annotations(snapshot_class: Obj, snapshot: Obj) -> dict[str, str]:
             text = text.replace(f"${{{variable}}}", value)
         if not re.fullmatch(r"[-.a-z0-9]+", text):
             raise NoSnapshotError(
-                f"VolumeSnapshotClass {snapshot_class['metadata']['name']}: {SECRET_PARAMETER}{key} must be a valid name, "
-                f"but is {text!r}; its variables are {', '.join(values)}"
+                f"VolumeSnapshotClass {snapshot_class['metadata']['name']}: {SECRET_PARAMETER}{key} must be a valid "
+                f"name, but is {text!r}; its variables are {', '.join(values)}"
             )
         found[f"{PREFIX}deletion-secret-{key}"] = text
     return found
@@ -200,5 +200,8 @@ def is_orphaned_content(content: Mapping[str, Any], snapshot: Mapping[str, Any] 
 
 
 def may_have_copy(content: Mapping[str, Any]) -> bool:
-    """Return whether a sidecar stores a copy for a content, or is creating one. Without a copy, there may be no sidecar."""
+    """Return whether a sidecar stores a copy for a content, or is creating one.
+
+    Without a copy, there may be no sidecar.
+    """
     return bool((content.get("status") or {}).get("snapshotHandle")) or BEING_CREATED in annotations_of(content)

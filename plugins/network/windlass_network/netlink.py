@@ -62,7 +62,8 @@ def index_of(name: str) -> int | None:
 def link_names() -> list[str]:
     """Return the names of the links in the calling thread's network namespace.
 
-    `socket.if_nameindex` holds the GIL while it waits for the kernel's lock, which every starting or stopping pod takes.
+    `socket.if_nameindex` holds the GIL while it waits for the kernel's lock, which every starting or stopping pod
+    takes.
     """
     lines = Path("/proc/thread-self/net/dev").read_text("utf-8", "surrogateescape").splitlines()
     return [line.partition(":")[0].strip() for line in lines[2:]]

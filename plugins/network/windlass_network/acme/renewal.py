@@ -1,4 +1,7 @@
-"""Renewal information (RFC 9773), with which a CA requests an early renewal, such as before it revokes a certificate."""
+"""Renewal information (RFC 9773), with which a CA requests an early renewal.
+
+A CA does so, for example, before it revokes a certificate.
+"""
 
 from datetime import datetime, timedelta
 from typing import NamedTuple

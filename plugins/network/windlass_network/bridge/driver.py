@@ -1,4 +1,6 @@
-"""The `bridge` network: one bridge per node, a veth pair per sandbox, addresses from the pod CIDR, and a tunnel to other nodes.
+"""The `bridge` network.
+
+It has one bridge per node, a veth pair per sandbox, addresses from the pod CIDR, and a tunnel to other nodes.
 
 Netlink calls block, so they run in thread pools. One lock per sandbox orders its operations.
 """

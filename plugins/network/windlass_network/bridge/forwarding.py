@@ -51,7 +51,10 @@ def _write(name: str, value: str) -> None:
 
 
 def enable_forwarding(state_dir: Path, versions: Iterable[int], links: Collection[str]) -> dict[int, list[str]]:
-    """Enable forwarding where it is off. Return, by IP version, those of the host's `links` that did not forward before."""
+    """Enable forwarding where it is off.
+
+    Return, by IP version, those of the host's `links` that did not forward before.
+    """
     record = _load(state_dir)
     for version in versions:
         conf = f"ipv{version}/conf"
@@ -74,7 +77,10 @@ def enable_forwarding(state_dir: Path, versions: Iterable[int], links: Collectio
 
 
 def restore_forwarding(state_dir: Path, virtual_links: Collection[str]) -> list[str]:
-    """Undo `enable_forwarding`, unless a new virtual link, such as Docker's bridge, may rely on it. Return those links."""
+    """Undo `enable_forwarding`, unless a new virtual link, such as Docker's bridge, may rely on it.
+
+    Return those links.
+    """
     record = _load(state_dir)
     users = [link for link in virtual_links if link not in record.links] if record.previous else []
     if not users:

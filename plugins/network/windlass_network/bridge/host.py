@@ -126,7 +126,10 @@ class HostIntegration:
             self.degradations = found
 
     def _open_firewall(self, traffic: ClusterTraffic, *, force: bool) -> list[str]:
-        """Open the firewall, unless it was open and no rule has changed. Rules of legacy iptables have no generation."""
+        """Open the firewall, unless it was open and no rule has changed.
+
+        Rules of legacy iptables have no generation.
+        """
         generation = read_generation()
         has_legacy = any(not one.endswith("-nft") for version in traffic.versions for one in iptables.backends(version))
         if self._opened == (generation, traffic) and not (force or has_legacy):

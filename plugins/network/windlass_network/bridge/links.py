@@ -58,7 +58,10 @@ def _forbid_ipv6(link: str) -> None:
 
 
 def remove_former_addresses(netlink: Any, name: str, plan: NodePlan, cluster_cidrs: Sequence[str]) -> None:
-    """Remove a link's addresses from a pod range that the node no longer has. They would hide that range's new owner."""
+    """Remove a link's addresses from a pod range that the node no longer has.
+
+    They would hide that range's new owner.
+    """
     if (index := index_of(name)) is None:
         return
     cluster = [ipaddress.ip_network(cidr, strict=False) for cidr in cluster_cidrs]

@@ -1,6 +1,7 @@
 """Manages the path to other nodes over netlink: the tunnel interface, its forwarding and neighbour entries, and routes.
 
-Every function blocks and is safe to repeat. Windlass's routes have their own protocol number, and no others are changed.
+Every function blocks and is safe to repeat. Windlass's routes have their own protocol number, and no others are
+changed.
 """
 
 import socket

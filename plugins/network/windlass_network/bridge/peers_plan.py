@@ -68,7 +68,10 @@ def overlay_interface(bridge: str) -> str:
 
 
 def choose_mtu(configured: int, link_mtu: int, *, overlay: OverlayPlan | None) -> int:
-    """Return the pods' MTU: the configured one, or for 0 the largest that fits. Raises ValueError if it does not fit."""
+    """Return the pods' MTU: the configured one, or for 0 the largest that fits.
+
+    Raises ValueError if it does not fit.
+    """
     max_mtu = overlay.mtu if overlay else link_mtu
     if configured > max_mtu:
         taken = f", of which the tunnel uses {link_mtu - max_mtu}" if overlay else ""

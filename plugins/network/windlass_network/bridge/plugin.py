@@ -45,7 +45,9 @@ class BridgeSchema(NodeNetworkSchema):
     mode = fields.String(
         validate=validate.OneOf(MODES),
         metadata={
-            "description": "How pods reach other nodes: a VXLAN tunnel, routes on a shared link, or routes that you add.",
+            "description": (
+                "How pods reach other nodes: a VXLAN tunnel, routes on a shared link, or routes that you add."
+            ),
             "default": '`"vxlan"`',
         },
     )

@@ -17,8 +17,8 @@ class TablePlan:
 
     `routed` are pod ranges that a node serves. `private_address` is a Node address that only `trusted_links` may reach.
     `closed_links`, by IP version, did not forward before Windlass enabled forwarding, and must not route to each other.
-    `is_unbridged` means that the pods' veth links are not ports of the bridge. Only `tunnel_peers` may send VXLAN packets,
-    unless that is None.
+    `is_unbridged` means that the pods' veth links are not ports of the bridge. Only `tunnel_peers` may send VXLAN
+    packets, unless that is None.
     """
 
     bridge: str

@@ -1,7 +1,8 @@
 """Runs a chain of CNI plugins for each sandbox. All methods block.
 
-The complete input of the plugins is recorded before ADD. DEL uses only that record, so it undoes the right thing after the
-agent has restarted or the configuration has changed. A record without a result belongs to an ADD that did not finish.
+The complete input of the plugins is recorded before ADD. DEL uses only that record, so it undoes the right thing after
+the agent has restarted or the configuration has changed. A record without a result belongs to an ADD that did not
+finish.
 """
 
 import fcntl
@@ -48,7 +49,10 @@ class Record:
 
     @property
     def has_namespace(self) -> bool:
-        """Whether the path still leads to the sandbox. /proc/PID/ns/net may now be the host, whose eth0 DEL would delete."""
+        """Whether the path still leads to the sandbox.
+
+        /proc/PID/ns/net may now be the host, whose eth0 DEL would delete.
+        """
         return bool(self.netns_identity) and namespace_identity(self.netns_path) == self.netns_identity
 
     @property

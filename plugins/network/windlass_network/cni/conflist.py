@@ -34,7 +34,10 @@ BURST_BITS = 2**31 - 1
 
 @dataclass(frozen=True, slots=True)
 class Conflist:
-    """A validated configuration list. Each of `plugins` has the network's name and version. `source` is for messages."""
+    """A validated configuration list.
+
+    Each of `plugins` has the network's name and version. `source` is for messages.
+    """
 
     source: str
     plugins: Sequence[Mapping[str, Any]]
@@ -137,7 +140,10 @@ def find_program(name: str, directories: Sequence[str]) -> str:
 
 
 def for_node(conflist: Conflist, pod_cidrs: Sequence[str], ipam_dir: Path, mtu: int) -> list[dict[str, Any]]:
-    """Return each plugin's configuration with the node's defaults. `mtu` is 0 if Windlass does not connect the nodes."""
+    """Return each plugin's configuration with the node's defaults.
+
+    `mtu` is 0 if Windlass does not connect the nodes.
+    """
     plugins = [copy.deepcopy(dict(plugin)) for plugin in conflist.plugins]
     for plugin in plugins:
         ipam = plugin.get("ipam", {})

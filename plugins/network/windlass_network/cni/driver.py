@@ -1,11 +1,12 @@
 """The `cni` network: CNI plugins attach the pods, and Windlass connects the nodes.
 
 CNI covers one pod's interface and nothing else. Routes to other nodes, masquerading, the host's firewall and an address
-for cluster DNS come from the node part of the `bridge` driver. That part creates the bridge before the plugin `bridge` would,
-because DNS needs its address before the first pod. With other plugins, such as `ptp`, the bridge has no ports.
+for cluster DNS come from the node part of the `bridge` driver. That part creates the bridge before the plugin `bridge`
+would, because DNS needs its address before the first pod. With other plugins, such as `ptp`, the bridge has no ports.
 In mode `external` the node part is left out.
 
-With `conf_dir`, a pod installs the plugins, so `setup` succeeds without them and only `status` fails until they are there.
+With `conf_dir`, a pod installs the plugins, so `setup` succeeds without them and only `status` fails until they are
+there.
 
 `cniVersion` may be 0.3.0 to 1.1.0, without GC and STATUS. Plugins get the usual `K8S_POD_*` arguments, and can request
 the capabilities `ipRanges`, `portMappings`, `bandwidth` and `io.kubernetes.cri.pod-annotations`. `portmap` is not
@@ -52,7 +53,10 @@ POD_LINKS = re.compile(r"veth[0-9a-f]{8}")
 
 
 async def _run_plugins(function: Callable[..., T], *arguments: Any) -> T:
-    """Run one sandbox's operation in a thread of its own. In a shared pool, a few plugins that hang would block every pod."""
+    """Run one sandbox's operation in a thread of its own.
+
+    In a shared pool, a few plugins that hang would block every pod.
+    """
     pool = ThreadPoolExecutor(1, thread_name_prefix="cni-plugin")
     try:
         return await in_thread(pool, function, *arguments)
@@ -101,8 +105,8 @@ class CniDriver:
             )
         if self._bridge and not self._conf_dir and (wanted := self._bridge_for(found.bridge)) != self._bridge:
             raise NetworkDriverError(
-                f"{found.source} needs {f'the bridge {wanted}' if wanted else 'no bridge'}, but the node was set up with "
-                f"{self._bridge}; undo the change, or run `windlass down` and `windlass up`"
+                f"{found.source} needs {f'the bridge {wanted}' if wanted else 'no bridge'}, but the node was set up "
+                f"with {self._bridge}; undo the change, or run `windlass down` and `windlass up`"
             )
         return found
 
@@ -125,7 +129,10 @@ class CniDriver:
         return ""
 
     async def setup(self, config: NodeNetworkConfig) -> None:
-        """Set up the node part. A node keeps its bridge until `teardown`, which must work with a broken configuration."""
+        """Set up the node part.
+
+        A node keeps its bridge until `teardown`, which must work with a broken configuration.
+        """
         if not config.pod_cidrs:
             raise NetworkDriverError(f"node {config.node_name} has no podCIDR")
         self._config = config
@@ -248,7 +255,8 @@ class CniDriver:
         for ip in ips if self._node is not None else ():
             if not any(ipaddress.ip_address(ip) in ipaddress.ip_network(cidr) for cidr in cidrs):
                 raise NetworkDriverError(
-                    f"the CNI plugins assigned {ip}, but other nodes route only {', '.join(cidrs)} to this node; remove "
+                    f"the CNI plugins assigned {ip}, "
+                    f"but other nodes route only {', '.join(cidrs)} to this node; remove "
                     f'"subnet" and "ranges" from "ipam", or set mode = "{EXTERNAL}"'
                 )
 

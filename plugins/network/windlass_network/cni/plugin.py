@@ -42,7 +42,9 @@ class CniSchema(NodeNetworkSchema):
     mode = fields.String(
         validate=validate.OneOf((*MODES, EXTERNAL)),
         metadata={
-            "description": "How pods reach other nodes, as for `bridge`. With `external`, Windlass only runs the plugins.",
+            "description": (
+                "How pods reach other nodes, as for `bridge`. With `external`, Windlass only runs the plugins."
+            ),
             "default": '`"vxlan"`, or `"external"` with `conf_dir`',
         },
     )

@@ -1,7 +1,7 @@
 """The names that nginx serves, and which namespaces may affect each. Pure.
 
-A rule gives its namespace a share of the host that it names. Every other way to name a host (an alias, a www redirect, a
-TLS entry) yields to the rules of other namespaces, and leads only to routes of its own namespace.
+A rule gives its namespace a share of the host that it names. Every other way to name a host (an alias, a www redirect,
+a TLS entry) yields to the rules of other namespaces, and leads only to routes of its own namespace.
 """
 
 from dataclasses import dataclass, field
@@ -16,7 +16,9 @@ ROOT: RouteKey = ("/", False)
 
 @dataclass(slots=True, eq=False)
 class Host:
-    """`owner` is the oldest Ingress that names the host. `source` is the host that an alias or a www redirect stands for.
+    """`owner` is the oldest Ingress that names the host.
+
+    `source` is the host that an alias or a www redirect stands for.
 
     `fallback_default` is the default backend of an Ingress that lists the host under `tls` only.
     """

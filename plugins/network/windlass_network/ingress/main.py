@@ -27,7 +27,10 @@ from windlass_network.ingress.process import stop_nginx
 from windlass_network.ingress.status import StatusPublisher
 
 STATE = "state.json"
-"""Exists while there is something to clean up. `windlass up` and `windlass status` read the controller's state from it."""
+"""Exists while there is something to clean up.
+
+`windlass up` and `windlass status` read the controller's state from it.
+"""
 ADDRESS_SECONDS = 5.0
 FIREWALL_SECONDS = 15.0
 """How long the ports may stay closed after the firewall was reloaded."""

@@ -151,8 +151,8 @@ class Redirect:
 class Location:
     """A path of a host. Without `backend` and `redirect` it responds with 503. `canary` gets `weight` percent.
 
-    `pattern`, if set, is the regular expression that is matched instead of `path`. `rewrite` replaces the request's path.
-    `ingress` is the key of the Ingress that it comes from.
+    `pattern`, if set, is the regular expression that is matched instead of `path`. `rewrite` replaces the request's
+    path. `ingress` is the key of the Ingress that it comes from.
     """
 
     path: str

@@ -98,7 +98,8 @@ class Nginx:
         """Have nginx check a configuration. Return its error, or ''."""
         self._tested = hashlib.sha256(text.encode()).hexdigest()
         write_atomically(self._prefix / CANDIDATE, text.replace(REVISION, self._tested))
-        # The test creates directories in its working directory. In the server's, it would count as one of its processes.
+        # The test creates directories in its working directory. In the server's, it would count as one of its
+        # processes.
         process = await asyncio.create_subprocess_exec(
             *self._command(CANDIDATE), "-t", "-q", stdin=DEVNULL, stdout=DEVNULL, stderr=PIPE, cwd=self._prefix / "temp"
         )

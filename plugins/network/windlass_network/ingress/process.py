@@ -1,7 +1,8 @@
 """Starts, adopts, reloads and stops one nginx, whose lifetime is independent of its controller's.
 
-nginx runs in a session of its own, so it keeps serving while the controller restarts, and the next controller adopts it.
-Its processes are recognized by their working directory. A pid file would miss the workers of a master that was killed.
+nginx runs in a session of its own, so it keeps serving while the controller restarts, and the next controller adopts
+it. Its processes are recognized by their working directory. A pid file would miss the workers of a master that was
+killed.
 """
 
 import asyncio
@@ -105,7 +106,10 @@ class NginxProcess:
         self._requested.set()
 
     async def run(self) -> None:
-        """Adopt nginx or start it at the first `load`, and start it again if it exits. Cancellation leaves it running."""
+        """Adopt nginx or start it at the first `load`, and start it again if it exits.
+
+        Cancellation leaves it running.
+        """
         if self.master() is None:
             await self._requested.wait()
         while True:

@@ -69,7 +69,10 @@ class Rules:
 
     @cached_property
     def hosts(self) -> list[str]:
-        """The valid hosts of the rules. '' stands for every host that nothing names, as does an Ingress without rules."""
+        """The valid hosts of the rules.
+
+        '' stands for every host that nothing names, as does an Ingress without rules.
+        """
         names = [host for host, _paths in self._entries()] or [""]
         return [name for name in dict.fromkeys(names) if not name or HOST.fullmatch(name)]
 
@@ -85,14 +88,18 @@ class Rules:
             self.rejected = True
 
     def charge(self, size_bytes: int, consequence: str) -> bool:
-        """Return whether the budget covers more configuration. Report the consequence of the first charge that fails."""
+        """Return whether the budget covers more configuration.
+
+        Report the consequence of the first charge that fails.
+        """
         if self.budget.is_spent:
             return False
         self.budget.used_bytes += size_bytes
         if self.budget.is_spent:
             message = (
-                f"the Ingress needs at least {self.budget.used_bytes // 1000} kB of nginx configuration, and the limit is "
-                f"{size.BUDGET_BYTES // 1000} kB, so {consequence}. Split it, or use fewer hosts, paths or annotations"
+                f"the Ingress needs at least {self.budget.used_bytes // 1000} kB of nginx configuration, and the limit "
+                f"is {size.BUDGET_BYTES // 1000} kB, so {consequence}. "
+                "Split it, or use fewer hosts, paths or annotations"
             )
             self._warn("TooLarge", message)
         return not self.budget.is_spent

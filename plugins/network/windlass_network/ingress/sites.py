@@ -1,4 +1,7 @@
-"""Turn hosts into sites. Names that are served alike share one site, so that their locations are rendered once. Pure."""
+"""Turn hosts into sites.
+
+Names that are served alike share one site, so that their locations are rendered once. Pure.
+"""
 
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,8 +1,8 @@
 """Writes the addresses of all running controllers into the status of the Ingresses.
 
 Each controller holds a Lease that names its address, and all of them write the same list: the holders of those Leases.
-A Lease expires when it stays unchanged while another controller renews its own several times. So no clocks are compared,
-and an outage of the API removes no address.
+A Lease expires when it stays unchanged while another controller renews its own several times. So no clocks are
+compared, and an outage of the API removes no address.
 """
 
 import asyncio

@@ -244,7 +244,10 @@ class LoadBalancerController:
         return None
 
     def _is_third_party(self, service: Obj) -> bool:
-        """Return whether a Service has an address or a host name that is not a Node's, from another controller or a pool."""
+        """Return whether a Service has an address or a host name that is not a Node's.
+
+        Such a value comes from another controller or a pool.
+        """
         ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
         assigned = assigned_addresses(service)
         # A Node's address needs no record: 0.2.0 lost it with the annotations.

@@ -1,4 +1,7 @@
-"""Load balancers on a cluster without pools: a Service gets the Nodes' own addresses, if its ports are free there. Pure."""
+"""Load balancers on a cluster without pools: a Service gets the Nodes' own addresses, if its ports are free there.
+
+Pure.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 

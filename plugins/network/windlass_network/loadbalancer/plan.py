@@ -139,8 +139,8 @@ def _first_free(pools: Iterable[Pool], conflict: Callable[[str], str]) -> str:
 def candidates(service: ObjView, nodes: Iterable[ObjView], slices: Iterable[ObjView]) -> list[str]:
     """Return the nodes that can announce a Service: ready, not excluded, and with an endpoint if its policy is Local.
 
-    The API's address stays on the control planes, which are often excluded from other load balancers. It leaves one whose
-    API server has stopped, because the agent that forwards it may have stopped too.
+    The API's address stays on the control planes, which are often excluded from other load balancers. It leaves one
+    whose API server has stopped, because the agent that forwards it may have stopped too.
     """
     eligible = {node["metadata"]["name"] for node in nodes if _can_announce(node, service)}
     if is_api_address(service):

@@ -24,7 +24,10 @@ def _annotation(service: ObjView, name: str) -> tuple[str, str]:
 
 
 def requested_addresses(service: ObjView) -> dict[str, str]:
-    """Return the addresses that a Service requests, each with the field or annotation that names it. They may be invalid."""
+    """Return the addresses that a Service requests, each with the field or annotation that names it.
+
+    They may be invalid.
+    """
     name, text = _annotation(service, ADDRESSES)
     found = {canonical_ip(part.strip()): name for part in text.split(",") if part.strip()}
     if address := service["spec"].get("loadBalancerIP"):

@@ -1,6 +1,7 @@
 """Makes packets between the pods of one bridge pass connection tracking and the IP hooks.
 
-The option is set on the pods' bridge alone. The host-wide sysctl would apply the host's firewall to every other bridge too.
+The option is set on the pods' bridge alone. The host-wide sysctl would apply the host's firewall to every other bridge
+too.
 """
 
 import ipaddress

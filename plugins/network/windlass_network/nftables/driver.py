@@ -1,7 +1,7 @@
 """The `nftables` proxy: one table, `inet windlass`, changed by one transaction at a time.
 
-The rules outlive the agent. A start replaces the whole table in one transaction, so a crash at any moment leaves either the old
-rules or the new ones.
+The rules outlive the agent. A start replaces the whole table in one transaction, so a crash at any moment leaves either
+the old rules or the new ones.
 """
 
 import asyncio
@@ -185,8 +185,8 @@ class NftablesProxy:
     async def _forget_flows(self, before: Frontends, now: Frontends, *, everywhere: bool = False) -> None:
         """Delete the conntrack entries that contradict the table.
 
-        UDP flows are compared on the ports whose frontends changed. They are compared `everywhere` after a time in which
-        the table may have been missing or outdated.
+        UDP flows are compared on the ports whose frontends changed. They are compared `everywhere` after a time in
+        which the table may have been missing or outdated.
         """
         routes = {route for key in before for route in removed_routes(before[key], now.get(key, []))}
         changed = _udp(before) ^ _udp(now)
@@ -299,7 +299,10 @@ def _route_services(netlink: Any, config: NodeProxyConfig) -> HostRoutes:
 
 @contextmanager
 def _no_collections() -> Iterator[None]:
-    """Pause the cycle collector. A plan creates a million small objects without cycles, and each collection visits all."""
+    """Pause the cycle collector.
+
+    A plan creates a million small objects without cycles, and each collection visits all.
+    """
     was_on = gc.isenabled()
     gc.disable()
     try:

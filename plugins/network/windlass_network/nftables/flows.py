@@ -117,7 +117,8 @@ class FlowTable:
     def forget_unanswered(self, routes: Collection[Route]) -> None:
         """Delete the entries of connections without a reply.
 
-        The kernel keeps those for two minutes. A client that retries, or reuses the source port, would reach the removed endpoint.
+        The kernel keeps those for two minutes. A client that retries, or reuses the source port, would reach the
+        removed endpoint.
         """
         if self._filters and len(routes) <= MAX_FILTERS and not any(":" in end for *_, end in routes):
             try:

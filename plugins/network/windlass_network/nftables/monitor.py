@@ -3,8 +3,8 @@
 Notifications are read in batches, and only searched for the table's name. Those of one transaction have the same
 generation number.
 
-A notification does not identify its process reliably. But it is queued before the commit returns, so of the transactions
-that touch the table during one of our commits, exactly one is ours.
+A notification does not identify its process reliably. But it is queued before the commit returns, so of the
+transactions that touch the table during one of our commits, exactly one is ours.
 """
 
 import asyncio
@@ -51,7 +51,8 @@ class TableMonitor:
     def unbroken_watch(self) -> int | None:
         """Return a number that stays the same for as long as no other program can have changed the table, or None.
 
-        A table that was intact under this number need not be listed again. `nft list` reads all endpoints of the cluster.
+        A table that was intact under this number need not be listed again. `nft list` reads all endpoints of the
+        cluster.
         """
         with self._lock:
             if not self._is_committing:

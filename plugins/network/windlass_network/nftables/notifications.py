@@ -62,7 +62,10 @@ def subscribe(table: str, *, with_iptables: bool) -> socket.socket:
 
 
 def _program(table: str, *, with_iptables: bool) -> list[Instruction]:
-    """Return the filter. It keeps a batch that starts with another table, because `flush ruleset` sends such batches."""
+    """Return the filter.
+
+    It keeps a batch that starts with another table, because `flush ruleset` sends such batches.
+    """
     program = _rule(KEEP, (TABLE_NAME, table.encode() + b"\0"))
     for message in ELEMENT_MESSAGES:
         program += _rule(DISCARD, (TYPE, struct.pack("=H", message)))

@@ -30,9 +30,15 @@ MARK_CONNECTION = f"ct mark set ct mark or {SERVICE_CONNECTION_MARK:#x}"
 
 PROTOCOLS = ("tcp", "udp", "sctp")
 FIRST_PICKS = 16
-"""Each number of endpoints up to this one has its own chain. Larger numbers share the chain of the next power of two."""
+"""Each number of endpoints up to this one has its own chain.
+
+Larger numbers share the chain of the next power of two.
+"""
 DRAWS = 10
-"""How often a shared chain draws an index. More than half of the indexes exist, so under 0.1% of connections miss all."""
+"""How often a shared chain draws an index.
+
+More than half of the indexes exist, so under 0.1% of connections miss all.
+"""
 AFFINITY_CLIENTS = 1 << 18
 """The clients that a frontend remembers. The kernel preallocates by the low 16 bits of the size, so these are 0."""
 Pick = tuple[str, int]
@@ -159,7 +165,8 @@ def _pick_size(endpoints: int) -> int:
 def pick_chain(chain: str, size: int) -> str:
     """Return the chain that picks an endpoint by a random index below `size`.
 
-    If no endpoint has that index, the next rule draws again. The last one draws from the lower half, which always exists.
+    If no endpoint has that index, the next rule draws again. The last one draws from the lower half, which always
+    exists.
     """
     family = chain[4]
     moduli = [size] if size <= FIRST_PICKS else [*[size] * DRAWS, size // 2]
@@ -185,8 +192,8 @@ def _ip(family: str | int) -> str:
 def affinity_rules(chain: AffinityChain, serials: Mapping[str, int]) -> list[str]:
     """Return the commands that create or replace an affinity chain. Clients of the remaining endpoints are kept.
 
-    One set holds each client with the serial number of its endpoint. A set per endpoint would cost quadratic time, because
-    the kernel searches a list for each set that a rule names.
+    One set holds each client with the serial number of its endpoint. A set per endpoint would cost quadratic time,
+    because the kernel searches a list for each set that a rule names.
     """
     ip, members = _ip(chain.family), chain.members()
     # A concatenation cannot contain a constant, but a counter modulo 1 is one.
@@ -253,7 +260,8 @@ def skeleton(node: NodeProxyConfig, host: HostRoutes, *, sees_bridged: bool = Tr
 def _host_network_matches(node: NodeProxyConfig, host: HostRoutes) -> list[str]:
     """Return matches of packets that are for the host's network although they are in a Service range.
 
-    Only pods reach a cluster IP that lies in an on-link network of the host, and nobody one that is the host's own address.
+    Only pods reach a cluster IP that lies in an on-link network of the host, and nobody one that is the host's own
+    address.
     """
     matches = []
     for cidr in node.service_cidrs:
@@ -344,7 +352,8 @@ def _maps(family: int) -> list[str]:
         f"add set {TABLE} spared{family} {{ type inet_proto . {address} . inet_service; }}",
         f"add set {TABLE} restricted{family} {{ typeof {place}; }}",
         *(
-            f"add set {TABLE} sources{family}{protocol} {{ type {address} . inet_service . {address}; flags interval; }}"
+            f"add set {TABLE} sources{family}{protocol} "
+            f"{{ type {address} . inet_service . {address}; flags interval; }}"
             for protocol in PROTOCOLS
         ),
     ]
@@ -386,7 +395,10 @@ def _refusal_rules(family: int) -> list[str]:
 
 
 def _masquerade_rules(masqueraded: Sequence[str]) -> list[str]:
-    """Masquerade marked packets, hairpin connections, and those between pods whose replies bypass connection tracking."""
+    """Masquerade marked packets and hairpin connections.
+
+    Also masquerade the connections between pods whose replies bypass connection tracking.
+    """
     rules = [
         f"meta mark & {MARK:#x} == {MARK:#x} meta mark set meta mark xor {MARK:#x} masquerade fully-random",
         "ct status dnat ip saddr . ip daddr @hairpin4 masquerade fully-random",

@@ -1,4 +1,7 @@
-"""Tracks the table's content, and computes the transactions that update it. Pure; the cost depends only on the change."""
+"""Tracks the table's content, and computes the transactions that update it.
+
+Pure; the cost depends only on the change.
+"""
 
 import itertools
 from collections import Counter, defaultdict

@@ -1,9 +1,9 @@
 """Renders NetworkPolicies as an nftables table. Pure.
 
-Two base chains see forwarded packets: one for egress and one for ingress. A packet must pass both. Each looks its pod up in a map,
-which leads to a *gate*: one chain for all pods that the same policies select. A gate jumps to the chains of those policies, and drops
-what none accepts. Peers are members of named sets. So pod changes only update elements, and rules are written only when a policy
-changes. A packet costs two lookups and the rules of its own pods' policies.
+Two base chains see forwarded packets: one for egress and one for ingress. A packet must pass both. Each looks its pod
+up in a map, which leads to a *gate*: one chain for all pods that the same policies select. A gate jumps to the chains
+of those policies, and drops what none accepts. Peers are members of named sets. So pod changes only update elements,
+and rules are written only when a policy changes. A packet costs two lookups and the rules of its own pods' policies.
 
 Queries to the node's DNS server are not forwarded, so a third base chain looks them up in a set of denied ones.
 """

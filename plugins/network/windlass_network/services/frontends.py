@@ -1,4 +1,7 @@
-"""Computes a Service's frontends on one node: the addresses and ports where it is reached, and their endpoints. Pure."""
+"""Computes a Service's frontends on one node: the addresses and ports where it is reached, and their endpoints.
+
+Pure.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -109,12 +112,17 @@ def plan_pod_ports(pod: ObjView, node: NodeProxyConfig) -> tuple[list[Frontend],
             address = "" if host_ip in WILDCARDS else host_ip
             found += [
                 Frontend(
-                    family, address, str(port.get("protocol") or "TCP").lower(), port["hostPort"],
-                    (Endpoint(ip, port["containerPort"]),), on_node=True, hairpin=(ip,),
+                    family,
+                    address,
+                    str(port.get("protocol") or "TCP").lower(),
+                    port["hostPort"],
+                    (Endpoint(ip, port["containerPort"]),),
+                    on_node=True,
+                    hairpin=(ip,),
                 )
                 for family, ip in ips.items()
                 if not host_ip or family == family_of(host_ip)
-            ]  # fmt: skip
+            ]
     return found, list(checker.problems)
 
 
@@ -173,7 +181,10 @@ def _affordable_ports(state: ServiceState, addresses: int, source_ranges: int, c
 
 
 def _host_address(service: ObjView, checker: "_Checker", *, is_restricted: bool) -> str | None:
-    """Return the address of a Service's host ports: '' for all, or None if it has none. They would bypass source ranges."""
+    """Return the address of a Service's host ports: '' for all, or None if it has none.
+
+    They would bypass source ranges.
+    """
     text = annotations_of(service).get(HOST_ADDRESS)
     if text is None or is_restricted:
         return None
@@ -216,7 +227,10 @@ def _balancer_ips(service: ObjView) -> list[str]:
 
 
 class _FrontendBuilder:
-    """Builds the frontends of one port in one IP family. The traffic policy `Cluster` uses the `preferred` candidates."""
+    """Builds the frontends of one port in one IP family.
+
+    The traffic policy `Cluster` uses the `preferred` candidates.
+    """
 
     def __init__(
         self,
@@ -239,10 +253,18 @@ class _FrontendBuilder:
         chosen = usable(self._candidates if local else self._preferred, local=local)
         elsewhere = local and not chosen and bool(usable(self._candidates, local=False))
         return Frontend(
-            self._family, address, self._protocol, port, tuple(sorted({candidate.endpoint for candidate in chosen})),
-            masquerade and bool(chosen), self._affinity, DROP if elsewhere else REFUSE,
-            hairpin=tuple(sorted({candidate.endpoint.address for candidate in chosen if candidate.local or not candidate.node})),
-        )  # fmt: skip
+            self._family,
+            address,
+            self._protocol,
+            port,
+            tuple(sorted({candidate.endpoint for candidate in chosen})),
+            masquerade and bool(chosen),
+            self._affinity,
+            DROP if elsewhere else REFUSE,
+            hairpin=tuple(
+                sorted({candidate.endpoint.address for candidate in chosen if candidate.local or not candidate.node})
+            ),
+        )
 
     def cluster(self, addresses: Iterable[str]) -> list[Frontend]:
         return [self._build(ip, self._port["port"], local=self._local_inside) for ip in addresses]
@@ -271,7 +293,10 @@ class _FrontendBuilder:
 
 
 def usable(candidates: Sequence[_Candidate], *, local: bool) -> list[_Candidate]:
-    """Return the ready endpoints, or if there are none, those that are terminating but still serving, or the fallbacks."""
+    """Return the ready endpoints.
+
+    If there are none, return those that are terminating but still serving, or the fallbacks.
+    """
     allowed = [candidate for candidate in candidates if candidate.local] if local else candidates
     return (
         [candidate for candidate in allowed if candidate.ready]

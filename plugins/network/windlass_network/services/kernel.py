@@ -20,8 +20,9 @@ DEFAULT_TABLE = 253
 def route_services(netlink: Any, cidrs: Sequence[str], sources: Sequence[str], host: HostRoutes) -> None:
     """Give the Service ranges a route of last resort, so that the node's own connections reach the output hook.
 
-    Without any route, as on a laptop that is offline, `connect` fails before a rule can translate the address. The route
-    leads to loopback. It must not win over the host's routes, or replies to a client with such an address would be lost.
+    Without any route, as on a laptop that is offline, `connect` fails before a rule can translate the address. The
+    route leads to loopback. It must not win over the host's routes, or replies to a client with such an address would
+    be lost.
     """
     netlink.link("set", index=LOOPBACK, state="up")
     wanted = set()

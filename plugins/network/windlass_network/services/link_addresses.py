@@ -1,7 +1,7 @@
 """Adds load balancer addresses to the node's link for a limited time.
 
-The kernel removes them unless they are renewed. So a node whose agent is dead, or cannot reach the API server, stops responding
-for an address that another node has taken over.
+The kernel removes them unless they are renewed. So a node whose agent is dead, or cannot reach the API server, stops
+responding for an address that another node has taken over.
 """
 
 import socket
@@ -45,7 +45,10 @@ def claimed(netlink: Any, node_ip: str, addresses: Collection[str]) -> set[str]:
 
 
 def _host_addresses(netlink: Any) -> set[str]:
-    """Return the addresses that `_hold` did not add, static or from DHCP: with its lifetime the host would lose them."""
+    """Return the addresses that `_hold` did not add, static or from DHCP.
+
+    With the lifetime that `_hold` sets, the host would lose them.
+    """
     families = socket.AF_INET, socket.AF_INET6
     found = (address for family in families for address in netlink.get_addr(family=family))
     return {str(entry.get_attr("IFA_ADDRESS")) for entry in found if not _is_announced(entry)}
@@ -67,9 +70,14 @@ def _hold(netlink: Any, node_ip: str, addresses: Collection[str], seconds: float
         # A preferred lifetime of 0 marks the address as deprecated, which is how `_is_announced` recognizes it.
         flags = {"flags": IFA_F_NODAD} if ":" in address else {}
         netlink.addr(
-            "replace", index=link.ifindex, address=address, prefixlen=128 if ":" in address else 32,
-            preferred_lft=0, valid_lft=int(seconds), **flags,
-        )  # fmt: skip
+            "replace",
+            index=link.ifindex,
+            address=address,
+            prefixlen=128 if ":" in address else 32,
+            preferred_lft=0,
+            valid_lft=int(seconds),
+            **flags,
+        )
         if any(link.mac):
             notify_neighbours(link, address)
 

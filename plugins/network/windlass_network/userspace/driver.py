@@ -89,7 +89,10 @@ class UserspaceProxy:
         return not frontend.on_node
 
     async def announce(self, addresses: Sequence[str], seconds: float) -> None:
-        """Make the kernel respond for these addresses on the node's link. Raises NetworkDriverError without permission."""
+        """Make the kernel respond for these addresses on the node's link.
+
+        Raises NetworkDriverError without permission.
+        """
         node_ip = self._ready().node_ips[0]
         await with_netlink(lambda netlink: self._announced.announce(netlink, node_ip, addresses, seconds))
 

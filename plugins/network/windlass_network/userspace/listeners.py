@@ -20,7 +20,8 @@ Wanted = Mapping[ServiceKey, Mapping[Place, Frontend]]
 class Listeners:
     """The open sockets. `binds_freely` returns whether a place's address need not be the host's yet.
 
-    `unavailable` is the reason to report for an address that the host does not have, if there is a better one than errno's.
+    `unavailable` is the reason to report for an address that the host does not have, if there is a better one than
+    errno's.
     """
 
     def __init__(self, binds_freely: Callable[[Place, Frontend], bool] = lambda _place, _frontend: False) -> None:

@@ -1,4 +1,7 @@
-"""One node's tunnels. All methods block, are called by one thread at a time, and raise NetworkDriverError and OSError."""
+"""One node's tunnels.
+
+All methods block, are called by one thread at a time, and raise NetworkDriverError and OSError.
+"""
 
 import errno
 import ipaddress
@@ -46,7 +49,10 @@ SCOPE_LINK = 253
 
 
 class Mesh:
-    """`sync` plans `peers`, and finds the `firewall_problems` and the control planes' addresses that are `taken` here."""
+    """One node's view of the mesh.
+
+    `sync` plans `peers`, and finds the `firewall_problems` and the control planes' addresses that are `taken` here.
+    """
 
     def __init__(self, site: Site) -> None:
         self._site = site
@@ -222,7 +228,10 @@ class Mesh:
 
 
 def _own_addresses(site: Site, servers: Sequence[str]) -> list[str]:
-    """Return the Node address if it is a real one, and those from which the machine reaches the API and the internet."""
+    """Return this machine's addresses.
+
+    They are the Node address if it is a real one, and those from which the machine reaches the API and the internet.
+    """
     found = [] if site.is_private else [site.config.node_ip]
     for target in (*servers, "192.0.2.1"):  # a documentation address; nothing is sent
         with (

@@ -1,4 +1,7 @@
-"""Follows the Node's setting in the host agent. Until encryption is turned on, it only waits, and `mesh` is not imported."""
+"""Follows the Node's setting in the host agent.
+
+Until encryption is turned on, it only waits, and `mesh` is not imported.
+"""
 
 import asyncio
 import math

@@ -1,7 +1,8 @@
 """Chooses the path to one peer. Pure.
 
 WireGuard sends to wherever a peer's last authentic packet came from. So the two sides need not agree: if either finds a
-path, the other follows. This only has to try paths while the peer is silent, and a direct one now and then while it is relayed.
+path, the other follows. This only has to try paths while the peer is silent, and a direct one now and then while it is
+relayed.
 """
 
 import math
@@ -14,7 +15,10 @@ from windlass_network.wireguard.plan import Endpoint, Member
 
 PROBE_AFTER_SECONDS, SILENT_SECONDS = 1.5, 6.0
 FIRST_DWELL_SECONDS, MAX_DWELL_SECONDS = 1.0, 5.0
-"""How long each path of a silent peer is tried. It grows with the attempts, for a slow link and for a peer that is off."""
+"""How long each path of a silent peer is tried.
+
+It grows with the attempts, for a slow link and for a peer that is off.
+"""
 FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS = 1.0, 300.0
 """The pause between tries of a direct path. Each try can lose the packets of a few milliseconds."""
 

@@ -1,7 +1,7 @@
 """Steers traffic into the WireGuard link, with two routing tables of its own. The main table stays as it is. Blocks.
 
-The first has what exists only inside the cluster. The second has the peers' own addresses, which WireGuard's packets and the
-API's connections need too, so rules skip it for their ports.
+The first has what exists only inside the cluster. The second has the peers' own addresses, which WireGuard's packets
+and the API's connections need too, so rules skip it for their ports.
 """
 
 import errno
@@ -71,7 +71,10 @@ class Rule(NamedTuple):
 def plan_routes(
     own: Member, peers: Sequence[Member], relayed: Collection[str], mtu: int, *, is_used: bool
 ) -> Iterator[Route]:
-    """Yield the routes to the peers' internal addresses, and if the tunnels are used, to their pods and machines. Pure."""
+    """Yield the routes to the peers' internal addresses, and if the tunnels are used, to their pods and machines.
+
+    Pure.
+    """
     sources = {network.version: str(network.network_address) for network in own.ranges}
     for peer in peers:
         yield Route(CLUSTER_TABLE, f"{peer.relay_address}/32", own.relay_address)

@@ -1,4 +1,7 @@
-"""The nftables table that makes encryption fail closed. It names the link, so it also holds while that is missing. Pure."""
+"""The nftables table that makes encryption fail closed.
+
+It names the link, so it also holds while that is missing. Pure.
+"""
 
 import ipaddress
 from collections.abc import Iterator, Sequence

@@ -18,7 +18,10 @@ def link_name(config: NodeNetworkConfig) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Site:
-    """`is_private` is whether only tunnels lead to the Node address. `plain_link` is the VXLAN link, which may be missing."""
+    """`is_private` is whether only tunnels lead to the Node address.
+
+    `plain_link` is the VXLAN link, which may be missing.
+    """
 
     config: NodeNetworkConfig
     bridge: str

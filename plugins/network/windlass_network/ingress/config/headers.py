@@ -52,7 +52,9 @@ def _from_trusted(ranges: Sequence[str]) -> Iterator[str]:
     yield from block("geo $realip_remote_addr $trusted", ("default 0;", *(f"{cidr} 1;" for cidr in ranges)))
     first = "(?:,|$)"  # each proxy of a chain appends a value
     yield f'map $trusted:$http_x_forwarded_proto $forwarded_proto {{ "~^1:(https?){first}" $1; default $scheme; }}'
-    yield rf'map $trusted:$http_x_forwarded_host $forwarded_host {{ "~^1:([-\w.:\[\]]+){first}" $1; default $own_host; }}'
+    yield (
+        rf'map $trusted:$http_x_forwarded_host $forwarded_host {{ "~^1:([-\w.:\[\]]+){first}" $1; default $own_host; }}'
+    )
     yield from block(
         "map $trusted:$http_x_forwarded_port:$http_x_forwarded_proto $forwarded_port",
         ('"~^1:([0-9]+)[,:]" $1;', '"~^1::https" 443;', '"~^1::http" 80;', "default $server_port;"),

@@ -13,7 +13,10 @@ from windlass_network.ingress.model import Affinity, Backend, Location
 
 IDLE_CONNECTIONS = 64
 IDLE_SECONDS = 1
-"""A POST fails if the backend closes the idle connection at that moment. gunicorn does so after 2 s, uvicorn after 5 s."""
+"""A POST fails if the backend closes the idle connection at that moment.
+
+gunicorn does so after 2 s, uvicorn after 5 s.
+"""
 UNUSED_SERVER = "server unix:/nonexistent"
 """nginx requires a server in every upstream."""
 SESSION_COOKIE = (

@@ -166,7 +166,10 @@ class DockerDriver(NamedVolumes):
         await self._engine.close()
 
     async def status(self) -> RuntimeStatus:
-        """Ping the daemon. The version is cached from the start, because each query makes the daemon run two programs."""
+        """Ping the daemon.
+
+        The version is cached from the start, because each query makes the daemon run two programs.
+        """
         await self._engine.request("HEAD", "/_ping")
         return RuntimeStatus(
             ready=self._prepared, name="docker", version=self._version, image_filesystem=self._image_dir
@@ -493,7 +496,8 @@ class DockerDriver(NamedVolumes):
     async def remove_image(self, image: str) -> None:
         """Remove a local image.
 
-        Docker locks every container in turn to see if it uses the image. If one hangs, the removal completes only after it.
+        Docker locks every container in turn to see if it uses the image. If one hangs, the removal completes only after
+        it.
         """
         await self._images.remove(image, LISTING_SECONDS if self._inventory.has_unresponsive else 0.0)
 

@@ -37,7 +37,8 @@ def auth_config(auth: RegistryAuth | None, registry: str) -> dict[str, str] | No
     """Translate a login for Docker; None if there are none."""
     if auth is None or not (auth.username or auth.identity_token):
         return None
-    # The containerd image store ignores a login whose address is not the registry's, such as a Secret's `*.example.com`.
+    # The containerd image store ignores a login whose address is not the registry's, such as a Secret's
+    # `*.example.com`.
     config = {"serveraddress": server_name(registry)}
     if auth.identity_token:
         return {**config, "identitytoken": auth.identity_token}
@@ -70,7 +71,10 @@ def tags_for(names: Sequence[str], image: Image) -> list[str]:
 
 
 def reference_of(name: str, repo_digests: Sequence[str]) -> str:
-    """Return `REPOSITORY@DIGEST` for an image, preferably in the repository of its `name`. '' if it was never pulled."""
+    """Return `REPOSITORY@DIGEST` for an image, preferably in the repository of its `name`.
+
+    '' if it was never pulled.
+    """
     references = []
     for text in repo_digests:
         with suppress(RuntimeDriverError):  # such as `<none>@<none>`

@@ -1,10 +1,11 @@
 """A cache of Windlass's Docker containers, updated from the event stream, so that most reads need no request.
 
-While the stream is connected, an entry is valid until an event names its container. Without the stream nothing is cached. A full
-listing compares every entry with the daemon's state, which corrects missed events.
+While the stream is connected, an entry is valid until an event names its container. Without the stream nothing is
+cached. A full listing compares every entry with the daemon's state, which corrects missed events.
 
-Docker locks a container while it starts, stops or removes it, and an inspect waits for that lock. The daemon's list needs no
-lock. So a listing waits only briefly for each container, and describes one that does not respond from its row in the list.
+Docker locks a container while it starts, stops or removes it, and an inspect waits for that lock. The daemon's list
+needs no lock. So a listing waits only briefly for each container, and describes one that does not respond from its row
+in the list.
 """
 
 import asyncio
@@ -62,7 +63,10 @@ class Inventory:
         self._own_starts: set[str] = set()
         self.live = False
         self._changes = 0
-        """How often the event stream has connected or disconnected. Events do not cover a response to an earlier request."""
+        """How often the event stream has connected or disconnected.
+
+        Events do not cover a response to an earlier request.
+        """
         self._complete = False
 
     @property
@@ -167,7 +171,10 @@ class Inventory:
         return await self._describe([row["Id"] for row in rows])
 
     async def containers(self) -> list[Attrs]:
-        """Return all of this node's containers. The daemon is queried only if events have not kept a listing current."""
+        """Return all of this node's containers.
+
+        The daemon is queried only if events have not kept a listing current.
+        """
         if not (self.live and self._complete):
             return await self.list_attrs("container")
         return await self._describe({i for members in self._members.values() for i in members})
@@ -187,7 +194,10 @@ class Inventory:
         return [attrs for attrs in found.values() if attrs is not None]
 
     async def _inspect_briefly(self, container_id: str) -> Attrs | None:
-        """Inspect a container, or else describe it from the daemon's list. Only that list can show that it was removed."""
+        """Inspect a container, or else describe it from the daemon's list.
+
+        Only that list can show that it was removed.
+        """
         try:
             async with self._slots.take():
                 return await self.inspect(container_id, LISTING_SECONDS)

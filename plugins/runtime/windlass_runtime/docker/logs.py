@@ -3,8 +3,8 @@
 Docker stores a line of more than 16 KiB as several entries. It prefixes each of them with the line's timestamp, and
 its `tail` parameter counts entries, as the kubelet's does.
 
-When Docker rotates a log that it is following, it can skip whole files, or send one again. A read that does not follow is
-correct. So after a rotation, such a read catches up, and a new stream follows from there.
+When Docker rotates a log that it is following, it can skip whole files, or send one again. A read that does not follow
+is correct. So after a rotation, such a read catches up, and a new stream follows from there.
 """
 
 import os
@@ -46,7 +46,10 @@ class FrameParser:
 
 
 class TerminalParser:
-    """Cuts a terminal's log, which has no frames, into entries. One ends at a newline or where its timestamp repeats."""
+    """Cuts a terminal's log, which has no frames, into entries.
+
+    One ends at a newline or where its timestamp repeats.
+    """
 
     def __init__(self) -> None:
         self._buffer = bytearray()

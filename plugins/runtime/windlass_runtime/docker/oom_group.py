@@ -1,6 +1,7 @@
 """Sets `memory.oom.group` on running containers, because Docker's API has no field for it.
 
-With the cgroup driver `systemd`, a reload of systemd or a resize resets the file, so the driver repeats this periodically.
+With the cgroup driver `systemd`, a reload of systemd or a resize resets the file, so the driver repeats this
+periodically.
 """
 
 from collections.abc import Mapping, Sequence

@@ -184,8 +184,8 @@ def _private_daemon(state_dir: Path, run_dir: Path) -> Daemon:
         f"--containerd-namespace={namespace}",
         f"--containerd-plugins-namespace={namespace}-plugins",
         "--bridge=none",
-        # Pods do not use Docker's networks. With the defaults, the daemon would find the machine's firewalld on the system
-        # bus and rewrite the rules of the machine's own Docker.
+        # Pods do not use Docker's networks. With the defaults, the daemon would find the machine's firewalld on the
+        # system bus and rewrite the rules of the machine's own Docker.
         "--iptables=false",
         "--ip6tables=false",
         "--ip-forward=false",

@@ -24,14 +24,18 @@ STARTING_POLL_SECONDS = 0.05
 HANGUP_SECONDS = 1.0
 DISCARD_SECONDS = 2.0
 BUFFER_BYTES = 1_000_000
-"""`DISCARD_SECONDS` after a process's exit, Docker discards the output that has not fitted into a buffer of this size."""
+"""`DISCARD_SECONDS` after a process's exit, Docker discards the output that has not fitted into a
+buffer of this size.
+"""
 START_FAILED = b"OCI runtime exec failed"
 """Docker reports a command that it cannot start as that command's output, which begins with this."""
 log = get_logger(__name__)
 
 
 class DockerStream:
-    """A ContainerStream over a hijacked connection. `exit_code` waits for the process to exit, and `hang_up` terminates it.
+    """A ContainerStream over a hijacked connection.
+
+    `exit_code` waits for the process to exit, and `hang_up` terminates it.
 
     `check_start` receives the first output, and raises if that is Docker's error. `find_pid` returns 0 after the exit.
     """

@@ -20,7 +20,10 @@ log = get_logger(__name__)
 
 
 def _upper_dir(attrs: Mapping[str, Any]) -> str:
-    """Return a container's writable layer. Only the classic overlay2 store reports it; the containerd store does not."""
+    """Return a container's writable layer.
+
+    Only the classic overlay2 store reports it; the containerd store does not.
+    """
     return str(((attrs.get("GraphDriver") or {}).get("Data") or {}).get("UpperDir", ""))
 
 

@@ -112,7 +112,8 @@ def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
         # and masking paths would be a quarter of its start.
         host |= {"SecurityOpt": ["no-new-privileges", "seccomp=unconfined"], "MaskedPaths": [], "ReadonlyPaths": []}
         if not config.runtime_handler:
-            # This replaces Docker's mount of the cgroups. On cgroup v1, runc would parse the node's whole mount table for it.
+            # This replaces Docker's mount of the cgroups. On cgroup v1, runc would parse the node's whole mount table
+            # for it.
             host["Tmpfs"] = {"/sys/fs/cgroup": "ro"}
     host["SecurityOpt"] += selinux.label_options(config.selinux_options)
     if config.sysctls:
@@ -127,12 +128,13 @@ def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
         "HostConfig": host,
     }
     if SHARED_PID not in labels:
-        # pause ignores SIGTERM. If it outlived containers that `docker stop` or a shutdown stops, they would seem to have
-        # exited by themselves. In a shared PID namespace, its exit would kill them.
+        # pause ignores SIGTERM. If it outlived containers that `docker stop` or a shutdown stops, they would seem to
+        # have exited by themselves. In a shared PID namespace, its exit would kill them.
         body["StopSignal"] = "SIGKILL"
     if not config.host_network:
-        # The kernel's new network namespace is all that a sandbox needs: the network driver does the rest, and the node gives
-        # the pod its files. Docker's own part would run its program twice more for each sandbox, a fifth of a pod's start.
+        # The kernel's new network namespace is all that a sandbox needs: the network driver does the rest, and the node
+        # gives the pod its files. Docker's own part would run its program twice more for each sandbox, a fifth of a
+        # pod's start.
         body["NetworkDisabled"] = True
         if config.hostname:
             body["Hostname"] = config.hostname
@@ -159,7 +161,8 @@ def placement_in(attrs: Mapping[str, Any], place: Place) -> Place:
 
 
 def _mount(mount: Mount, config: ContainerConfig) -> dict[str, Any]:
-    # Private is Docker's default, except for sources that contain its data directory. There it uses rslave and rejects private.
+    # Private is Docker's default, except for sources that contain its data directory. There it uses rslave and rejects
+    # private.
     options: dict[str, Any] = {} if mount.propagation == "private" else {"Propagation": mount.propagation}
     if mount.recursive_readonly:
         # Docker makes submounts read-only if the kernel supports that. This option makes it fail otherwise.
@@ -254,7 +257,10 @@ def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
 
 
 def features_of(info: Mapping[str, Any], *, has_cgroups: bool) -> RuntimeFeatures:
-    """Return a daemon's features from its `GET /info`. Its user namespaces are no use: all containers would share one."""
+    """Return a daemon's features from its `GET /info`.
+
+    Its user namespaces are no use: all containers would share one.
+    """
 
     def version(key: str) -> tuple[int, ...]:
         return tuple(map(int, re.findall(r"\d+", str(info.get(key)))))
@@ -359,7 +365,10 @@ def user_labels(labels: Mapping[str, str]) -> dict[str, str]:
 
 
 def attrs_from_row(row: Mapping[str, Any]) -> dict[str, Any]:
-    """Convert a row of `GET /containers/json` to the form of an inspect result. It has no process, times or exit code."""
+    """Convert a row of `GET /containers/json` to the form of an inspect result.
+
+    It has no process, times or exit code.
+    """
     return {
         "Id": row["Id"],
         "Created": datetime.fromtimestamp(row.get("Created") or 0, UTC).isoformat(),

@@ -1,8 +1,8 @@
 """A container's user and groups, as containerd would choose them.
 
-Docker adds the groups that the image's /etc/group lists for the user only if no primary group is given. In Kubernetes that
-depends on `supplementalGroupsPolicy` alone. Docker also notices an unknown user only at the start, and never reports the
-IDs that it has chosen. So the image's files are read here.
+Docker adds the groups that the image's /etc/group lists for the user only if no primary group is given. In Kubernetes
+that depends on `supplementalGroupsPolicy` alone. Docker also notices an unknown user only at the start, and never
+reports the IDs that it has chosen. So the image's files are read here.
 """
 
 import asyncio

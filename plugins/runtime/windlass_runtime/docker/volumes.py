@@ -1,4 +1,7 @@
-"""What Docker does only for its own volumes: it fills them from the image, and keeps them while a container has them."""
+"""What Docker does only for its own volumes.
+
+It fills them from the image, and keeps them while a container has them.
+"""
 
 import asyncio
 import os
@@ -34,7 +37,9 @@ def _as_volume(mount: Mount) -> dict[str, Any]:
 
 
 async def mount_as_volumes(engine: SdkEngine, mounts: list[dict[str, Any]]) -> None:
-    """Change, in place, each bind mount of a whole Docker volume into a mount of that volume. Raises RuntimeDriverError.
+    """Change, in place, each bind mount of a whole Docker volume into a mount of that volume.
+
+    Raises RuntimeDriverError.
 
     Docker would otherwise count the volume as unused, and `docker volume prune` would delete its files.
     """

@@ -31,8 +31,19 @@ OWNED = "trusted.windlass"
 """The extended attribute that marks a group as created by Windlass. No other parent group is ever removed."""
 WEIGHTED = "trusted.windlass.weight"
 """The extended attribute that marks a group which Windlass did not create, but whose CPU weight it has set."""
-DEVICES = ("c *:* m", "b *:* m", "c 1:3 rwm", "c 1:5 rwm", "c 1:7 rwm", "c 1:8 rwm", "c 1:9 rwm", "c 5:0 rwm",
-           "c 5:1 rwm", "c 5:2 rwm", "c 136:* rwm")  # fmt: skip
+DEVICES = (
+    "c *:* m",
+    "b *:* m",
+    "c 1:3 rwm",
+    "c 1:5 rwm",
+    "c 1:7 rwm",
+    "c 1:8 rwm",
+    "c 1:9 rwm",
+    "c 5:0 rwm",
+    "c 5:1 rwm",
+    "c 5:2 rwm",
+    "c 136:* rwm",
+)
 """The devices of every container: null, zero, full, random, urandom, tty, console, ptmx and pts, and mknod of any."""
 
 

@@ -24,9 +24,13 @@ ALLOW = 0x7FFF0000
 ERRNO = 0x00050000
 EPERM, ENOSYS = 1, 38
 ACTIONS = {
-    "SCMP_ACT_ALLOW": ALLOW, "SCMP_ACT_LOG": 0x7FFC0000, "SCMP_ACT_TRAP": 0x00030000, "SCMP_ACT_KILL": 0,
-    "SCMP_ACT_KILL_THREAD": 0, "SCMP_ACT_KILL_PROCESS": 0x80000000,
-}  # fmt: skip
+    "SCMP_ACT_ALLOW": ALLOW,
+    "SCMP_ACT_LOG": 0x7FFC0000,
+    "SCMP_ACT_TRAP": 0x00030000,
+    "SCMP_ACT_KILL": 0,
+    "SCMP_ACT_KILL_THREAD": 0,
+    "SCMP_ACT_KILL_PROCESS": 0x80000000,
+}
 OPERATORS = {f"SCMP_CMP_{name}": name.lower() for name in ("EQ", "NE", "LT", "LE", "GT", "GE", "MASKED_EQ")}
 ARCHITECTURES = {
     "x86_64": (0xC000003E, "amd64", "SCMP_ARCH_X86_64"),
@@ -37,14 +41,54 @@ NEW_NAMESPACES = 0x7E020000
 AF_VSOCK = 40
 PERSONALITIES = (0, 8, 0x20000, 0x20008, 0xFFFFFFFF)
 DENIED: Mapping[str, tuple[str, ...]] = {
-    "": ("add_key", "keyctl", "request_key", "kexec_load", "kexec_file_load", "migrate_pages", "move_pages",
-         "nfsservctl", "swapon", "swapoff", "sysfs", "_sysctl", "uselib", "userfaultfd", "ustat", "vm86", "pivot_root",
-         "create_module", "get_kernel_syms", "query_module", "afs_syscall", "getpmsg", "putpmsg", "security", "tuxcall",
-         "vserver"),
+    "": (
+        "add_key",
+        "keyctl",
+        "request_key",
+        "kexec_load",
+        "kexec_file_load",
+        "migrate_pages",
+        "move_pages",
+        "nfsservctl",
+        "swapon",
+        "swapoff",
+        "sysfs",
+        "_sysctl",
+        "uselib",
+        "userfaultfd",
+        "ustat",
+        "vm86",
+        "pivot_root",
+        "create_module",
+        "get_kernel_syms",
+        "query_module",
+        "afs_syscall",
+        "getpmsg",
+        "putpmsg",
+        "security",
+        "tuxcall",
+        "vserver",
+    ),
     "DAC_READ_SEARCH": ("open_by_handle_at",),
-    "SYS_ADMIN": ("fanotify_init", "fsconfig", "fsmount", "fsopen", "fspick", "lookup_dcookie", "mount",
-                  "mount_setattr", "move_mount", "open_tree", "quotactl", "quotactl_fd", "setdomainname",
-                  "sethostname", "setns", "umount2", "unshare"),
+    "SYS_ADMIN": (
+        "fanotify_init",
+        "fsconfig",
+        "fsmount",
+        "fsopen",
+        "fspick",
+        "lookup_dcookie",
+        "mount",
+        "mount_setattr",
+        "move_mount",
+        "open_tree",
+        "quotactl",
+        "quotactl_fd",
+        "setdomainname",
+        "sethostname",
+        "setns",
+        "umount2",
+        "unshare",
+    ),
     "SYS_BOOT": ("reboot",),
     "SYS_CHROOT": ("chroot",),
     "SYS_MODULE": ("delete_module", "init_module", "finit_module"),
@@ -58,7 +102,7 @@ DENIED: Mapping[str, tuple[str, ...]] = {
     "PERFMON|SYS_ADMIN": ("perf_event_open",),
     "SYSLOG|SYS_ADMIN": ("syslog",),
     "!": ("io_uring_setup", "io_uring_enter", "io_uring_register"),
-}  # fmt: skip
+}
 """The calls that are denied without one of these capabilities. "" and "!" are always denied, the latter with ENOSYS."""
 
 

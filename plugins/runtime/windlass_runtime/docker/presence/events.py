@@ -17,7 +17,10 @@ FILTERS = {
 
 
 async def changes(engine: SdkEngine, node_name: str) -> AsyncGenerator[str]:
-    """Yield as `PresenceProviding.presence_changes`. A sync's own steps are left out, or a failing one would never rest."""
+    """Yield as `PresenceProviding.presence_changes`.
+
+    A sync's own steps are left out, or a failing one would never rest.
+    """
     async with aclosing(engine.messages("/events", {"filters": json.dumps(FILTERS)})) as messages:
         async for message in messages:
             attributes = message.get("Actor", {}).get("Attributes") or {}

@@ -113,7 +113,8 @@ def forward(gateway: End, subnets: Sequence[str], backends: Sequence[str], *, is
     rules = GATEWAY_RULES.format(mark=MARK, forwarding=forwarding, subnets=", ".join(subnets))
     with entered(gateway.netns_path):
         run_tool("nft", "-f", "-", stdin=rules)
-        # A steady UDP flow would keep its destination for ever. One that has arrived before the first rules has no mark.
+        # A steady UDP flow would keep its destination for ever. One that has arrived before the first rules has no
+        # mark.
         try:
             with NFCTSocket() as flows:
                 flows.flush(mark=None if is_new else MARK)

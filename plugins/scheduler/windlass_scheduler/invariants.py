@@ -1,4 +1,7 @@
-"""The invariants of placement in `windlass.testing.simulation`. They are checked on the store's watch, which misses no commit."""
+"""The invariants of placement in `windlass.testing.simulation`.
+
+They are checked on the store's watch, which misses no commit.
+"""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -58,7 +61,10 @@ class InvariantChecker:
 
 
 def broken_rules(pod: Obj, node: Obj, colocated: Sequence[Obj]) -> list[str]:
-    """Return the rules that a pod violates on a node with these other pods: capacity, node affinity and anti-affinity."""
+    """Return the rules that a pod violates on a node with these other pods.
+
+    The rules are capacity, node affinity and anti-affinity.
+    """
     found = []
     allocatable = resource_amount(CPU, ((node.get("status") or {}).get("allocatable") or {}).get(CPU, "0"))
     used = sum(cpu_of(other) for other in (pod, *colocated))

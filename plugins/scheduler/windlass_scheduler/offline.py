@@ -132,7 +132,10 @@ class OfflineScheduler:
         return any(queued.place is not Place.UNSCHEDULABLE for queued in waiting)
 
     def next_flush(self, changed_at: float) -> float:
-        """Return when a live scheduler would next retry a pod, or infinity. A bound pod last changed at `changed_at`."""
+        """Return when a live scheduler would next retry a pod, or infinity.
+
+        A bound pod last changed at `changed_at`.
+        """
         due = min((_retry_time(queued, changed_at) for queued in self._scheduler.queue.timed()), default=math.inf)
         if due == math.inf:
             return due

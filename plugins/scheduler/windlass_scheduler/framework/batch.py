@@ -48,9 +48,24 @@ class _ClassState:
     """
 
     __slots__ = (
-        "disturbed", "final", "is_shared", "level", "levels", "named", "only_local", "only_others", "outdated",
-        "per_pod", "placed_at", "rejected", "shift", "skipped", "streak", "used", "version",
-    )  # fmt: skip
+        "disturbed",
+        "final",
+        "is_shared",
+        "level",
+        "levels",
+        "named",
+        "only_local",
+        "only_others",
+        "outdated",
+        "per_pod",
+        "placed_at",
+        "rejected",
+        "shift",
+        "skipped",
+        "streak",
+        "used",
+        "version",
+    )
 
     def __init__(self, shift: int, per_pod: frozenset[str], *, is_shared: bool) -> None:
         self.is_shared = is_shared
@@ -232,7 +247,10 @@ class BatchPlanner:
         return fits
 
     def is_alone(self, pod: PodInfo) -> bool:
-        """Return whether the pod's class was the last one tried, and each row's filter result depended on that row alone."""
+        """Return whether the pod's class was the last one tried, with independent rows.
+
+        Rows are independent if each one's filter result depended on that row alone.
+        """
         if self._last is None or self._last[0] is not pod.requirements.row_class:
             return False
         return not self._last[1].rejected and self._framework.wide_plugins <= self._last[1].skipped

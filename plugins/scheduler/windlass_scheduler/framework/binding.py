@@ -99,7 +99,10 @@ class Binder:
         return await self._check_bound(pod, node_name, f"binding failed: {error}")
 
     async def _check_bound(self, pod: PodInfo, node_name: str, problem: str) -> PluginStatus:
-        """Check whether a bind without a response succeeded: freeing its capacity too early would overcommit the node."""
+        """Check whether a bind without a response succeeded.
+
+        Freeing its capacity too early would overcommit the node.
+        """
         for attempt in range(SETTLE_ATTEMPTS):
             try:
                 obj = await self._client.get(PODS, pod.name, pod.namespace)

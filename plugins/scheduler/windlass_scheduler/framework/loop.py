@@ -123,14 +123,16 @@ class Scheduler:
         self.table = NodeTable()
         self._writer = BindingWriter(client)
         seed = int(options.get("seed", 0))
-        self.profiles = Profiles({
-            name: Profile(
-                framework,
-                BatchPlanner(framework, self.table, seed),
-                Binder(framework, self.table, client, self._writer, clock),
-            )
-            for name, framework in load_frameworks(registrations, options).items()
-        })  # fmt: skip
+        self.profiles = Profiles(
+            {
+                name: Profile(
+                    framework,
+                    BatchPlanner(framework, self.table, seed),
+                    Binder(framework, self.table, client, self._writer, clock),
+                )
+                for name, framework in load_frameworks(registrations, options).items()
+            }
+        )
         self.table.followers += [profile.framework for profile in self.profiles.all()]
         self.queue = self.queue_class(clock, self.profiles.queue_sort, self.profiles.pre_enqueue)
         parser = PodParser(self.profiles.equivalence_keys, self.profiles.shares_devices)

@@ -222,8 +222,8 @@ class SchedulingQueue:
     def wake(self, may_fit: Callable[[QueuedPod], bool], *, only_placements: bool = False) -> Iterator[int]:
         """Move the unschedulable pods of each class that `may_fit` accepts, those of the highest priority first.
 
-        Yields the number of moved pods after each class or part of one; the queue may change in between. With `only_placements`,
-        pods that were parked as `alone` are left out.
+        Yields the number of moved pods after each class or part of one; the queue may change in between. With
+        `only_placements`, pods that were parked as `alone` are left out.
         """
         for queued in self._held:
             if not queued.missed_events:

@@ -407,7 +407,10 @@ class Framework:
         return found
 
     def choose_device(self, pod: PodInfo, node: TableView, skipped: frozenset[str]) -> int | None:
-        """Return the device for a pod's share on the view's one node. None if none fits, which filters should prevent."""
+        """Return the device for a pod's share on the view's one node.
+
+        None if none fits, which filters should prevent.
+        """
         share = pod.requirements.device_share
         assert share is not None
         fitting: list[int] = np.flatnonzero(node.free_shares(share.resource)[0] >= share.thousandths).tolist()

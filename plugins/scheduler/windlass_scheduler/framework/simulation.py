@@ -37,7 +37,10 @@ class Simulations:
 
 
 class TableSimulation:
-    """Implements `Simulation`. It has planners of its own, so that trials do not change how other pods' ties are broken."""
+    """Implements `Simulation`.
+
+    It has planners of its own, so that trials do not change how other pods' ties are broken.
+    """
 
     def __init__(self, scheduler: Simulations, plugin: str) -> None:
         self._table, self._queue, self._profiles = scheduler.table, scheduler.queue, scheduler.profiles

@@ -293,7 +293,8 @@ class VolumeBinding:
                 f'waiting for persistentvolumeclaim "{name}" to be bound to persistentvolume "{decision.volume_name}"'
             )
         return (
-            f'waiting for {self._provisioner(claim)} to provision the volume for persistentvolumeclaim "{name}" for node '
+            f"waiting for {self._provisioner(claim)} to provision the volume for persistentvolumeclaim "
+            f'"{name}" for node '
             f"{decision.node_name}: see the claim's events for progress"
         )
 
@@ -314,7 +315,10 @@ class VolumeBinding:
         return {storage_class_of(claim) for claim in claims if claim is not None}
 
     def _uses_class_of(self, pod: PodInfo, _old: ObjView | None, new: ObjView | None) -> bool:
-        """Return whether a volume or capacity has the class of one of the pod's claims, or its deletion freed capacity."""
+        """Return whether a volume or capacity has the class of one of the pod's claims.
+
+        Also return True if its deletion freed capacity.
+        """
         if new is None or not pod.requirements.claims:
             return bool(pod.requirements.claims)
         return (new.get("storageClassName") or storage_class_of(new)) in self._classes(pod)

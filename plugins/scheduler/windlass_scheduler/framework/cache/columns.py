@@ -112,7 +112,10 @@ class NodeTable:
         return counts
 
     def set_namespace(self, name: str, labels: Mapping[str, str] | None) -> bool:
-        """Set a namespace's labels, or None if it was deleted. Return whether they changed, which invalidates results."""
+        """Set a namespace's labels, or None if it was deleted.
+
+        Return whether they changed, which invalidates results.
+        """
         if labels == self.namespace_labels.get(name):
             return False
         if labels is None:

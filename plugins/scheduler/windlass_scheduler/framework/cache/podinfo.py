@@ -118,7 +118,10 @@ class PodParser:
         )
 
     def _share(self, obj: Mapping[str, Any]) -> tuple[DeviceShare | None, int | None]:
-        """Return a pod's share and, once it is bound, its device. A pod that was bound without one has a whole device."""
+        """Return a pod's share and, once it is bound, its device.
+
+        A pod that was bound without one has a whole device.
+        """
         share = device_share(obj)
         if share is None or pod_requests(obj["spec"]).get(share.resource) != 1:
             return None, None

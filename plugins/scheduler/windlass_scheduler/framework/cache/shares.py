@@ -1,8 +1,8 @@
 """The shares of devices that pods hold, per node and device.
 
 The scheduler numbers a node's devices only for sharing: the node gives the pods with one number the same device, and
-chooses whole devices itself. A shared device counts once in the node's requests, however many pods are on it. So plugins
-that know nothing of shares see how many devices are in use.
+chooses whole devices itself. A shared device counts once in the node's requests, however many pods are on it. So
+plugins that know nothing of shares see how many devices are in use.
 """
 
 from collections.abc import Sequence
@@ -61,11 +61,15 @@ def _holders(resource: str, pods: Sequence[PodInfo]) -> list[PodInfo]:
 
 
 def free_shares(used: Counts, allocatable: Counts, in_use: Counts) -> Counts:
-    """Return the free thousandths of each device, from the shares and each node's numbers of healthy and used devices."""
+    """Return the free thousandths of each device.
+
+    They are computed from the shares and each node's numbers of healthy and used devices.
+    """
     is_shared = used > 0
     unshared = used.shape[1] - is_shared.sum(axis=1)
     idle = allocatable - in_use
-    # Nodes give out whole devices from the first on, so show those as taken. Beyond the last column, show the idle ones.
+    # Nodes give out whole devices from the first on, so show those as taken. Beyond the last column, show the idle
+    # ones.
     taken = np.clip(in_use - is_shared.sum(axis=1), 0, np.maximum(unshared - idle, 0))
     rank = np.cumsum(~is_shared, axis=1) - taken[:, np.newaxis]
     is_idle = (rank > 0) & (rank <= idle[:, np.newaxis])

@@ -144,10 +144,13 @@ class TableView:
         """See `NodeColumns`."""
         mask = self._pick_mask(self._table.placements.ports.conflicts(ports, self._table.size))
         if self._removed is not None and self._rows is not None:
-            return np.array([
-                clashes and self._table.placements.still_conflicts(ports, int(row), some)
-                for clashes, row, some in zip(mask, self._rows, self._removed.pods, strict=True)
-            ], dtype=np.bool_)  # fmt: skip
+            return np.array(
+                [
+                    clashes and self._table.placements.still_conflicts(ports, int(row), some)
+                    for clashes, row, some in zip(mask, self._rows, self._removed.pods, strict=True)
+                ],
+                dtype=np.bool_,
+            )
         if self._ahead is not None and ports:
             # The simulated pods are of the same class, so they use the same ports.
             mask = mask | (self._ahead > 0)

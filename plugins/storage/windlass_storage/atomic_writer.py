@@ -54,9 +54,9 @@ def write(
 ) -> bool:
     """Update a directory to a payload, and return whether anything changed. Blocks.
 
-    `prepare` is called with the new version's directory before it becomes visible, to set its owner. `added_bits` are the permission
-    bits that it adds to files. An interrupted write leaves the old version in place, and the next write removes its leftovers.
-    Raises VolumeDriverError for invalid or conflicting paths, and OSError.
+    `prepare` is called with the new version's directory before it becomes visible, to set its owner. `added_bits` are
+    the permission bits that it adds to files. An interrupted write leaves the old version in place, and the next write
+    removes its leftovers. Raises VolumeDriverError for invalid or conflicting paths, and OSError.
     """
     clean = {str(Path(path)): content for path, content in payload.items()}
     for path in payload:

@@ -118,7 +118,10 @@ def file_system_usage(path: str) -> VolumeUsage:
 
 
 async def directory_usage(path: str) -> VolumeUsage:
-    """Return the usage of a directory on a shared file system. It may fill that, so the capacity is the file system's."""
+    """Return the usage of a directory on a shared file system.
+
+    It may fill that, so the capacity is the file system's.
+    """
 
     def measure() -> VolumeUsage:
         used = trees.measure(path)

@@ -30,7 +30,10 @@ class HostPathDriver(EphemeralDriver):
     sources = ("hostPath",)
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:  # noqa: ARG002
-        """Check the path, and create it if its type requires that. Without a type, a missing path becomes a directory."""
+        """Check the path, and create it if its type requires that.
+
+        Without a type, a missing path becomes a directory.
+        """
         spec = (request.persistent_volume or {}).get("spec") or request.volume
         source = spec["hostPath"]
         path, kind = source["path"], source.get("type") or ""
@@ -54,7 +57,10 @@ class HostPathDriver(EphemeralDriver):
 
 
 def check(path: str, kind: str) -> None:
-    """Check a path against its type, after creating it if the type requires that. Blocks. Raises VolumeDriverError, OSError."""
+    """Check a path against its type, after creating it if the type requires that.
+
+    Blocks. Raises VolumeDriverError, OSError.
+    """
     found = Path(path)
     if not found.exists():
         if kind in ("", "DirectoryOrCreate"):

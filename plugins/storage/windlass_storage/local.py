@@ -1,10 +1,12 @@
 """`local`: a directory of the node as a persistent volume, and the provisioner `windlass.dev/hostpath`.
 
-A provisioned volume is a directory in the driver's folder, and a small file that records its reserved capacity. The capacity is not
-enforced (`windlass.dev/loop` does that). But the driver reserves no more than the disk's free space, so it is available.
+A provisioned volume is a directory in the driver's folder, and a small file that records its reserved capacity. The
+capacity is not enforced (`windlass.dev/loop` does that). But the driver reserves no more than the disk's free space, so
+it is available.
 
 A PersistentVolume's path is immutable, but the data directory can be moved or copied. A provisioned volume is therefore
-found by its name, in the driver's present folder. The agent may replace it by a link to a Docker volume, which reserves nothing.
+found by its name, in the driver's present folder. The agent may replace it by a link to a Docker volume, which reserves
+nothing.
 """
 
 import asyncio

@@ -1,8 +1,8 @@
 """`windlass.dev/loop`: each volume is an ext4 image on the node's disk, with an enforced size.
 
-An image's blocks are allocated when it is created, so a full disk cannot affect it. It is mounted once per node, through a loop
-device that the kernel frees after the last unmount. An image grows at once. Its file system is expanded online or, without
-CAP_SYS_RESOURCE, the next time that it is staged. A block volume is the loop device itself.
+An image's blocks are allocated when it is created, so a full disk cannot affect it. It is mounted once per node,
+through a loop device that the kernel frees after the last unmount. An image grows at once. Its file system is expanded
+online or, without CAP_SYS_RESOURCE, the next time that it is staged. A block volume is the loop device itself.
 """
 
 import asyncio

@@ -13,7 +13,10 @@ from windlass_storage.atomic_writer import FileContent
 
 DEFAULT_MODE = 0o644
 MAX_BYTES = 64 << 20
-"""Of one volume. Its `items` may name a key of 1 MiB many thousand times, and the agent's memory would hold each copy."""
+"""Of one volume.
+
+Its `items` may name a key of 1 MiB many thousand times, and the agent's memory would hold each copy.
+"""
 FILE_BYTES = 1024
 """What a file costs besides its content."""
 ABSENT_KEY = {

@@ -51,6 +51,9 @@ class Endpoint:
             raise CallError(str(error), error.code) from error
 
     async def supports(self, capability: Capability) -> bool:
-        """Return whether the driver has a capability. Like the kubelet, query it each time: an upgrade may change it."""
+        """Return whether the driver has a capability.
+
+        Like the kubelet, query it each time: an upgrade may change it.
+        """
         response = await self.call("NodeGetCapabilities")
         return any(offered.rpc.type == capability for offered in response.capabilities)

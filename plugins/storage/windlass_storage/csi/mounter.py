@@ -28,7 +28,10 @@ class Mounter:
         self._published: set[str] = set()
 
     async def stage(self, volume: CsiVolume, endpoint: Endpoint, access: VolumeAccess) -> None:
-        """Stage a volume, unless that is done or its driver does not stage. Raises VolumeDriverError, ApiError and OSError."""
+        """Stage a volume, unless that is done or its driver does not stage.
+
+        Raises VolumeDriverError, ApiError and OSError.
+        """
         path, before = str(volume.staging_path), await self._record(volume, endpoint)
         is_new = path not in self._staged
         is_staged = await endpoint.supports(Capability.STAGE_UNSTAGE_VOLUME) if is_new else self._staged[path]

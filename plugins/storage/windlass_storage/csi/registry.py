@@ -75,7 +75,10 @@ class DriverRegistry:
         self._watcher.scan()
 
     async def find(self, name: str) -> Endpoint | None:
-        """Return a driver's endpoint; the newest, during an upgrade. A new agent first waits for the running drivers."""
+        """Return a driver's endpoint; the newest, during an upgrade.
+
+        A new agent first waits for the running drivers.
+        """
         if self._find(name) is None:
             await self._watcher.wait_started(self._access.clock)
         return self._find(name)

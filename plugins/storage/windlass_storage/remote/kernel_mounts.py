@@ -78,7 +78,10 @@ class KernelService:
             return str(error)
 
     def stale_targets(self, staging: Staging, targets: Sequence[str]) -> list[str]:
-        """Return the pods' mounts of a directory that the server has replaced. A path from the root finds the new one."""
+        """Return the pods' mounts of a directory that the server has replaced.
+
+        A path from the root finds the new one.
+        """
         data = f"{staging.path}/{self._data(staging)}"
         done = run(require("stat"), "--printf", r"%d:%i %n\0", "--", data, *targets)
         records = (record.partition(" ") for record in done.stdout.split("\0"))

@@ -36,7 +36,10 @@ class Service(Protocol):
         ...
 
     def stage(self, staging: Staging) -> bool:
-        """Mount a volume, or replace its mount if that is broken. Return whether running containers keep a broken one."""
+        """Mount a volume, or replace its mount if that is broken.
+
+        Return whether running containers keep a broken one.
+        """
         ...
 
     def publish(self, staging: Staging, target: str, group: int | None, only_on_mismatch: bool) -> None:  # noqa: FBT001

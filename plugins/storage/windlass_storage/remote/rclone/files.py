@@ -1,6 +1,7 @@
 """Configures rclone for a share, and changes its files without a mount. Blocks, and raises ShareError or OSError.
 
-The keys of the class's Secret are options of rclone's backend. They reach rclone only in files that root alone can read.
+The keys of the class's Secret are options of rclone's backend. They reach rclone only in files that root alone can
+read.
 """
 
 import re

@@ -121,7 +121,10 @@ class RcloneService:
             raise ShareError(daemon.upload_error() or "the upload continues")
 
     def _fence_if_superseded(self, staging: Staging) -> None:
-        """Keep an old cache from overwriting another node's data, also without the API server, as in `windlass down`."""
+        """Keep an old cache from overwriting another node's data.
+
+        This also works without the API server, as in `windlass down`.
+        """
         if not staging.is_exclusive or not self._daemon(staging).unsent():
             return
         if self.call("last_writer", staging.name) not in ("", self.node_name):

@@ -1,4 +1,7 @@
-"""Points a user who typed `windlass ps` or `windlass down` to `windlass compose`. See the entry point `windlass.hints`."""
+"""Points a user who typed `windlass ps` or `windlass down` to `windlass compose`.
+
+See the entry point `windlass.hints`.
+"""
 
 import os
 

@@ -1,8 +1,10 @@
-"""Compare the CPU time of the rows of `versus.py` with that of another checkout. A ratio above 1 means that this one is ahead.
+"""Compare the CPU time of the rows of `versus.py` with that of another checkout.
 
-Rates that are measured in turns vary by 15% on a shared machine, which hides a regression of 5%. Here both control planes
-run each row at once and on one core, so whatever slows the machine down affects them alike. The result is the median of
-the rounds' ratios. The script fails if a row costs over 5% more.
+A ratio above 1 means that this one is ahead.
+
+Rates that are measured in turns vary by 15% on a shared machine, which hides a regression of 5%. Here both control
+planes run each row at once and on one core, so whatever slows the machine down affects them alike. The result is the
+median of the rounds' ratios. The script fails if a row costs over 5% more.
 """
 
 import argparse

@@ -2,12 +2,11 @@
 
     python bench/dns.py [--services 10000] [--queries 60000] [--at-once 64]
 
-A server process on loopback knows 10,000 Services and 100 headless ones of 3 endpoints; a client process keeps `at-once`
-queries under way. The mix is what a pod's resolver sends for `web.shop` under ndots:5: a miss in the first search
-domain, then the hit, each as A and AAAA; one name in ten is headless; 1,000 of the
-Services are asked for. "quiet": nothing changes in the cluster, answers
-are remembered; "changing": an endpoint changes a hundred times a second, and what is remembered of its Service is forgotten.
-Server and client share the machine's cores.
+A server process on loopback knows 10,000 Services and 100 headless ones of 3 endpoints; a client process keeps
+`at-once` queries under way. The mix is what a pod's resolver sends for `web.shop` under ndots:5: a miss in the first
+search domain, then the hit, each as A and AAAA; one name in ten is headless; 1,000 of the Services are asked for.
+"quiet": nothing changes in the cluster, answers are remembered; "changing": an endpoint changes a hundred times a
+second, and what is remembered of its Service is forgotten. Server and client share the machine's cores.
 """
 
 import argparse

@@ -1,8 +1,8 @@
 """Power off, cut off and replace the machines of a three-machine cluster, under steady writes and requests.
 
 The script creates the cluster with `examples/high-availability/machines`, and removes it afterwards. It needs root,
-kubectl, busybox, nginx and ZooKeeper's packages. It exits with 1 if a bound is missed, an acknowledged write is lost, two
-nodes have the pool address at once, or a healthy node or one of its pods is affected.
+kubectl, busybox, nginx and ZooKeeper's packages. It exits with 1 if a bound is missed, an acknowledged write is lost,
+two nodes have the pool address at once, or a healthy node or one of its pods is affected.
 
 The machines are network namespaces. Each is powered off with its pods, then disconnected, for 16 seconds. Last, one is
 powered off and removed, and a replacement joins at another address. Five times a second, every machine writes a

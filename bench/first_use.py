@@ -1,6 +1,7 @@
 """How long the first use of each lazily loaded part of the API server delays another client. Target: 100 ms.
 
-The API server is killed first, so that it is a new interpreter and has inherited no modules from the template. Needs root.
+The API server is killed first, so that it is a new interpreter and has inherited no modules from the template. Needs
+root.
 """
 
 import os

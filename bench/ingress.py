@@ -1,7 +1,7 @@
 """Ingress: requests per second through our nginx with 200 hosts, beside a bare nginx to the same backends.
 
-Run: python bench/ingress.py [CHECKOUT]. CHECKOUT is another version of Windlass with its own .venv, which is measured too.
-All keep their connections to the same two backends, and are measured in turns. On a busy machine, the CPU time per
+Run: python bench/ingress.py [CHECKOUT]. CHECKOUT is another version of Windlass with its own .venv, which is measured
+too. All keep their connections to the same two backends, and are measured in turns. On a busy machine, the CPU time per
 request is steadier than the rate. All on loopback, bounded in count.
 
 The backends are static, so nginx is the bottleneck. The access log, request IDs and balancing without reloads make the

@@ -20,7 +20,10 @@ JSON = "application/json"
 
 
 class Connection(asyncio.Protocol):
-    """Sends the next request when the answer to the last one is complete. `take` returns some to send in turn, or None."""
+    """Sends the next request when the answer to the last one is complete.
+
+    `take` returns some to send in turn, or None.
+    """
 
     def __init__(self, take: Callable[[], Sequence[bytes] | None], record: Callable[[float, int], None]) -> None:
         self.take, self.record = take, record
@@ -108,8 +111,8 @@ async def run(
     made = await asyncio.gather(
         *(loop.create_connection(lambda: Connection(take, record), host, port, ssl=context) for _ in range(clients))
     )
-    # Clients keep their connections. In TLS 1.3 the server still verifies the client's certificate when the client is done:
-    # sixty-four of these at once would be the 99th percentile of what follows, so each has one answer first.
+    # Clients keep their connections. In TLS 1.3 the server still verifies the client's certificate when the client is
+    # done: sixty-four of these at once would be the 99th percentile of what follows, so each has one answer first.
     for _, protocol in made:
         protocol.greet()
     await asyncio.gather(*(protocol.greeted for _, protocol in made))

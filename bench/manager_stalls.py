@@ -1,4 +1,5 @@
-"""The longest iteration of the manager's event loop, in ms of its thread's CPU time, with and without garbage collection.
+"""The longest iteration of the manager's event loop, in ms of its thread's CPU time, with and without garbage
+collection.
 
 The size is the number of pods in each row. The cluster has half as many nodes. The rows build on each other.
 

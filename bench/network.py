@@ -1,8 +1,9 @@
 """Bytes per second and round trips from pod to pod over the bridge network's VXLAN, beside a VXLAN made by hand.
 
-Run as root: python bench/network.py. Two hosts are network namespaces on one link, with a pod each. The one by hand joins the
-same two pods: by `ip` commands, a bridge on each host with a tunnel and the pods as ports. Both are measured in turns,
-BENCH_ROUNDS times (5); each measurement lasts two seconds. Sender, receiver and both hosts share the machine's cores.
+Run as root: python bench/network.py. Two hosts are network namespaces on one link, with a pod each. The one by hand
+joins the same two pods: by `ip` commands, a bridge on each host with a tunnel and the pods as ports. Both are measured
+in turns, BENCH_ROUNDS times (5); each measurement lasts two seconds. Sender, receiver and both hosts share the
+machine's cores.
 """
 
 import asyncio
@@ -128,9 +129,12 @@ def measure(pod: str, address: str, kind: str) -> float:
 def main() -> None:
     """Measure and print."""
     with (
-        namespace() as one, namespace() as two, namespace() as here, namespace() as there,
+        namespace() as one,
+        namespace() as two,
+        namespace() as here,
+        namespace() as there,
         tempfile.TemporaryDirectory() as state,
-    ):  # fmt: skip
+    ):
         wire([one, two])
         _, ours = asyncio.run(attach([one, two], [here, there], Path(state)))
         attach_by_hand([one, two], [here, there])

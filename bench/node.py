@@ -1,7 +1,7 @@
 """Compare Windlass's node with a real one (kubelet, containerd, kube-proxy, CoreDNS): the same pods on each.
 
-Prints a Markdown table. A ratio above 1 means that Windlass is ahead. It takes about ten minutes, and needs root and the
-programs that `make test-reference` installs.
+Prints a Markdown table. A ratio above 1 means that Windlass is ahead. It takes about ten minutes, and needs root and
+the programs that `make test-reference` installs.
 
 The row for exec measures commands in quick succession, for which the API server has already connected to the agent.
 With Docker and containerd, most of its time is kubectl's and the runtime's. With Docker, containerd 1.6's shims (two

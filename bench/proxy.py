@@ -1,7 +1,9 @@
-"""Service proxy with 1k, 5k, 10k and 30k Services of four endpoints, beside iptables-restore with kube-proxy's rule layout.
+"""Service proxy with 1k, 5k, 10k and 30k Services of four endpoints, beside iptables-restore with kube-proxy's rule
+layout.
 
 Run as root: python bench/proxy.py. Works in a network namespace of its own. BENCH_SERVICES=1000,30000 sets the sizes.
-Prints the time of a full sync, of one endpoint's change, and of a connection's handshake straight and by way of a Service.
+Prints the time of a full sync, of one endpoint's change, and of a connection's handshake straight and by way of a
+Service.
 """
 
 import asyncio
@@ -79,7 +81,9 @@ def service_chain(number: int, shift: int) -> Iterator[str]:
 
 
 def iptables_rules(count: int, whole: range, shift: int = 0) -> str:
-    """Return input of iptables-restore: the services' chain in full, as kube-proxy writes it, and these Services' own."""
+    """Return input of iptables-restore: the services' chain in full, as kube-proxy writes it, and
+    these Services' own.
+    """
     lines = ["*nat", ":KUBE-SERVICES - [0:0]", ":KUBE-MARK-MASQ - [0:0]"]
     for number in whole:
         lines.append(f":KUBE-SVC-{number} - [0:0]")

@@ -1,10 +1,10 @@
 """Pulls by the process runtime, beside containerd's from the same registry: `bench/pull.py [large] [layers]`.
 
 The image `large` has 300 MB in five layers, and `layers` has 120 small layers. A container must run from each.
-Targets: at most 1.5 times containerd's time, and less than 50 MB more memory in the agent. The registry is Debian's, with
-TLS and a password, on loopback. The image is made of this machine's own files, so that their sizes and compression are
-realistic. Each round starts a new cluster and a new containerd, in turns. Our time is the one in the pod's Event, and
-containerd's is that of `ctr images pull`; both include unpacking, and ours also a sync of the disk.
+Targets: at most 1.5 times containerd's time, and less than 50 MB more memory in the agent. The registry is Debian's,
+with TLS and a password, on loopback. The image is made of this machine's own files, so that their sizes and compression
+are realistic. Each round starts a new cluster and a new containerd, in turns. Our time is the one in the pod's Event,
+and containerd's is that of `ctr images pull`; both include unpacking, and ours also a sync of the disk.
 Needs root, containerd and docker-registry.
 """
 
@@ -74,7 +74,8 @@ def push_image(registry, name):
     blobs.append(gzip.compress(busybox_layer()))
     diff_ids.append(sha256(gzip.decompress(blobs[-1])))
     print(
-        f"{name}: {len(blobs)} layers, {sum(map(len, blobs)) / 1e6:.0f} MB compressed, {unpacked / 1e6:.0f} MB in {count:,} files"
+        f"{name}: {len(blobs)} layers, {sum(map(len, blobs)) / 1e6:.0f} MB compressed, "
+        f"{unpacked / 1e6:.0f} MB in {count:,} files"
     )
     config = {"architecture": ARCHITECTURE, "os": "linux", "rootfs": {"type": "layers", "diff_ids": diff_ids}}
     return registry.push("bench", name, json.dumps(config).encode(), blobs)
@@ -88,7 +89,8 @@ def pull_with_windlass(root, registry, image):
     """Return the seconds, the agent's CPU seconds, and how far its peak memory rose."""
     config = root / "windlass.toml"
     config.write_text(
-        f'[plugins.config.windlass-hostagent]\nlog_root = ""\nregistries.ca_files."{registry.host}" = "{registry.ca_file}"\n'
+        f'[plugins.config.windlass-hostagent]\nlog_root = ""\nregistries.ca_files."{registry.host}" = '
+        f'"{registry.ca_file}"\n'
     )
     cluster = Cluster(root / "data", free_port(), dict(os.environ), runtime="process", extra=["--config", str(config)])
     container = {"name": "main", "image": image, "command": ["/bin/sh", "-c", "sleep 1000"]}

@@ -1,4 +1,7 @@
-"""The time from `windlass up` in a new data directory until its Node is Ready, over SQLite and ZooKeeper. Target: 3 s."""
+"""The time from `windlass up` in a new data directory until its Node is Ready, over SQLite and ZooKeeper.
+
+Target: 3 s.
+"""
 
 import shutil
 import statistics

@@ -1,9 +1,12 @@
-"""From a one-line edit to the new version's first response, beside Docker Compose: `bench/redeploy.py [docker] [process]`.
+"""From a one-line edit to the new version's first response, beside Docker Compose:
+`bench/redeploy.py [docker] [process]`.
 
 Both sides deploy the same Starlette application from the same base image, and are polled through a published port.
-Windlass runs `windlass apply -f compose.yaml` without a Dockerfile. Its peer runs `docker compose up --build --detach` with
-a Dockerfile that installs the dependencies before it copies the code. The sides take turns, after a round that is not counted.
-Target: at most Compose's time. Needs root, dockerd, `make build/apps/root.tar`, and Compose on the PATH or in COMPOSE_BIN.
+Windlass runs `windlass apply -f compose.yaml` without a Dockerfile. Its peer runs `docker compose up --build --detach`
+with a Dockerfile that installs the dependencies before it copies the code. The sides take turns, after a round that is
+not counted.
+Target: at most Compose's time. Needs root, dockerd, `make build/apps/root.tar`, and Compose on the PATH or in
+COMPOSE_BIN.
 
 With a health check or a host name, a new pod is probed once a second, which adds up to a second.
 The published figures are medians of seven rounds without a health check, beside Docker 20.10's classic builder.
@@ -151,7 +154,8 @@ def compare(top, runtime, daemon):
     daemon.remove_containers()
     ours, theirs = map(statistics.median, seconds.values())
     print(
-        f"{runtime}: median {ours:.2f} s, Compose {theirs:.2f} s: {ours / theirs:.2f} times its time (target: at most 1)"
+        f"{runtime}: median {ours:.2f} s, Compose {theirs:.2f} s: "
+        f"{ours / theirs:.2f} times its time (target: at most 1)"
     )
     print(f"load {os.getloadavg()[0]:.1f}")
 

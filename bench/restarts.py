@@ -1,7 +1,7 @@
 """How soon a container that died on Docker runs again, among fifty probed pods.
 
-Target: p99 <= 150 ms beyond what the runtime itself takes to create and start a container (a bare loop in the same daemon).
-Needs root and dockerd.
+Target: p99 <= 150 ms beyond what the runtime itself takes to create and start a container (a bare loop in the same
+daemon). Needs root and dockerd.
 """
 
 import json
@@ -90,8 +90,10 @@ def wait_ready(kubectl: Sequence[str], environment: dict[str, str]) -> None:
     """Wait until all pods are Ready."""
     subprocess.run(
         [*kubectl, "wait", "pod", "--all", "--for=condition=Ready", "--timeout=300s"],
-        env=environment, check=True, stdout=subprocess.DEVNULL,
-    )  # fmt: skip
+        env=environment,
+        check=True,
+        stdout=subprocess.DEVNULL,
+    )
 
 
 def measure(dockerd: PrivateDockerd, environment: dict[str, str]) -> None:
@@ -99,17 +101,20 @@ def measure(dockerd: PrivateDockerd, environment: dict[str, str]) -> None:
     items = {"apiVersion": "v1", "kind": "List", "items": [manifest(n) for n in range(PODS)]}
     begun = time.perf_counter()
     subprocess.run(
-        ["kubectl", "create", "-f", "-"], input=json.dumps(items).encode(), env=environment, check=True,
+        ["kubectl", "create", "-f", "-"],
+        input=json.dumps(items).encode(),
+        env=environment,
+        check=True,
         stdout=subprocess.DEVNULL,
-    )  # fmt: skip
+    )
     wait_ready(["kubectl"], environment)
     print(f"{PODS} probed pods Ready after {time.perf_counter() - begun:.1f} s")
     bare = bare_seconds(dockerd)
     times = restart_seconds(dockerd)
     p50, p99 = times[len(times) // 2], times[min(len(times) - 1, int(len(times) * 0.99))]
     print(
-        f"death to restarted: p50 {p50 * 1e3:.0f} ms, p99 {p99 * 1e3:.0f} ms; bare create and start {bare * 1e3:.0f} ms; "
-        f"beyond it p50 {(p50 - bare) * 1e3:.0f} ms, p99 {(p99 - bare) * 1e3:.0f} ms"
+        f"death to restarted: p50 {p50 * 1e3:.0f} ms, p99 {p99 * 1e3:.0f} ms; bare create and start {bare * 1e3:.0f} "
+        f"ms; beyond it p50 {(p50 - bare) * 1e3:.0f} ms, p99 {(p99 - bare) * 1e3:.0f} ms"
     )
 
 
@@ -127,15 +132,19 @@ def main() -> None:
         options = ["--data-dir", str(data_dir), "--port", str(free_port()), "--node-name", "bench"]
         try:
             subprocess.run(
-                [*windlass, "up", *options, "--runtime", "docker"], env=environment, check=True,
+                [*windlass, "up", *options, "--runtime", "docker"],
+                env=environment,
+                check=True,
                 stdout=subprocess.DEVNULL,
-            )  # fmt: skip
+            )
             measure(dockerd, environment)
         finally:
             subprocess.run(
-                [*windlass, "down", "--purge", "--yes", "--data-dir", str(data_dir)], env=environment, check=True,
+                [*windlass, "down", "--purge", "--yes", "--data-dir", str(data_dir)],
+                env=environment,
+                check=True,
                 stdout=subprocess.DEVNULL,
-            )  # fmt: skip
+            )
 
 
 if __name__ == "__main__":

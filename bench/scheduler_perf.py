@@ -1,7 +1,7 @@
 """Scheduling decisions in every workload of kube-scheduler's scheduler_perf that Windlass has the features for.
 
-The whole scheduler runs (queue, plugins, hints, preemption) against in-memory informers and an API that responds at once.
-Only the CPU time of deciding is counted. Use it to compare two versions of the scheduler or of a plugin.
+The whole scheduler runs (queue, plugins, hints, preemption) against in-memory informers and an API that responds at
+once. Only the CPU time of deciding is counted. Use it to compare two versions of the scheduler or of a plugin.
 """
 
 import argparse

@@ -45,11 +45,12 @@ def node(index: int, *, labels: Obj | None = None, taints: tuple[Obj, ...] = (),
     allocatable = {"cpu": "4", "memory": "32Gi", "pods": "110", **amounts}
     ready = {"type": "Ready", "status": "True", "reason": "Bench", "lastHeartbeatTime": "2026-01-01T00:00:00Z"}
     return {
-        "apiVersion": "v1", "kind": "Node",
+        "apiVersion": "v1",
+        "kind": "Node",
         "metadata": {"name": name, "labels": {HOST: name, **(labels or {})}},
         "spec": {"taints": list(taints)},
         "status": {"allocatable": allocatable, "capacity": allocatable, "conditions": [ready]},
-    }  # fmt: skip
+    }
 
 
 def pod(
@@ -67,9 +68,11 @@ def pod(
     if port:
         container["ports"] = [{"containerPort": port, "hostPort": port, "protocol": "TCP"}]
     return {
-        "apiVersion": "v1", "kind": "Pod", "metadata": metadata,
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": metadata,
         "spec": {"containers": [container], "terminationGracePeriodSeconds": 0, **spec},
-    }  # fmt: skip
+    }
 
 
 def zoned(*zones: str) -> Callable[[int], Obj]:
@@ -93,9 +96,12 @@ def near(kind: str, color: str, topology: str, *, soft: bool = False, **more: An
 
 def spread(soft: str, **more: Any) -> Obj:
     constraint = {
-        "maxSkew": 5, "topologyKey": ZONE, "whenUnsatisfiable": soft,
-        "labelSelector": {"matchLabels": {"color": "blue"}}, **more,
-    }  # fmt: skip
+        "maxSkew": 5,
+        "topologyKey": ZONE,
+        "whenUnsatisfiable": soft,
+        "labelSelector": {"matchLabels": {"color": "blue"}},
+        **more,
+    }
     return {"labels": {"color": "blue"}, "topologySpreadConstraints": [constraint]}
 
 
@@ -112,19 +118,35 @@ def in_zones(*zones: str) -> Obj:
 def with_claim(cluster: Cluster, name: str, source: Obj) -> Obj:
     """Make a bound claim with its volume, and return what of a pod uses it."""
     bound = {"storageClassName": "fast", "accessModes": ["ReadOnlyMany"]}
-    cluster.put(PERSISTENTVOLUMES, {
-        "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name},
-        "spec": {
-            **source, **bound, "capacity": {"storage": "1Gi"}, "persistentVolumeReclaimPolicy": "Retain",
-            "claimRef": {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "namespace": "sched-1", "name": name},
+    cluster.put(
+        PERSISTENTVOLUMES,
+        {
+            "apiVersion": "v1",
+            "kind": "PersistentVolume",
+            "metadata": {"name": name},
+            "spec": {
+                **source,
+                **bound,
+                "capacity": {"storage": "1Gi"},
+                "persistentVolumeReclaimPolicy": "Retain",
+                "claimRef": {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "namespace": "sched-1", "name": name},
+            },
         },
-    })  # fmt: skip
-    cluster.put(PERSISTENTVOLUMECLAIMS, {
-        "apiVersion": "v1", "kind": "PersistentVolumeClaim",
-        "metadata": {"name": name, "namespace": "sched-1", "annotations": {"pv.kubernetes.io/bind-completed": "yes"}},
-        "spec": {**bound, "volumeName": name, "resources": {"requests": {"storage": "1Gi"}}},
-        "status": {"phase": "Bound"},
-    })  # fmt: skip
+    )
+    cluster.put(
+        PERSISTENTVOLUMECLAIMS,
+        {
+            "apiVersion": "v1",
+            "kind": "PersistentVolumeClaim",
+            "metadata": {
+                "name": name,
+                "namespace": "sched-1",
+                "annotations": {"pv.kubernetes.io/bind-completed": "yes"},
+            },
+            "spec": {**bound, "volumeName": name, "resources": {"requests": {"storage": "1Gi"}}},
+            "status": {"phase": "Bound"},
+        },
+    )
     return {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": name}}]}
 
 
@@ -247,10 +269,15 @@ def volumes_bounded(nodes: int) -> Callable[[Cluster], None]:
         storage_class(cluster)
         for index in range(nodes):
             driver = {"name": DRIVER, "nodeID": f"node-{index}", "allocatable": {"count": 39}}
-            cluster.put(CSINODES, {
-                "apiVersion": "storage.k8s.io/v1", "kind": "CSINode", "metadata": {"name": f"node-{index}"},
-                "spec": {"drivers": [driver]},
-            })  # fmt: skip
+            cluster.put(
+                CSINODES,
+                {
+                    "apiVersion": "storage.k8s.io/v1",
+                    "kind": "CSINode",
+                    "metadata": {"name": f"node-{index}"},
+                    "spec": {"drivers": [driver]},
+                },
+            )
 
     return prepare
 
@@ -290,26 +317,45 @@ def huge(index: int) -> Obj:
 def devops(name: str, nodes: int, there: int, measured: int, **facts: Any) -> Workload:
     """Pods of a hundred namespaces that are chosen by label."""
     return Workload(
-        f"{name}, NSSelector", nodes, (teams(there, **facts),), measured, team(**facts), node=ONE_ZONE,
+        f"{name}, NSSelector",
+        nodes,
+        (teams(there, **facts),),
+        measured,
+        team(**facts),
+        node=ONE_ZONE,
         namespaces=(*TEAMS, "ns-measured"),
-    )  # fmt: skip
+    )
 
 
 WORKLOADS = (
     Workload("SchedulingBasic", 5000, (group(1000),), 10000, plain),
     Workload("SchedulingBasic, large", 5000, (group(5000),), 50000, plain),
-    Workload("SchedulingDaemonset", 15000, (), 30000, always(**to_node(0)), node=lambda at: node(at) if at else huge(at)),
+    Workload(
+        "SchedulingDaemonset", 15000, (), 30000, always(**to_node(0)), node=lambda at: node(at) if at else huge(at)
+    ),
     Workload("SchedulingDaemonset, a pod for each node", 15000, (), 15000, lambda _cluster, index: to_node(index)),
     Workload(
-        "SchedulingWhileGated", 1, (group(10000, **GATED), group(20000, requests={})), 20000, always(requests={}),
-        node=huge, beside=every(18, delete_initial(10000, 20000)),
+        "SchedulingWhileGated",
+        1,
+        (group(10000, **GATED), group(20000, requests={})),
+        20000,
+        always(requests={}),
+        node=huge,
+        beside=every(18, delete_initial(10000, 20000)),
     ),
     Workload(
-        "SchedulingDeletedPodsWithFinalizers", 5000, (group(5000, requests={}, finalizers=["example.com/kept"]),), 5000,
-        always(requests={}), beside=every(8, delete_initial(0, 5000)),
+        "SchedulingDeletedPodsWithFinalizers",
+        5000,
+        (group(5000, requests={}, finalizers=["example.com/kept"]),),
+        5000,
+        always(requests={}),
+        beside=every(8, delete_initial(0, 5000)),
     ),
     Workload(
-        "SchedulingSecrets", 5000, (group(1000),), 10000,
+        "SchedulingSecrets",
+        5000,
+        (group(1000),),
+        10000,
         always(volumes=[{"name": "secret", "secret": {"secretName": "secret"}}]),
     ),
     Workload("SchedulingWithMixedChurn", 5000, (), 10000, plain, beside=every(710, churn)),
@@ -324,26 +370,35 @@ WORKLOADS = (
         "PreferredTopologySpreading", 5000, (group(5000),), 5000, always(**spread("ScheduleAnyway")), node=THREE_ZONES
     ),
     Workload(
-        "NodeInclusionPolicy", 5000, (), 4000,
+        "NodeInclusionPolicy",
+        5000,
+        (),
+        4000,
         always(**spread("DoNotSchedule", maxSkew=1, topologyKey=HOST, nodeTaintsPolicy="Honor")),
         node=lambda index: node(index, taints=(TAINT,) if index < 1000 else ()),
     ),
     Workload("DefaultTopologySpreading (by controller)", 5000, (group(5000),), 50000, always(owner="rs")),
     Workload("NodeAffinity", 5000, (group(5000),), 10000, always(**in_zones("zone1", "zone2")), node=ONE_ZONE),
     Workload(
-        "MixedSchedulingBasePod", 5000,
-        (group(2000, **OLD), group(2000, **OLD, **BLUE), group(2000, **OLD, **GREEN), group(2000, **OLD, **RED),
-         group(2000, **OLD, **YELLOW)),
-        5000, plain, node=ONE_ZONE,
+        "MixedSchedulingBasePod",
+        5000,
+        (
+            group(2000, **OLD),
+            group(2000, **OLD, **BLUE),
+            group(2000, **OLD, **GREEN),
+            group(2000, **OLD, **RED),
+            group(2000, **OLD, **YELLOW),
+        ),
+        5000,
+        plain,
+        node=ONE_ZONE,
     ),
     Workload("PreferredPodAffinity", 5000, (group(5000, **OLD, **RED),), 5000, always(**RED)),
     Workload("PreferredPodAntiAffinity", 5000, (group(5000, **OLD, **YELLOW),), 5000, always(**YELLOW)),
     Workload("PodAntiAffinity", 5000, (group(1000, **OLD, **GREEN),), 2000, always(**GREEN)),
     Workload("PodAffinity", 5000, (group(5000, **OLD, **BLUE),), 5000, always(**BLUE), node=ONE_ZONE),
     devops("RequiredAntiAffinity", 6000, 4000, 2000, **near("podAntiAffinity", "green", HOST, **DEVOPS)),
-    devops(
-        "PreferredAntiAffinity", 5000, 4000, 2000, **near("podAntiAffinity", "green", HOST, soft=True, **DEVOPS)
-    ),
+    devops("PreferredAntiAffinity", 5000, 4000, 2000, **near("podAntiAffinity", "green", HOST, soft=True, **DEVOPS)),
     devops("RequiredAffinity", 5000, 5000, 2000, **near("podAffinity", "green", ZONE, **DEVOPS)),
     devops("PreferredAffinity", 5000, 5000, 5000, **near("podAffinity", "green", HOST, soft=True, **DEVOPS)),
     Workload(
@@ -351,16 +406,24 @@ WORKLOADS = (
     ),
     Workload("InTreePVs", 5000, ((1000, claims("old", in_tree)),), 2000, claims("new", in_tree), prepare=storage_class),
     Workload(
-        "MigratedInTreePVs", 5000, ((5000, claims("old", in_tree)),), 5000, claims("new", in_tree),
+        "MigratedInTreePVs",
+        5000,
+        ((5000, claims("old", in_tree)),),
+        5000,
+        claims("new", in_tree),
         prepare=volumes_bounded(5000),
     ),
     Workload("CSIPVs", 5000, ((5000, claims("old", csi)),), 5000, claims("new", csi), prepare=volumes_bounded(5000)),
     Workload(
-        "ExtendedResource", 5000, (), 5000, always(requests={"example.com/device": "1"}),
+        "ExtendedResource",
+        5000,
+        (),
+        5000,
+        always(requests={"example.com/device": "1"}),
         node=lambda index: node(index, **{"example.com/device": "1"}),
     ),
     Workload("HostPortConflict", 20000, (), 20000, always(port=8080)),
-)  # fmt: skip
+)
 
 
 def chosen(text: str, pods: int) -> Sequence[Workload]:

@@ -1,6 +1,7 @@
 """What one scoring plugin of a third party costs: decisions in SchedulingBasic with and without it, in turns (A B B A).
 
-The plugin is `examples/plugins/cost-aware`, loaded as any installed distribution is, so that its calls have their deadline.
+The plugin is `examples/plugins/cost-aware`, loaded as any installed distribution is, so that its calls have their
+deadline.
 Target: at most 10% of the throughput.
 """
 

@@ -1,12 +1,12 @@
 """From a one-line edit to a script's first output, beside Docker; and a warm task of the Executor.
 
-Windlass runs `windlass run` on the `process` runtime. Its peer runs `docker build` and `docker run` with a Dockerfile that
-installs the dependencies before it copies the code. Both use the same base image, and take turns after a round that is not
-counted. Targets: at most 1.5 s and less than Docker's time, and under 10 ms for a task. Needs root, dockerd and
-`make build/apps/root.tar`.
+Windlass runs `windlass run` on the `process` runtime. Its peer runs `docker build` and `docker run` with a Dockerfile
+that installs the dependencies before it copies the code. Both use the same base image, and take turns after a round
+that is not counted. Targets: at most 1.5 s and less than Docker's time, and under 10 ms for a task. Needs root, dockerd
+and `make build/apps/root.tar`.
 
-`bench/script.py torch` measures only the last row: a script that imports PyTorch on a base image without bytecode, as the
-slim images are, with and without the bytecode that the build adds. It needs `make build/apps/torch`, and no Docker.
+`bench/script.py torch` measures only the last row: a script that imports PyTorch on a base image without bytecode, as
+the slim images are, with and without the bytecode that the build adds. It needs `make build/apps/torch`, and no Docker.
 """
 
 import io
@@ -79,7 +79,8 @@ def compare(top, daemon):
         subprocess.run([sys.executable, "-c", TASKS], cwd=project, env=environment, check=True)
     ours, theirs = (statistics.median(times[1:]) for times in seconds.values())
     print(
-        f"first output: median {ours:.2f} s, Docker {theirs:.2f} s: {ours / theirs:.2f} times its time (target: below 1)"
+        f"first output: median {ours:.2f} s, Docker {theirs:.2f} s: "
+        f"{ours / theirs:.2f} times its time (target: below 1)"
     )
     print(f"load {os.getloadavg()[0]:.1f}")
 

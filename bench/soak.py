@@ -129,7 +129,10 @@ def usage_since(data_dir, before, started):
 
 
 async def attempt(work, failures):
-    """Return the result of the work. A failure or a timeout is recorded, so that one slow step cannot end a long run."""
+    """Return the result of the work.
+
+    A failure or a timeout is recorded, so that one slow step cannot end a long run.
+    """
     try:
         return await asyncio.wait_for(work, STEP_SECONDS)
     except FAILURES as error:

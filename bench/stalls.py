@@ -193,7 +193,9 @@ async def writes(app, size):
     return {
         "create, 2 x size containers": lambda: call(app, "POST", PODS + dry, huge, expect=(201, 413)),
         "create, invalid containers": lambda: call(app, "POST", PODS, invalid, expect=(413, 422)),
-        "large pod, apply YAML": lambda: call(app, "PATCH", f"{one}&fieldManager=m", as_yaml, content_type="application/apply-patch+yaml"),
+        "large pod, apply YAML": lambda: call(
+            app, "PATCH", f"{one}&fieldManager=m", as_yaml, content_type="application/apply-patch+yaml"
+        ),
         "large pod, large patch": lambda: call(app, "PATCH", one, images, content_type=strategic),
         "large pod, small patch": lambda: call(app, "PATCH", one, label, content_type=MERGE),
         "large pod, get as YAML": lambda: call(app, "GET", f"{PODS}/large", accept="application/yaml"),
@@ -204,7 +206,7 @@ async def writes(app, size):
         "discovery": lambda: describe("/apis"),
         "OpenAPI v2": lambda: describe("/openapi/v2"),
         "OpenAPI v3": lambda: describe("/openapi/v3/apis/example.com/v1"),
-    }  # fmt: skip
+    }
 
 
 async def run(size, rounds, words, data_dir):

@@ -1,8 +1,8 @@
 """50 pods on Docker, from apply to Running and then idle, beside a bare loop of API calls to the same daemon.
 
-`BENCH_PODS=200` makes it 200. The target is 95% of the bare loop's rate for the same number of containers. A pod is two,
-because its sandbox holds the network; the loop's containers have no addresses. The two take turns, and their order is
-reversed each round. Idle CPU time and memory are those of Windlass and the daemon, without the shims.
+`BENCH_PODS=200` makes it 200. The target is 95% of the bare loop's rate for the same number of containers. A pod is
+two, because its sandbox holds the network; the loop's containers have no addresses. The two take turns, and their order
+is reversed each round. Idle CPU time and memory are those of Windlass and the daemon, without the shims.
 It needs root, dockerd and busybox-static. The daemon is private. `node.py --peers` compares Windlass with Swarm.
 """
 

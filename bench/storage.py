@@ -1,8 +1,8 @@
 """Throughput of a remote volume beside the same mount made by hand, and the time and memory for 10 and 100 claims.
 
-A real one-node cluster gets a class for each kind of service: a mounted directory, WebDAV through rclone, and NFS if the
-kernel has it. The servers keep their files in memory, so that no disk hides an overhead. One program writes and reads
-through a pod's mount and through the other in turns. Target: at least 95%. Needs root.
+A real one-node cluster gets a class for each kind of service: a mounted directory, WebDAV through rclone, and NFS if
+the kernel has it. The servers keep their files in memory, so that no disk hides an overhead. One program writes and
+reads through a pod's mount and through the other in turns. Target: at least 95%. Needs root.
 """
 
 import argparse

@@ -1,4 +1,5 @@
-"""The in-process cluster of `windlass.testing`: until ready, 1,000 pods on hollow nodes until Running, and clients' tests.
+"""The in-process cluster of `windlass.testing`: until ready, 1,000 pods on hollow nodes until Running, and clients'
+tests.
 
 The first start in a process also imports Windlass; those after it are what each further test pays.
 """
@@ -31,9 +32,11 @@ def deployment():
     labels = {"app": "bench"}
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": "bench:1"}]}}
     return {
-        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "bench"},
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": "bench"},
         "spec": {"replicas": PODS, "selector": {"matchLabels": labels}, "template": template},
-    }  # fmt: skip
+    }
 
 
 def until_running(root: str, timer=time.perf_counter) -> float:
@@ -48,7 +51,9 @@ def until_running(root: str, timer=time.perf_counter) -> float:
 
 
 def as_only_test(root: str, path: Path) -> float:
-    """Return the seconds of a file's one test in a pytest of its own: its cluster's start and end, but not collection."""
+    """Return the seconds of a file's one test in a pytest of its own: its cluster's start and end,
+    but not collection.
+    """
     report = Path(root) / "report.xml"
     options = ["-c", os.devnull, "-p", "no:cacheprovider", f"--junitxml={report}"]
     subprocess.run([sys.executable, "-m", "pytest", *options, path], check=True, capture_output=True)

@@ -1,7 +1,7 @@
 """Compare Windlass with a Kubernetes control plane: the same requests, in turns, in one run.
 
-Prints a Markdown table of medians. A ratio above 1 means that Windlass is ahead. Kubernetes' programs and etcd are looked
-up in $KUBE_BIN, where `.ci/setup reference` installs them, and on the PATH.
+Prints a Markdown table of medians. A ratio above 1 means that Windlass is ahead. Kubernetes' programs and etcd are
+looked up in $KUBE_BIN, where `.ci/setup reference` installs them, and on the PATH.
 
 - The load generator shares the cores with the servers.
 - Windlass runs one API server process on SQLite, and a manager. Kubernetes runs etcd, kube-apiserver,

@@ -76,8 +76,9 @@ async def run(server) -> None:
     delivered = sum(map(len, seen.values()))
     slowest = sorted(max(latencies) for latencies in seen.values())
     print(
-        f"{WATCHERS} watchers, {RATE * SECONDS / elapsed:.0f} events/s: {delivered:,} of {WATCHERS * RATE * SECONDS:,} delivered; "
-        f"write to last watcher p50 {slowest[len(slowest) // 2]:.0f} ms, p99 {slowest[int(len(slowest) * 0.99)]:.0f} ms"
+        f"{WATCHERS} watchers, {RATE * SECONDS / elapsed:.0f} events/s: {delivered:,} of {WATCHERS * RATE * SECONDS:,} "
+        f"delivered; write to last watcher p50 {slowest[len(slowest) // 2]:.0f} ms, "
+        f"p99 {slowest[int(len(slowest) * 0.99)]:.0f} ms"
     )
     for transport, _ in made:
         transport.abort()

@@ -1,8 +1,8 @@
 """Bytes per second from pod to pod in an encrypted cluster, beside a WireGuard tunnel that is configured by hand.
 
-Two machines are network namespaces, with the whole cluster running. The second tunnel is of the same kind as the cluster's,
-the kernel's or `wireguard-go`, and joins the same two pods through a veth pair each. They are measured in turns, for two
-seconds each. Target: at least 90%. Needs root, and `wg` from the package wireguard-tools.
+Two machines are network namespaces, with the whole cluster running. The second tunnel is of the same kind as the
+cluster's, the kernel's or `wireguard-go`, and joins the same two pods through a veth pair each. They are measured in
+turns, for two seconds each. Target: at least 90%. Needs root, and `wg` from the package wireguard-tools.
 """
 
 import os

@@ -1,8 +1,9 @@
-"""Workload controllers over 1,000 pretended nodes: a Deployment of 5,000, 200 StatefulSets of 5, a Job of 10,000 short pods.
+"""Workload controllers over 1,000 pretended nodes: a Deployment of 5,000, 200 StatefulSets of 5, a Job of 10,000 short
+pods.
 
-A real API server (TLS, SQLite, fsync) and a real manager with all controllers; the nodes live in a process of their own and
-run pods at once. For each workload: pods per second, processor time and writes per pod, and the manager's memory; then a
-minute of rest, in which nothing may be written but heartbeats. `BENCH_SCALE=0.1` makes it a tenth of everything.
+A real API server (TLS, SQLite, fsync) and a real manager with all controllers; the nodes live in a process of their own
+and run pods at once. For each workload: pods per second, processor time and writes per pod, and the manager's memory;
+then a minute of rest, in which nothing may be written but heartbeats. `BENCH_SCALE=0.1` makes it a tenth of everything.
 """
 
 import asyncio
@@ -27,7 +28,8 @@ SCALE = float(os.environ.get("BENCH_SCALE", "1"))
 NODES, DEPLOYED, SETS, SHORT = (max(1, int(count * SCALE)) for count in (1000, 5000, 200, 10_000))
 DEADLINE_SECONDS, REST_SECONDS, POLL_SECONDS = 1200, 60, 0.5
 WRITES = re.compile(
-    r'apiserver_request_total\{code="20.",group="[^"]*",resource="(\w*)",[^}]*verb="(POST|PUT|PATCH|APPLY|DELETE)"[^}]*\} (\S+)'
+    r'apiserver_request_total\{code="20.",group="[^"]*",resource="(\w*)",[^}]*'
+    r'verb="(POST|PUT|PATCH|APPLY|DELETE)"[^}]*\} (\S+)'
 )
 HEARTBEATS = {"leases"}
 
@@ -146,7 +148,8 @@ class Bench:
         done = {what: count for what, count in (self.writes() - before).items() if what.split()[1] not in HEARTBEATS}
         server, manager = ((after - b) / REST_SECONDS for after, b in zip(self.cpu(), cpu, strict=True))
         print(
-            f"at rest: API server {server:.1%} and manager {manager:.1%} of a core; written beside heartbeats: {done or 'nothing'}"
+            f"at rest: API server {server:.1%} and manager {manager:.1%} of a core; written beside heartbeats: "
+            f"{done or 'nothing'}"
         )
 
 
@@ -172,18 +175,25 @@ def run(server) -> None:
                 )
 
         bench.measure(
-            f"Deployment of {DEPLOYED}", DEPLOYED,
+            f"Deployment of {DEPLOYED}",
+            DEPLOYED,
             lambda: bench.send(f"{apps}/deployments", workload("Deployment", "web", replicas=DEPLOYED)),
             lambda: status(f"{apps}/deployments/web", "readyReplicas") == DEPLOYED,
-        )  # fmt: skip
+        )
         bench.measure(
-            f"{SETS} StatefulSets of 5", SETS * 5, make_sets,
-            lambda: all(status(f"{apps}/statefulsets/set{number}", "readyReplicas") == 5 for number in reversed(range(SETS))),
-        )  # fmt: skip
+            f"{SETS} StatefulSets of 5",
+            SETS * 5,
+            make_sets,
+            lambda: all(
+                status(f"{apps}/statefulsets/set{number}", "readyReplicas") == 5 for number in reversed(range(SETS))
+            ),
+        )
         bench.measure(
-            f"Job of {SHORT}", SHORT, lambda: bench.send(f"{jobs}/jobs", short_job()),
+            f"Job of {SHORT}",
+            SHORT,
+            lambda: bench.send(f"{jobs}/jobs", short_job()),
             lambda: status(f"{jobs}/jobs/short", "completionTime"),
-        )  # fmt: skip
+        )
         time.sleep(10)
         bench.rest()
 

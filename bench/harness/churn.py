@@ -1,4 +1,7 @@
-"""One round of the soak's churn. Every round uses new names, and leaves the cluster with the objects that it had before."""
+"""One round of the soak's churn.
+
+Every round uses new names, and leaves the cluster with the objects that it had before.
+"""
 
 import asyncio
 from contextlib import AsyncExitStack

@@ -58,7 +58,10 @@ class ControlPlane:
         await self.wait_for(f"/api/v1/namespaces/{name}/serviceaccounts/default")
 
     async def binding_rate(self, namespace, count, requests):
-        """Send the requests. Return pods per second from the first of them until a watch has seen `count` pods bound."""
+        """Send the requests.
+
+        Return pods per second from the first of them until a watch has seen `count` pods bound.
+        """
         query, bound = {"watch": "1", "resourceVersion": "0", "fieldSelector": "spec.nodeName!="}, set()
         async with self.session() as session, asyncio.TaskGroup() as tasks:
             sending = tasks.create_task(self.send(requests))
@@ -85,7 +88,10 @@ class ControlPlane:
         return sum(process.memory_mb() for process in self.processes)
 
     async def settle(self):
-        """Wait, for a minute at most, until the controllers are idle. Otherwise they would slow down the next measurement."""
+        """Wait, for a minute at most, until the controllers are idle.
+
+        Otherwise they would slow down the next measurement.
+        """
         for _ in range(120):
             before = sum(self.cpu_seconds())
             await asyncio.sleep(0.5)

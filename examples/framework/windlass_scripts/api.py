@@ -93,7 +93,10 @@ KINDS = (
 
 
 def build_trigger(server: ServerContext) -> list[Subresource]:
-    """Serve `scripts/trigger`. It uses the server's client, so a caller can start a Script but cannot choose a command."""
+    """Serve `scripts/trigger`.
+
+    It uses the server's client, so a caller can start a Script but cannot choose a command.
+    """
 
     async def trigger(request: ResourceRequest) -> Obj:
         run = new_run(request.parent, random_suffix())

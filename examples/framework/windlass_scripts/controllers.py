@@ -1,4 +1,7 @@
-"""The controllers, which run in the leading manager. They keep no state, so another manager can take over at any time."""
+"""The controllers, which run in the leading manager.
+
+They keep no state, so another manager can take over at any time.
+"""
 
 from contextlib import suppress
 
@@ -22,7 +25,10 @@ def obsolete_runs(script: Obj, runs: list[Obj]) -> list[Obj]:
 
 
 class ScriptController:
-    """Creates the Runs that are due, and deletes the old ones. The garbage collector deletes those of a deleted Script."""
+    """Creates the Runs that are due, and deletes the old ones.
+
+    The garbage collector deletes those of a deleted Script.
+    """
 
     def __init__(self, context: ControllerContext) -> None:
         self.client, self.clock = context.client, context.clock

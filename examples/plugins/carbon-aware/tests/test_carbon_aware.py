@@ -7,8 +7,11 @@ from windlass_carbon_aware import plugin
 def pod(name, **labels):
     metadata = {"name": name, "labels": labels}
     return {
-        "apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": [{"name": "main", "image": "i:1"}]}
-    }  # fmt: skip
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": metadata,
+        "spec": {"containers": [{"name": "main", "image": "i:1"}]},
+    }
 
 
 def intensity(grams):

@@ -132,11 +132,18 @@ class ChrootDriver:
         for one in config.mounts:
             _mount(one.host_path, f"{directory}/root/{one.container_path.lstrip('/')}")
         record = {
-            "sandbox_id": sandbox_id, "name": config.name, "attempt": config.attempt, "image": config.image,
-            "created_at": time.time(), "labels": dict(config.labels), "command": command, "user": config.user,
-            "env": {"PATH": PATH, **config.env}, "working_dir": config.working_dir,
+            "sandbox_id": sandbox_id,
+            "name": config.name,
+            "attempt": config.attempt,
+            "image": config.image,
+            "created_at": time.time(),
+            "labels": dict(config.labels),
+            "command": command,
+            "user": config.user,
+            "env": {"PATH": PATH, **config.env},
+            "working_dir": config.working_dir,
             "log_path": config.log_path or str(directory / "log"),
-        }  # fmt: skip
+        }
         write(directory / "config.json", record)
         touch(record["log_path"])
         return container_id

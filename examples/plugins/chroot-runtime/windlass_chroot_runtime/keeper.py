@@ -64,9 +64,14 @@ def keep(directory, config):
         raise OSError("cannot create a PID namespace")
     started_at = time.time()
     child = subprocess.Popen(
-        config["command"], env=config["env"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE, start_new_session=True, preexec_fn=lambda: enter(directory, config),  # noqa: PLW1509 - no threads
-    )  # fmt: skip
+        config["command"],
+        env=config["env"],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        start_new_session=True,
+        preexec_fn=lambda: enter(directory, config),  # noqa: PLW1509 - no threads
+    )
     write(f"{directory}/started.json", {"pid": child.pid, "keeper": os.getpid(), "at": started_at})
     for stream in (0, 1, 2):
         os.dup2(os.open(os.devnull, os.O_RDWR), stream)  # the driver waits for EOF on stderr

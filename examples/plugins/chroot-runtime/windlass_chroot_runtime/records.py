@@ -73,9 +73,19 @@ def container_status(directory: Path) -> ContainerStatus | None:
     code = exited.get("code", 0)
     reason = "StartError" if "error" in exited else "Completed" if not code else "Error"
     return ContainerStatus(
-        id=directory.name, sandbox_id=config["sandbox_id"], name=config["name"], attempt=config["attempt"], state=state,
-        image=config["image"], image_id=id_of(config["image"]), created_at=config["created_at"],
-        started_at=started.get("at", 0), finished_at=exited.get("at", 0), exit_code=code,
-        reason=reason if exited else "", message=exited.get("error", ""), labels=config["labels"],
+        id=directory.name,
+        sandbox_id=config["sandbox_id"],
+        name=config["name"],
+        attempt=config["attempt"],
+        state=state,
+        image=config["image"],
+        image_id=id_of(config["image"]),
+        created_at=config["created_at"],
+        started_at=started.get("at", 0),
+        finished_at=exited.get("at", 0),
+        exit_code=code,
+        reason=reason if exited else "",
+        message=exited.get("error", ""),
+        labels=config["labels"],
         pid=started.get("pid", 0),
-    )  # fmt: skip
+    )

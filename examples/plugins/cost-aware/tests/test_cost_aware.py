@@ -13,9 +13,12 @@ def pod(name, cpu):
 
 
 @pytest.mark.windlass(
-    nodes=3, cpu="4", plugins=[plugin], config=PRICES,
+    nodes=3,
+    cpu="4",
+    plugins=[plugin],
+    config=PRICES,
     labels={name: {plugin.INSTANCE_TYPE: kind} for name, kind in TYPES.items()},
-)  # fmt: skip
+)
 def test_the_cheapest_nodes_fill_first(windlass_cluster):
     places = []
     for name in ("first", "second", "third"):

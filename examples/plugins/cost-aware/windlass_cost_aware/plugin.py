@@ -32,7 +32,10 @@ class CostAware:
         self._prices: dict[str, float] = config["cents_per_core_hour"]
 
     def score(self, pod: Any, nodes: Any) -> Any:  # noqa: ARG002 - all pods pay the same
-        """Return 100 for the cheapest type and less for others in proportion; a node's score depends on no other node."""
+        """Return 100 for the cheapest type and less for others in proportion.
+
+        A node's score depends on no other node.
+        """
         import numpy as np  # only the process that schedules pays for it
 
         scores = np.zeros(nodes.size)

@@ -129,7 +129,10 @@ def _enable_forwarding() -> None:
 
 
 def _masquerade_commands(pods: str) -> str:
-    """Return nft commands that masquerade Service traffic. Otherwise an endpoint replies directly, from the wrong address."""
+    """Return nft commands that masquerade Service traffic.
+
+    Otherwise an endpoint replies directly, from the wrong address.
+    """
     chain = f"{TABLE} answers"
     return (
         f"add table {TABLE}; add chain {chain} {{ type nat hook postrouting priority 90; }}; "

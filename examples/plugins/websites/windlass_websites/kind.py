@@ -1,6 +1,6 @@
 """The kind: its fields, and what the API server does with its objects."""
 
-from windlass.kinds import (  # fmt: skip
+from windlass.kinds import (
     AGE,
     ApiObject,
     Column,

@@ -13,14 +13,34 @@ def plan(website: Obj) -> list[tuple[str, Obj]]:
     backend = {"service": {"name": name, "port": {"number": 80}}}
     path = {"path": "/", "pathType": "Prefix", "backend": backend}
     return [
-        ("deployments", {"kind": "Deployment", "spec": {
-            "replicas": spec["replicas"], "selector": {"matchLabels": labels},
-            "template": {"metadata": {"labels": labels}, "spec": {"containers": [container]}},
-        }}),
-        ("services", {"kind": "Service", "spec": {
-            "selector": labels, "ports": [{"port": 80, "targetPort": spec["port"]}],
-        }}),
-        ("ingresses", {"kind": "Ingress", "spec": {
-            "rules": [{"host": spec["host"], "http": {"paths": [path]}}],
-        }}),
-    ]  # fmt: skip
+        (
+            "deployments",
+            {
+                "kind": "Deployment",
+                "spec": {
+                    "replicas": spec["replicas"],
+                    "selector": {"matchLabels": labels},
+                    "template": {"metadata": {"labels": labels}, "spec": {"containers": [container]}},
+                },
+            },
+        ),
+        (
+            "services",
+            {
+                "kind": "Service",
+                "spec": {
+                    "selector": labels,
+                    "ports": [{"port": 80, "targetPort": spec["port"]}],
+                },
+            },
+        ),
+        (
+            "ingresses",
+            {
+                "kind": "Ingress",
+                "spec": {
+                    "rules": [{"host": spec["host"], "http": {"paths": [path]}}],
+                },
+            },
+        ),
+    ]

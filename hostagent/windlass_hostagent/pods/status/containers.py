@@ -92,7 +92,10 @@ def build_container_status(
     running = last is not None and "running" in state
     health = observed.health_of(last) if last is not None else HEALTHY
     is_done = "terminated" in state and name not in observed.waiting
-    before_last = history[1] if len(history) > 1 and not is_done else None
+    before_last = history[1] if len(history) > 1 else None
+    if before_last and is_done and before_last.id not in observed.reset:
+        # As in the kubelet, a finished container shows its previous attempt only after a restart of all containers.
+        before_last = None
     previous = last if past else before_last
     entry: Obj = {
         "name": name,

@@ -82,6 +82,7 @@ async def test_all_containers_restart_in_order_in_the_same_sandbox(boxes, exitin
     assert started == ["init", "side", "main", "other"] * 2
     assert len(await node.runtime.list_pod_sandboxes()) == 1
     assert status(node)["containerStatuses"][1]["lastState"]["terminated"]["reason"] == "RestartingAllContainers"
+    assert status(node)["initContainerStatuses"][0]["lastState"]["terminated"]["reason"] == "Completed"
     conditions = [one for patch in node.api.patches for one in patch["status"].get("conditions", ())]
     shown = [one["status"] for one in conditions if one["type"] == "AllContainersRestarting"]
     assert "True" in shown

@@ -1,4 +1,4 @@
-"""Runs Python on the cluster. Every process of a cluster imports this package, so the Executor is loaded on first use."""
+"""Runs Python on the cluster. Every process imports this package, so the Executor is loaded on first use."""
 
 from importlib import import_module
 from typing import TYPE_CHECKING, Any

@@ -14,7 +14,10 @@ CLAIMS = PERSISTENTVOLUMECLAIMS.qualified
 
 
 class _ClaimNames:
-    """The names `RUN-INDEX-RANDOM-output`, by namespace and `RUN-INDEX`. A list for each trial would take quadratic time."""
+    """An index of the claim names `RUN-INDEX-RANDOM-output`, by namespace and `RUN-INDEX`.
+
+    Listing all claims for each trial would take quadratic time.
+    """
 
     def __init__(self) -> None:
         self._seen = -1
@@ -25,9 +28,9 @@ class _ClaimNames:
         if changed is None:
             self._names.clear()
             changed = [(claim["metadata"]["namespace"], claim["metadata"]["name"]) for claim in reader.list(CLAIMS)]
-        for place, name in changed:
-            key = (place, name.rsplit("-", 2)[0])
-            if name.endswith(f"-{VOLUME}") and reader.get(CLAIMS, place, name):
+        for claim_namespace, name in changed:
+            key = (claim_namespace, name.rsplit("-", 2)[0])
+            if name.endswith(f"-{VOLUME}") and reader.get(CLAIMS, claim_namespace, name):
                 self._names[key].add(name)
             else:
                 self._names[key].discard(name)
@@ -37,7 +40,10 @@ class _ClaimNames:
 
 
 class RunOutput:
-    """A Job's template can neither name a claim for each index, nor the owner of an ephemeral one."""
+    """The admission plugin that keeps a run's claims from one attempt to the next.
+
+    A Job's template can name neither a claim for each index nor the owner of an ephemeral claim.
+    """
 
     name = "RunOutput"
     only_listed = True
@@ -62,7 +68,7 @@ class RunOutput:
 
     def _admit_pod(self, request: AdmissionRequest, pod: Obj) -> None:
         volumes = (pod.get("spec") or {}).get("volumes") or ()
-        volume = next((one for one in volumes if one.get("name") == VOLUME), None)
+        volume = next((entry for entry in volumes if entry.get("name") == VOLUME), None)
         job = request.reader.get(JOBS.qualified, request.namespace, labels_of(pod)[LABEL])
         if not (volume and job):
             return
@@ -83,7 +89,9 @@ class RunOutput:
         name = job["metadata"]["name"]
         index = "0" if job["spec"].get("completions") == 1 else annotations_of(pod).get(INDEX)
         found = on_loop(self._claims.find, request.reader, request.namespace, f"{name}-{index}")
-        claims = (request.reader.get(CLAIMS, request.namespace, one) for one in (*found, f"{name}-{VOLUME}"))
+        claims = (
+            request.reader.get(CLAIMS, request.namespace, claim_name) for claim_name in (*found, f"{name}-{VOLUME}")
+        )
         earlier = [claim for claim in claims if claim and _belongs_to(claim, job)]
         used = [claim for claim in earlier if claim["spec"].get("volumeName")]
         return max(used or earlier, key=lambda claim: claim["metadata"]["creationTimestamp"], default=None)

@@ -42,7 +42,7 @@ def parse_trials(text: str) -> Trials:
     ranges = [range(int(listed))] if re.fullmatch(_NUMBER, listed) else [_range(part) for part in listed.split(",")]
     if not 0 < sum(map(len, ranges)) <= MAX_TRIALS:
         raise ValueError(_SIZE)
-    numbers = sorted({number for one in ranges for number in one})
+    numbers = sorted({number for span in ranges for number in span})
     return Trials(text, tuple(numbers), int(parallel) if percent else None)
 
 

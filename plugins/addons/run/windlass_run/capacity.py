@@ -25,7 +25,10 @@ OF_CONFIG_MAP = {"configmaps": 1, "count/configmaps": 1}
 
 
 async def obstacle(client: Client, namespace: str, count: int, size: str, report: Report) -> str:
-    """Return why a run cannot have `count` claims, or ''. Fetched runs are deleted early if that frees enough of a quota."""
+    """Return why a run cannot have `count` claims, or ''.
+
+    Fetched runs are deleted early if that frees enough of a quota.
+    """
     needed = _usage([{"spec": claim_spec(size)}] * count)
     lacking, rejection = await asyncio.gather(_lacking(client, namespace, needed), _rejection(client, namespace, size))
     if lacking and await _free(client, namespace, lacking, report):
@@ -48,6 +51,7 @@ def _usage(claims: Sequence[Obj]) -> Counter[str]:
 
 
 async def _lacking(client: Client, namespace: str, needed: Counter[str]) -> Counter[str]:
+    """Return by how much `needed` would exceed the tightest quota, for each resource where it would."""
     lacking = Counter[str]()
     with suppress(ForbiddenError, NotFoundError):
         for quota in (await client.list(RESOURCEQUOTAS, namespace))["items"]:
@@ -84,7 +88,7 @@ async def can_outgrow(client: Client, namespace: str, size: str) -> bool:
 
 
 async def _free(client: Client, namespace: str, lacking: Counter[str], report: Report) -> bool:
-    """Delete the oldest runs whose files their submitters have, and return whether that suffices. If not, delete none."""
+    """Delete the oldest fetched runs to free `lacking`. If they do not suffice, delete none and return False."""
     with suppress(ForbiddenError):
         jobs = (await client.list(JOBS, namespace, label_selector=names.LABEL))["items"]
         claims = (await client.list(PERSISTENTVOLUMECLAIMS, namespace, label_selector=names.LABEL))["items"]

@@ -30,7 +30,7 @@ def _keys_of(pod: Obj) -> list[str]:
 
 
 class AttemptController:
-    """A key is a pod."""
+    """Replaces the pods of runs that cannot start. The keys of its work queue are those of pods."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client = context.client
@@ -65,6 +65,7 @@ class AttemptController:
         return self._claims.get(pod["metadata"]["namespace"], states.claim_of(pod))
 
     def _has_wrong_directory(self, pod: Obj) -> bool:
+        """Return whether admission would now choose the other way between the earlier claim and a new one."""
         is_available = placement.is_available(self._nodes.get("", annotations_of(pod)[names.HOME_NODE]), pod)
         if not placement.abandoned_node(pod):
             return not is_available

@@ -22,9 +22,10 @@ IN_THE_WAY = (errno.ELOOP, errno.ENOTDIR, errno.EISDIR, errno.ENOTEMPTY, errno.E
 
 @dataclass(slots=True)
 class Extraction:
-    """Writes below `directory`. `sizes` has the files by path, and `skipped` the paths that were left out, with the reason.
+    """Unpacks archives below `directory`.
 
-    The run did not start with the local files, so one that differs is first moved below `aside`, and listed in `moved`.
+    `sizes` has the files by path, and `skipped` the paths that were left out, with the reason. The run did not start
+    with the local files, so one that differs is first moved below `aside`, and listed in `moved`.
     """
 
     directory: Path
@@ -34,7 +35,7 @@ class Extraction:
     skipped: list[str] = field(default_factory=list)
 
     def unpack(self, stream: IO[bytes], prefix: Sequence[str] = ()) -> None:
-        """Unpack an archive into a subdirectory. A file is replaced only by a whole one. Raises OSError and TarError."""
+        """Unpack an archive into a subdirectory, replacing each file atomically. Raises OSError and TarError."""
         with tarfile.open(fileobj=stream, mode="r|") as archive:
             for member in archive:
                 try:
@@ -47,7 +48,8 @@ class Extraction:
                     self.skipped.append(f"{member.name}: a local file, directory or link is in its way")
 
     def _add(self, archive: tarfile.TarFile, member: tarfile.TarInfo, prefix: Sequence[str]) -> None:
-        if not (own := _parts(member.name)) or own == ["lost+found"]:
+        own = _parts(member.name)
+        if not own or own == ["lost+found"]:
             return
         parts = [*prefix, *own]
         if member.isdir():
@@ -57,9 +59,12 @@ class Extraction:
             if member.isreg():
                 self._replace(parent, parts, lambda new: _copy(archive, member, parent, new))
             elif member.issym():
-                _parts(member.linkname)
+                _parts(member.linkname)  # rejects a target that may be outside the directory
                 self._replace(parent, parts, lambda new: os.symlink(member.linkname, new, dir_fd=parent))
-            elif member.islnk() and "/".join(source := [*prefix, *_parts(member.linkname)]) in self.sizes:
+            elif member.islnk():
+                source = [*prefix, *_parts(member.linkname)]
+                if "/".join(source) not in self.sizes:  # it would link to a local file that the run did not write
+                    raise ValueError("it is not a regular file")
                 with self._opened(source[:-1]) as other:
                     places = {"src_dir_fd": other, "dst_dir_fd": parent}
                     self._replace(parent, parts, lambda new: os.link(source[-1], new, follow_symlinks=False, **places))
@@ -88,7 +93,8 @@ class Extraction:
             for name in parts:
                 with suppress(FileExistsError):
                     os.mkdir(name, dir_fd=descriptor)
-                outer, descriptor = descriptor, os.open(name, os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=descriptor)
+                outer = descriptor
+                descriptor = os.open(name, os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=descriptor)
                 os.close(outer)
             yield descriptor
         finally:

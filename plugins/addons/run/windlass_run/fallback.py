@@ -37,11 +37,11 @@ def job_patch(job: ObjView, reason: str) -> Obj:
 def remove_launcher(pod: Obj, output: str) -> None:
     """Make a new pod start its command directly. `output` is the path of its output, or ''."""
     spec = pod["spec"]
-    container: Obj = next((one for one in spec.get("containers") or () if one.get("name") == names.CONTAINER), {})
+    container: Obj = next((entry for entry in spec.get("containers") or () if entry.get("name") == names.CONTAINER), {})
     command = container.get("command") or []
-    before = spec.get("initContainers") or []
-    others = [one for one in before if one.get("name") != names.PREPARER]
-    if others == before or "--" not in command:  # admission may see a pod twice
+    init_containers = spec.get("initContainers") or []
+    others = [entry for entry in init_containers if entry.get("name") != names.PREPARER]
+    if others == init_containers or "--" not in command:  # admission may see a pod twice
         return
     spec["initContainers"] = others
     container["command"] = command[command.index("--") + 1 :]

@@ -38,7 +38,7 @@ def session_of(scope: Scope, job: Obj, directory: Path | None) -> Session:
 
 
 class LaunchedSession(Session):
-    """Reads the streams from the run's volumes instead of the logs, and fetches every change to the working directory."""
+    """Reads the streams from the run's volumes, not the logs, and fetches every change to the working directory."""
 
     def __init__(
         self, scope: Scope, job: Obj, record: Record, directory: Path | None = None, reporter: Report = report
@@ -51,9 +51,10 @@ class LaunchedSession(Session):
         self._is_submitter = False
         own_directory = Path(Path(self._name).name).absolute()
         places = record.places
+        # With another directory than the run's only output, all files go there instead of to the recorded places.
         if directory and (len(places) != 2 or places[1].local != directory.absolute()):
             places = []
-        self._goes_home = bool(places)
+        self._uses_recorded_places = bool(places)
         places = places or places_in((directory or own_directory).absolute(), layout.root, layout.outputs)
         self._delivery = Delivery(record, places, own_directory)
         self.relay = Relay(job, layout, self._delivery, reporter)
@@ -110,11 +111,11 @@ class LaunchedSession(Session):
         if failure and is_excused and not self._layout.outputs:
             self._report(f"warning: {self._explained(failure)}")
         else:
-            self._sum_up(failure)
+            self._report_delivery(failure)
         return states.KILLED_BY + signal.SIGPIPE if self.relay.pipe_closed.is_set() else result.code
 
     def _may_have_run(self) -> bool:
-        """Return False if no program has started. A reader could then fail for the same reason, such as a missing image."""
+        """Return False if no program has started. A reader could fail for the same reason, such as a missing image."""
         if self.launcher_failure():
             return False
         return not self._is_submitter or self._was_seen_running
@@ -122,7 +123,7 @@ class LaunchedSession(Session):
     def fetch(self) -> None:
         """Copy the changed files to this machine. Raises WindlassError."""
         self.relay.prints = False
-        self._sum_up(self._collect(self._scope.items(PODS, f"{names.LABEL}={self._name}"), all_attempts=True))
+        self._report_delivery(self._collect(self._scope.items(PODS, f"{names.LABEL}={self._name}"), all_attempts=True))
         if not (self._delivery.paths() or self._layout.outputs):
             self._report("the run has written no files")
 
@@ -134,17 +135,17 @@ class LaunchedSession(Session):
             return error
         return None
 
-    def _sum_up(self, failure: WindlassError | None) -> None:
+    def _report_delivery(self, failure: WindlassError | None) -> None:
         for line in self._delivery.summary(is_complete=failure is None):
             self._report(line)
         if failure:
             raise self._explained(WindlassError(f"the output is incomplete: {failure}")) from failure
         if self.relay.skipped_claims:
-            claim, *others = (one["metadata"]["name"] for one in self.relay.skipped_claims)
+            claim, *others = (skipped["metadata"]["name"] for skipped in self.relay.skipped_claims)
             kept = f"the earlier files stay in the claim {claim}" + (f" and {len(others)} more" if others else "")
             self._report("warning: an attempt could not get the directory of the one before it, and started afresh")
             self._report(f"hint: {kept}; while their node is up, `{self.command('fetch')}` gets them")
         elif self._record.places and states.is_finished(self._job):
             self._mark_fetched(self._delivery.paths())
-            if self._goes_home:
+            if self._uses_recorded_places:
                 self._record.end()

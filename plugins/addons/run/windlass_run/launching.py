@@ -56,7 +56,11 @@ class Layout(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Launch:
-    """`streams` and `input` are the launcher's settings. With `has_large_seeds`, the image or the client has the archives."""
+    """How a run is put under the launcher.
+
+    `streams` and `input` are the launcher's settings. `seeds` are the files from which the working directory is filled.
+    With `has_large_seeds`, the image or the client has the archives, instead of the ConfigMap.
+    """
 
     places: Sequence[Place]
     storage: Storage
@@ -189,16 +193,16 @@ def _add_volumes(job: Obj, launch: Launch, language: str) -> list[Obj]:
 def _with_places(mounts: Sequence[Obj], places: Sequence[Place], language: str) -> list[Obj]:
     """Mount as few places as possible, since no file can be renamed across a mount point."""
     result = [mount for mount in mounts if mount["name"] != "work"]
-    foreign = [mount["mountPath"] for mount in result]
+    other_paths = [mount["mountPath"] for mount in result]
     for path in sorted({place.remote for place in places}):
         around = [mount for mount in result if is_below(path, mount["mountPath"])]
         outer = max(around, key=lambda mount: len(mount["mountPath"]), default=None)
         is_covered = False
         if outer and outer["name"] == names.VOLUME:
-            # Without an init container, the runtime creates the parents of a mount point, and only root can write there.
+            # Without an init container, the runtime creates a mount point's parents, where only root can write.
             top = posixpath.join(outer["mountPath"], posixpath.relpath(path, outer["mountPath"]).partition("/")[0])
-            is_covered = language == "py" or not any(is_below(other, top) for other in foreign)
-        is_users_own = path == places[0].remote and path in foreign
+            is_covered = language == "py" or not any(is_below(other, top) for other in other_paths)
+        is_users_own = path == places[0].remote and path in other_paths
         if not (is_covered or is_users_own):
             result.append({"name": names.VOLUME, "mountPath": path, "subPath": f"files{path}"})
     return sorted(result, key=lambda mount: mount["mountPath"])

@@ -1,7 +1,7 @@
 """The objects of a run. Pure.
 
-Every run is an Indexed Job, also one with a single pod. That gives ranks and trials their numbers and host names, and it
-lets `cancel` stop the Job without deleting it.
+Every run is an Indexed Job, also one with a single pod. That gives ranks and trials their numbers and host names, and
+it lets `cancel` stop the Job without deleting it.
 """
 
 import base64
@@ -10,6 +10,7 @@ import posixpath
 import re
 import shlex
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from windlass import ConfigError, Obj
 from windlass.objects import cpu_millis, random_suffix
@@ -23,7 +24,8 @@ KEEP_OUTPUT_SECONDS = 14 * DAY_SECONDS
 MAX_RESTARTS = 6
 """A pod that is evicted for using too much of its node would otherwise restart forever."""
 MASTER_PORT = 29500
-HOME, SCRATCH = "/home/run", "/work"
+HOME = "/home/run"
+SCRATCH = "/work"
 NOTIFY_VALUES = {"end": "true", "failure": "failure"}
 INDEX_PLACEHOLDER = "{index}"
 AWAIT_MASTER = """import os, socket, sys, time
@@ -37,14 +39,26 @@ os.execvp(sys.argv[1], sys.argv[1:])"""
 """The name of rank 0 resolves only a moment after its pod has started, and few libraries try again."""
 
 
+class _Mount(NamedTuple):
+    """A pod's volume and its path, which may be relative to the working directory."""
+
+    volume: Obj
+    path: str
+    is_read_only: bool = False
+
+
 def new_name(stem: str) -> str:
     """Return a name that is valid for a Service, and leaves room for the suffixes of pods and claims."""
-    return f"{re.sub('[^a-z0-9]+', '-', stem.lower()).lstrip('-0123456789')[:30].strip('-') or 'run'}-{random_suffix()}"
+    label = re.sub("[^a-z0-9]+", "-", stem.lower())
+    label = label.lstrip("-0123456789")  # a Service's name starts with a letter
+    label = label[:30].strip("-") or "run"
+    return f"{label}-{random_suffix()}"
 
 
 def objects_of(job: Obj, package: Package, options: Options) -> list[Obj]:
     """Return a Job, and then the objects that its pods need."""
-    name, spec = job["metadata"]["name"], job["spec"]["template"]["spec"]
+    name = job["metadata"]["name"]
+    spec = job["spec"]["template"]["spec"]
     metadata = {"name": name, "namespace": job["metadata"]["namespace"], "labels": {names.LABEL: name}}
     objects = [job]
     if package.files:
@@ -85,7 +99,7 @@ def job(  # noqa: PLR0913 - the shape of a run, by keyword
     pod = _pod(name, package, command, options, has_own_claims=pods > 1)
     container = pod["spec"]["containers"][0]
     if is_gang:
-        pod["spec"] |= {"subdomain": name, "affinity": _apart(name)}
+        pod["spec"] |= {"subdomain": name, "affinity": _anti_affinity(name)}
         container["env"][:0] = _variables_of_ranks(name, pods, options)
         if package.directory:  # an existing image may have no Python
             container["command"][:0] = ["python", "-I", "-S", "-c", AWAIT_MASTER]
@@ -106,7 +120,7 @@ def job(  # noqa: PLR0913 - the shape of a run, by keyword
 
 
 def _restarts(*, is_gang: bool, is_independent: bool) -> Obj:
-    """Restart a pod after an eviction or a preemption, and never after its own failure. A Queue restarts a gang itself."""
+    """Restart a pod after an eviction or a preemption, never after its own failure. A Queue restarts a gang."""
     if is_gang:
         return {"backoffLimit": 0}
     # Every pod that ran is scheduled. A rule for exit codes would miss a program that exits with 0 at its time limit.
@@ -143,7 +157,7 @@ def _variables_of_ranks(name: str, nodes: int, options: Options) -> list[Obj]:
     return [*ranks, *({"name": key, "value": str(value)} for key, value in values.items())]
 
 
-def _apart(name: str) -> Obj:
+def _anti_affinity(name: str) -> Obj:
     term = {"labelSelector": {"matchLabels": {names.LABEL: name}}, "topologyKey": "kubernetes.io/hostname"}
     preferred = [{"weight": 100, "podAffinityTerm": term}]
     return {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}
@@ -152,15 +166,11 @@ def _apart(name: str) -> Obj:
 def _pod(name: str, package: Package, command: Sequence[str], options: Options, *, has_own_claims: bool) -> Obj:
     mounts = list(_mounts(name, package, options, has_own_claims=has_own_claims))
     # Only an existing image knows its working directory, so a relative path needs another one.
-    directory = package.directory or (SCRATCH if any(not path.startswith("/") for _, path, _ in mounts) else "")
+    has_relative_path = any(not mount.path.startswith("/") for mount in mounts)
+    directory = package.directory or (SCRATCH if has_relative_path else "")
     if directory == SCRATCH:
-        mounts.insert(0, ({"name": "work", "emptyDir": {}}, SCRATCH, False))
-    placed = [
-        {"name": volume["name"], "mountPath": posixpath.normpath(posixpath.join(directory, path))}
-        | ({"readOnly": True} if is_read_only else {})
-        | ({"subPath": "passwd"} if volume["name"] == "accounts" else {})
-        for volume, path, is_read_only in mounts
-    ]
+        mounts.insert(0, _Mount({"name": "work", "emptyDir": {}}, SCRATCH))
+    placed = [_volume_mount(mount, directory) for mount in mounts]
     if any(f"{package.directory}/".startswith(f"{mount['mountPath']}/") for mount in placed):
         raise ConfigError(
             "a volume or the output would hide the code; name a directory inside the project, such as `out`"
@@ -185,17 +195,24 @@ def _pod(name: str, package: Package, command: Sequence[str], options: Options, 
         "nodeSelector": dict(options.node_selector),
         "securityContext": _identity(options),
         "containers": [_without_empty(container)],
-        "volumes": [volume for volume, _, _ in mounts],
+        "volumes": [mount.volume for mount in mounts],
     }
-    share = (
-        {SHARE_ANNOTATION: f"{options.gpu_resource}={round(options.gpus * WHOLE_DEVICE)}"}
-        if 0 < options.gpus < 1
-        else {}
-    )
+    share = {}
+    if 0 < options.gpus < 1:
+        share[SHARE_ANNOTATION] = f"{options.gpu_resource}={round(options.gpus * WHOLE_DEVICE)}"
     spec = _without_empty(spec) | {"automountServiceAccountToken": False, "enableServiceLinks": False}
     accounts = {names.ACCOUNTS: f"root:x:0:0::/root:/bin/sh\nrun:x:{options.user}:{options.user}::{HOME}:/bin/sh\n"}
     annotations = accounts | share | shared_claims(spec)
     return {"metadata": {"labels": {names.LABEL: name}, "annotations": annotations}, "spec": spec}
+
+
+def _volume_mount(mount: _Mount, directory: str) -> Obj:
+    entry: Obj = {"name": mount.volume["name"], "mountPath": posixpath.normpath(posixpath.join(directory, mount.path))}
+    if mount.is_read_only:
+        entry["readOnly"] = True
+    if mount.volume["name"] == "accounts":
+        entry["subPath"] = "passwd"
+    return entry
 
 
 def shared_claims(spec: Obj) -> dict[str, str]:
@@ -222,10 +239,9 @@ def _resources(options: Options) -> Obj:
 
 
 def _variables(name: str, options: Options) -> dict[str, str]:
-    # An existing image has no account for the user, and libraries look for its name and its caches.
-    variables = {"WINDLASS_RUN": name, "PYTHONUNBUFFERED": "1"} | (
-        {"HOME": HOME, "USER": "run"} if options.user else {}
-    )
+    variables = {"WINDLASS_RUN": name, "PYTHONUNBUFFERED": "1"}
+    if options.user:  # an existing image has no account for the user, and libraries look for its name and its caches
+        variables |= {"HOME": HOME, "USER": "run"}
     # Logs are read by the line. With these, tqdm ends a line after each update, and updates less often.
     variables |= {"TQDM_POSITION": "-1", "TQDM_MININTERVAL": "10"}
     if options.cpus:  # or libraries start a thread for each CPU of the node
@@ -233,26 +249,26 @@ def _variables(name: str, options: Options) -> dict[str, str]:
     return variables | dict(options.env)
 
 
-def _mounts(name: str, package: Package, options: Options, *, has_own_claims: bool) -> Iterator[tuple[Obj, str, bool]]:
-    """Yield each volume with its path, and whether it is read-only."""
-    yield {"name": "shm", "emptyDir": {"medium": "Memory"}}, "/dev/shm", False  # noqa: S108
+def _mounts(name: str, package: Package, options: Options, *, has_own_claims: bool) -> Iterator[_Mount]:
+    yield _Mount({"name": "shm", "emptyDir": {"medium": "Memory"}}, "/dev/shm")  # noqa: S108
     if options.user:
-        yield {"name": "home", "emptyDir": {}}, HOME, False
+        yield _Mount({"name": "home", "emptyDir": {}}, HOME)
     if options.user and package.directory:
         items = [{"path": "passwd", "fieldRef": {"fieldPath": f"metadata.annotations['{names.ACCOUNTS}']"}}]
-        yield {"name": "accounts", "downwardAPI": {"items": items}}, "/etc/passwd", True
+        yield _Mount({"name": "accounts", "downwardAPI": {"items": items}}, "/etc/passwd", is_read_only=True)
     if package.files:
         items = [{"key": f"file-{at}", "path": path} for at, path in enumerate(package.files)]
-        yield {"name": "code", "configMap": {"name": name, "items": items}}, CODE, True
+        yield _Mount({"name": "code", "configMap": {"name": name, "items": items}}, CODE, is_read_only=True)
     for at, (secret, _, path) in enumerate(text.partition(":") for text in options.secrets if ":" in text):
-        yield {"name": f"secret-{at}", "secret": {"secretName": secret}}, path, True
+        yield _Mount({"name": f"secret-{at}", "secret": {"secretName": secret}}, path, is_read_only=True)
     for at, volume in enumerate(options.volumes):
-        yield {"name": f"data-{at}", **_source(volume)}, volume.path, volume.is_read_only
+        yield _Mount({"name": f"data-{at}", **_source(volume)}, volume.path, volume.is_read_only)
     if options.output:
         template = {"metadata": {"labels": {names.LABEL: name}}, "spec": _claim(options)}
         source: Obj = {"persistentVolumeClaim": {"claimName": f"{name}-{names.VOLUME}"}}
-        source = {"ephemeral": {"volumeClaimTemplate": template}} if has_own_claims else source
-        yield {"name": names.VOLUME, **source}, options.outputs[0].rpartition(":")[2], False
+        if has_own_claims:
+            source = {"ephemeral": {"volumeClaimTemplate": template}}
+        yield _Mount({"name": names.VOLUME, **source}, options.outputs[0].rpartition(":")[2])
 
 
 def _source(volume: Volume) -> Obj:

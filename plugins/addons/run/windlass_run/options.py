@@ -39,7 +39,8 @@ def _text(value: Any) -> str:
 
 
 def _texts(value: Any) -> list[str]:
-    return [_text(one) for one in (value if isinstance(value, list | tuple) else [value])]
+    items = value if isinstance(value, list | tuple) else [value]
+    return [_text(item) for item in items]
 
 
 def _cpus(value: Any) -> str:
@@ -100,7 +101,9 @@ def _volumes(value: Any) -> list[Volume]:
     found = [VOLUME.fullmatch(text) for text in _texts(value)]
     if not all(found):
         raise ValueError
-    return [Volume(one["source"], one["path"] or one["source"], one["mode"] == "ro") for one in found if one]
+    return [
+        Volume(match["source"], match["path"] or match["source"], match["mode"] == "ro") for match in found if match
+    ]
 
 
 KEYS: dict[str, tuple[Callable[[Any], Any], str]] = {
@@ -174,22 +177,25 @@ class Options:
         if values.get("base", "").startswith("."):
             values["base"] = str(path.parent / values["base"])
         for key, value in _converted(given, "").items():
-            before = values.get(key, type(value)())
-            values[key] = (
-                before + value if isinstance(value, list) else before | value if isinstance(value, dict) else value
-            )
+            if isinstance(value, list):
+                values[key] = values.get(key, []) + value
+            elif isinstance(value, dict):
+                values[key] = values.get(key, {}) | value
+            else:
+                values[key] = value
             if key == "image":  # the project's settings for a build do not apply
                 values |= {name: "" for name in ("base", "extras", "groups") if not given.get(name)}
-        if values.get("image") and (key := next(filter(values.get, ("base", "extras", "groups")), "")):
+        build_key = next(filter(values.get, ("base", "extras", "groups")), "")
+        if values.get("image") and build_key:
             raise ConfigError(
-                f"`image` is used as it is, so `{key}` does not apply; to add to an image, use only `base`"
+                f"`image` is used as it is, so `{build_key}` does not apply; to add to an image, use only `base`"
             )
         return cls(**values)
 
 
 def _find_table(directory: Path) -> tuple[Path, Mapping[str, Any]]:
     """Return the nearest pyproject.toml and its table."""
-    path = next(filter(_is_own_file, (one / "pyproject.toml" for one in (directory, *directory.parents))), None)
+    path = next(filter(_is_own_file, (parent / "pyproject.toml" for parent in (directory, *directory.parents))), None)
     if path is None:
         return directory, {}
     from windlass.documents import EncodingError, decode_text  # noqa: PLC0415 - it imports PyYAML, which is slow
@@ -199,7 +205,8 @@ def _find_table(directory: Path) -> tuple[Path, Mapping[str, Any]]:
     except (OSError, EncodingError, tomllib.TOMLDecodeError) as error:
         raise ConfigError(f"cannot read {path}: {error}") from error
     for name in TABLE.split("."):
-        if not isinstance(table := table.get(name, {}), dict):
+        table = table.get(name, {})
+        if not isinstance(table, dict):
             raise ConfigError(f"{path}: {TABLE} must be a table")
     return path, table
 
@@ -213,7 +220,7 @@ def _converted(table: Mapping[str, Any], place: str) -> dict[str, Any]:
     for key, value in table.items():
         name = key.replace("-", "_")
         if name not in KEYS:
-            known = ", ".join(one.replace("_", "-") if place else one for one in KEYS)
+            known = ", ".join(setting.replace("_", "-") if place else setting for setting in KEYS)
             raise ConfigError(f"{place}{key} is not a setting of runs; use {known}")
         if value is None or value in ((), []):
             continue

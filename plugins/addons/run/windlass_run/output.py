@@ -20,7 +20,8 @@ from windlass_run.programs import Report
 from windlass_run.readers import Readers, index_of
 from windlass_run.workdir.records import record_path, remove_old_records
 
-PACK = "import sys, tarfile\nwith tarfile.open(fileobj=sys.stdout.buffer, mode='w|', bufsize=1 << 16) as tar: tar.add(sys.argv[1], '.')"
+PACK = """import sys, tarfile
+with tarfile.open(fileobj=sys.stdout.buffer, mode='w|', bufsize=1 << 16) as tar: tar.add(sys.argv[1], '.')"""
 PACKING = {"py": ["python", "-I", "-c", PACK], "sh": ["sh", "-c", 'exec tar -cf - -C "$0" .']}
 
 
@@ -78,7 +79,8 @@ def _copy(scope: Scope, pod: Obj, command: Sequence[str], extraction: Extraction
         unpacking = thread.submit(unpack)
         with suppress(BrokenPipeError), os.fdopen(writing, "wb") as stream:  # `unpacking` has the cause
             code = run_in_container(scope, pod, names.CONTAINER, command, stdout=stream)
-    if isinstance(error := unpacking.exception(), OSError):
+    error = unpacking.exception()
+    if isinstance(error, OSError):
         raise WindlassError(f"cannot write to {extraction.directory}: {error.strerror}") from error
     if code or isinstance(error, tarfile.TarError):
         raise WindlassError(f"packing it failed with status {code}" if code else f"its archive is damaged: {error}")

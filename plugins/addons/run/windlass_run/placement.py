@@ -1,7 +1,7 @@
 """Decides between a directory that only one node has and a new one. The API server imports this module. Pure.
 
-While that node takes no pods, the next attempt gets a new claim, and may run on any other node. If the node returns before
-the scheduler has found one, the pod is replaced by one with the earlier claim.
+While that node takes no pods, the next attempt gets a new claim, and may run on any other node. If the node returns
+before the scheduler has found one, the pod is replaced by one with the earlier claim.
 """
 
 import copy
@@ -28,13 +28,16 @@ def is_available(node: ObjView | None, pod: ObjView) -> bool:
     spec = node.get("spec") or {}
     if spec.get("unschedulable"):
         return False
-    taints = [Taint(one["key"], one.get("value", ""), one["effect"]) for one in spec.get("taints") or ()]
+    taints = [Taint(taint["key"], taint.get("value", ""), taint["effect"]) for taint in spec.get("taints") or ()]
     return all(taint.effect == "PreferNoSchedule" or _tolerates(pod, taint) for taint in taints)
 
 
 def _tolerates(pod: ObjView, taint: Taint) -> bool:
-    tolerations = pod["spec"].get("tolerations") or ()
-    return any(Toleration(*(one.get(key, "") for key in Toleration._fields)).tolerates(taint) for one in tolerations)
+    for entry in pod["spec"].get("tolerations") or ():
+        toleration = Toleration(*(entry.get(key, "") for key in Toleration._fields))
+        if toleration.tolerates(taint):
+            return True
+    return False
 
 
 def use_new_claim(volume: Obj, earlier: ObjView, run: str) -> None:

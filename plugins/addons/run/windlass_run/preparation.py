@@ -84,7 +84,7 @@ class Preparation:
                 files[f"{APP}/{name}"] = path
         self.seeds.add_code(files)
         paths = [Path(seed.remote.removeprefix(f"{APP}/")) for seed in self._pack()]
-        sent = {*names, *(str(one) for path in paths for one in (path, *path.parents))}
+        sent = {*names, *(str(ancestor) for path in paths for ancestor in (path, *path.parents))}
         try:
             self._report_unsent_files(sent)
         except ListingError as error:
@@ -104,7 +104,7 @@ class Preparation:
             self.report(f"leaving out what git ignores: {shown(*ignored)} (--include sends a file or a directory)")
 
     def complete(self, image: Image) -> Image:
-        """Add the seeds to a built image, unless they are small. In their own layer, an edit does not send them again."""
+        """Add large seeds to a built image. They get their own layer, so that an edit does not send them again."""
         if not self._are_seeds_large():
             return image
         return with_files(

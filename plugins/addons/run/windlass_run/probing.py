@@ -21,7 +21,7 @@ CHECK = f"PATH=$PATH:/usr/bin:/bin; for tool in {TOOLS}; do command -v $tool >/d
 
 
 async def lacks_tools(client: Client, job: Obj) -> bool | None:
-    """Return whether a Job's image lacks a shell or a tool, or None if that is unknown. A good one is tried only once."""
+    """Return whether a Job's image lacks a shell or a tool, or None if that is unknown. A success is cached."""
     pod = _manifest(job)
     name = pod["metadata"]["name"]
     namespace = pod["metadata"]["namespace"]

@@ -10,7 +10,8 @@ from windlass.client import Client
 from windlass_images.public import Builder, Image, Program, archive_path, image_name, push_image
 from windlass_run.options import Options
 
-APP, CODE = "/app", "/windlass/code"
+APP = "/app"
+CODE = "/windlass/code"
 """Where a pod has the code: in a built image, and beside an existing one."""
 MAX_LOOSE_BYTES = 700 << 10
 """A ConfigMap holds 1 MiB, in Base64."""
@@ -20,7 +21,7 @@ Report = Callable[[str], None]
 
 @dataclass(frozen=True, slots=True)
 class Package:
-    """A program as the cluster has it. `directory` is '' for an existing image, which has the `files` added in `CODE`."""
+    """A program as the cluster has it. For an existing image, `directory` is '' and `files` are added in `CODE`."""
 
     image: str
     directory: str

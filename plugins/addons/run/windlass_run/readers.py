@@ -22,7 +22,7 @@ READER_SECONDS = 12 * 3600
 POLL_SECONDS = 0.05
 QUIET_SECONDS = 3
 START_SECONDS = 600
-HOPELESS = ("ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull")
+FATAL_WAITING_REASONS = ("ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull")
 UNDER_QUOTA = {"requests": {"cpu": "10m", "memory": "32Mi"}, "limits": {"cpu": "500m", "memory": "128Mi"}}
 WAITING = {
     "py": ["python", "-I", "-S", "-c", f"import time; time.sleep({READER_SECONDS})"],
@@ -149,7 +149,7 @@ async def _start(client: Client, pod: Obj, report: Report) -> None:
         if not reason:
             return
         seconds = time.monotonic() - started
-        if seconds > START_SECONDS or reason.startswith(HOPELESS):
+        if seconds > START_SECONDS or reason.startswith(FATAL_WAITING_REASONS):
             raise WindlassError(reason)
         if seconds > QUIET_SECONDS and reason != reported:
             reported = reason

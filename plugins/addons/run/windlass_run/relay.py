@@ -41,7 +41,7 @@ QUICK_BYTES = 32 << 20
 
 @dataclass(slots=True)
 class _Volume:
-    """`final_pod` is the UID of a pod after whose end everything was read."""
+    """The relay's progress in one volume. `final_pod` is the UID of a pod after whose end everything was read."""
 
     origin: Origin
     index: int
@@ -52,7 +52,7 @@ class _Volume:
 
 
 class Relay:
-    """Only the command that has submitted the run sets `input`, and `seeds` if they are to be uploaded."""
+    """Relays one run. Only the command that has submitted it sets `input`, and `seeds` if they are to be uploaded."""
 
     def __init__(self, job: Obj, layout: Layout, delivery: Delivery, report: Report) -> None:
         self.input: Input | None = None
@@ -89,14 +89,14 @@ class Relay:
 
     def unprinted(self, pods: Sequence[Obj]) -> list[Obj]:
         """Return the pods of whose output nothing was printed. Their logs are the next best thing."""
-        volumes = self._volumes.values()
-        printed = {
-            one.index for one in volumes if one.final_pod or any(printer.offset for printer in one.printers.values())
-        }
+        printed = set()
+        for volume in self._volumes.values():
+            if volume.final_pod or any(printer.offset for printer in volume.printers.values()):
+                printed.add(volume.index)
         return [pod for pod in pods if states.index_of(pod) not in printed and self.prints]
 
     async def follow(self, client: Client, watcher: Watcher, earlier: Sequence[Obj] = ()) -> None:
-        """Relay until the run has finished. `earlier` are the pods from before this command. Raises an ExceptionGroup."""
+        """Relay until the run has finished. `earlier` are the pods before this command. Raises an ExceptionGroup."""
         async with asyncio.TaskGroup() as group:
 
             def observe(pod: Obj, *, is_deleted: bool) -> None:
@@ -188,6 +188,7 @@ class Relay:
         try:
             changes = await read_changes(link)
             is_slow = sum(entry.size for entry in changes.written().values()) > QUICK_BYTES
+            # Of several files for one path the first stays, which must be that of the lowest index.
             is_out_of_turn = volume.index > 0 and self._delivery.can_collide(volume.origin, changes)
             if not (self._has_claims and (is_slow or is_out_of_turn)):
                 await self._delivery.apply(link, volume.origin, changes, is_final=True)
@@ -201,7 +202,8 @@ class Relay:
     async def collect(self, client: Client, pods: Sequence[Obj], *, is_final: bool, all_attempts: bool) -> None:
         """Read what has not been read yet. Raises WindlassError if a part cannot be, after reading the others.
 
-        An attempt gets a new claim if the last one's node is unavailable. Reading that may be slow, so it needs `all_attempts`.
+        An attempt gets a new claim if the last one's node is unavailable. Reading that may be slow, so it needs
+        `all_attempts`.
         """
         latest = [pod for pod in results.latest_pods(pods).values() if "status" in pod]
         done = {states.claim_of(pod) for pod in latest if self._volume_of(pod).final_pod == pod["metadata"]["uid"]}

@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from itertools import groupby
 from typing import NamedTuple
 
 from windlass import Obj
@@ -63,13 +62,22 @@ def _result_of_trials(job: Obj, pods: dict[int, Obj]) -> Result:
     for index in sorted(set(range(states.size_of(job))) - succeeded):
         outcome = states.outcome(pods[index]) if index in pods else Outcome(states.NOT_RUN, "did not finish")
         failed[outcome].append(trial_number(job, index))
-    details = [f"trial{'s' * (len(found) > 1)} {_ranges(found)}: {outcome}" for outcome, found in failed.items()]
+    details = []
+    for outcome, numbers in failed.items():
+        noun = "trials" if len(numbers) > 1 else "trial"
+        details.append(f"{noun} {_ranges(numbers)}: {outcome}")
     code = next((outcome.code or states.NOT_RUN for outcome in failed), 0)
     return Result(code, f"finished: {len(succeeded)} of {states.size_of(job)} trials succeeded", details)
 
 
 def _ranges(numbers: Sequence[int]) -> str:
-    runs = ([number for _, number in run] for _, run in groupby(enumerate(numbers), lambda pair: pair[1] - pair[0]))
+    """Return ascending numbers in the form `1,3-5`."""
+    runs: list[list[int]] = []
+    for number in numbers:
+        if runs and number == runs[-1][-1] + 1:
+            runs[-1].append(number)
+        else:
+            runs.append([number])
     return ",".join(f"{run[0]}-{run[-1]}" if len(run) > 1 else str(run[0]) for run in runs)
 
 
@@ -77,7 +85,10 @@ def progress_of(job: Obj) -> tuple[int, str]:
     """Return how many trials have finished, and that as a text."""
     failed = len(states.indexes(job, "failedIndexes"))
     finished = len(states.indexes(job, "completedIndexes")) + failed
-    return finished, f"{finished} of {states.size_of(job)} trials finished" + f", {failed} failed" * bool(failed)
+    text = f"{finished} of {states.size_of(job)} trials finished"
+    if failed:
+        text += f", {failed} failed"
+    return finished, text
 
 
 def state_of(job: Obj, pods: Sequence[Obj]) -> tuple[str, str]:
@@ -89,6 +100,7 @@ def state_of(job: Obj, pods: Sequence[Obj]) -> tuple[str, str]:
         summary = result.summary.removeprefix("finished: ").removeprefix("failed: ").removeprefix("succeeded")
         return "Failed" if result.code else "Succeeded", summary
     progress = progress_of(job)[1] if states.is_array(job) else ""
-    if nodes := sorted({pod["spec"]["nodeName"] for pod in pods if states.is_running(pod)}):
+    nodes = sorted({pod["spec"]["nodeName"] for pod in pods if states.is_running(pod)})
+    if nodes:
         return "Running", progress or f"on {', '.join(nodes)}"
     return "Waiting", states.waiting_reason(job, pods) or progress

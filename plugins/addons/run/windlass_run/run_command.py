@@ -34,11 +34,12 @@ class RunCommand(AttachingCommand):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Put `--` before the program."""
-        with_value = {name for one in self.params if not getattr(one, "is_flag", True) for name in one.opts}
+        with_value = {name for param in self.params if not getattr(param, "is_flag", True) for name in param.opts}
         at = 0
         while at < len(args) and args[at].startswith("-") and args[at] not in ("--", "-m", "--module"):
             at += 2 if args[at] in with_value else 1
-        own, program = args[:at], args[at:]
+        own = args[:at]
+        program = args[at:]
         if program[:1] in (["-m"], ["--module"]):
             if not program[1:]:
                 raise click.UsageError("-m needs the name of a module", ctx)
@@ -68,7 +69,8 @@ class _Shape:
     quiet: bool
 
     def check(self, words: tuple[str, ...], options: Options) -> None:
-        if (self.nodes > 1) + bool(self.array) + self.shell > 1:
+        modes = [self.nodes > 1, bool(self.array), self.shell]
+        if modes.count(True) > 1:
             raise click.UsageError("choose only one of --nodes, --array and --shell")
         if self.parallel and not self.array:
             raise click.UsageError("--parallel needs --array")
@@ -160,12 +162,13 @@ def _report_pitfalls(scope: Scope, words: tuple[str, ...], time: str | None, opt
 def run(scope: Scope, words: tuple[str, ...], **given: Any) -> None:
     """Run a script, a module or a command on the cluster.
 
-    Builds the image of the project or the script, connects the program's standard streams, brings back the files that it has
-    changed, and exits with its exit code. Ctrl-C cancels the run. It goes on if the connection is lost; see `windlass runs`.
+    Builds the image of the project or the script, connects the program's standard streams, brings back the files that
+    it has changed, and exits with its exit code. Ctrl-C cancels the run. It goes on if the connection is lost; see
+    `windlass runs`.
 
     Options come before the script. Their defaults can stand in [tool.windlass.run] in pyproject.toml.
     """
-    shape = _Shape(**{one.name: given.pop(one.name) for one in fields(_Shape)})
+    shape = _Shape(**{field.name: given.pop(field.name) for field in fields(_Shape)})
     options = shape.completed(Options.read(Path.cwd(), given, scope.connection))
     shape.check(words, options)
     _report_pitfalls(scope, words, given["time"], options)

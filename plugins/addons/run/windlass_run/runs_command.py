@@ -30,6 +30,8 @@ output_option = click.option(
 
 
 class _Runs(click.Group):
+    """A group whose default command is `list`."""
+
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         has_command = ctx.resilient_parsing or (args and (args[0] in ctx.help_option_names or args[0][:1] != "-"))
         return super().parse_args(ctx, args if has_command else ["list", *args])
@@ -65,7 +67,9 @@ def list_runs(scope: Scope) -> None:
         pods[pod["metadata"]["namespace"], labels_of(pod)[names.LABEL]].append(pod)
     rows = [["NAMESPACE", "NAME", "STATE", "SUBMITTED", "COMMAND", "DETAILS"]]
     for job in sorted(scope.items(JOBS, names.LABEL), key=lambda job: job["metadata"]["creationTimestamp"]):
-        namespace, name, created = (job["metadata"][key] for key in ("namespace", "name", "creationTimestamp"))
+        namespace = job["metadata"]["namespace"]
+        name = job["metadata"]["name"]
+        created = job["metadata"]["creationTimestamp"]
         state, details = results.state_of(job, pods[namespace, name])
         expiry = retention.expiry_of(job)
         if expiry and retention.is_unfetched(job):
@@ -73,9 +77,11 @@ def list_runs(scope: Scope) -> None:
         command = shorten(annotations_of(job).get(names.COMMAND, ""), 40, placeholder=" ...")
         rows.append([namespace, name, state, f"{parse_rfc3339(created).astimezone():%Y-%m-%d %H:%M}", command, details])
     if len(rows) == 1:
-        report(f"no runs in {f'the namespace {scope.namespace}' if scope.namespace else 'any namespace'}")
+        where = f"the namespace {scope.namespace}" if scope.namespace else "any namespace"
+        report(f"no runs in {where}")
         return
-    for line in Columns().align(row[bool(scope.namespace) :] for row in rows):
+    first_column = 1 if scope.namespace else 0
+    for line in Columns().align(row[first_column:] for row in rows):
         click.echo(line.rstrip())
 
 

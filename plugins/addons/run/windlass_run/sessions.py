@@ -32,8 +32,10 @@ def report(message: str) -> None:
     """Print Windlass's own lines. Standard output has only the program's."""
     for line in message.splitlines():
         label, colon, rest = line.partition(":")
-        is_labelled = label in ("warning", "hint")
-        echo_styled(*(((label + colon, "yellow"), rest) if is_labelled else [(line, "dim")]), err=True)
+        if label in ("warning", "hint"):
+            echo_styled((label + colon, "yellow"), rest, err=True)
+        else:
+            echo_styled((line, "dim"), err=True)
 
 
 def report_problems(message: str) -> None:
@@ -43,12 +45,14 @@ def report_problems(message: str) -> None:
 
 
 class Session:
-    """One user's view of a run. Without a `directory`, output goes where it was to go when the run was submitted here."""
+    """One user's view of a run. `directory` overrides the output directory that was recorded at its submission."""
 
     def __init__(self, scope: Scope, job: Obj, directory: Path | None = None, reporter: Report = report) -> None:
         self._report = reporter
         self._was_seen_running = False
-        self._scope, self._job, self._directory = scope, job, directory
+        self._scope = scope
+        self._job = job
+        self._directory = directory
         self._name: str = job["metadata"]["name"]
         self._pods: dict[str, Obj] = {}
 
@@ -84,7 +88,7 @@ class Session:
         self._pods = pods
 
     async def follow(self, client: Client, *, cancels: bool) -> None:
-        """Print the output until the run has finished, or its shell is ready. With `cancels`, Ctrl-C cancels the run."""
+        """Print the output until the run has finished or its shell is ready. With `cancels`, Ctrl-C cancels it."""
         watcher = Watcher(client, self._job, self._report)
         async with asyncio.TaskGroup() as tasks:
             following = tasks.create_task(self._follow(client, watcher, cancels=cancels))
@@ -93,14 +97,16 @@ class Session:
             except asyncio.CancelledError:
                 if not cancels or following.done():
                     raise
-                if task := asyncio.current_task():
+                task = asyncio.current_task()
+                if task:
                     task.uncancel()
                 report(f"cancelling {self._name}; press Ctrl-C again not to wait for it")
                 await cancel(client, self._job)
-        self._job, self._pods = watcher.job, _in_order(self._pods, watcher.pods)
+        self._job = watcher.job
+        self._pods = _in_order(self._pods, watcher.pods)
         self._was_seen_running = watcher.may_have_run
 
-    async def _follow(self, client: Client, watcher: Watcher, *, cancels: bool) -> None:  # noqa: ARG002 - for subclasses
+    async def _follow(self, client: Client, watcher: Watcher, *, cancels: bool) -> None:  # noqa: ARG002 - overridden
         if self.is_shell:
             await watcher.until(lambda: any(map(_is_attachable, watcher.pods.values())))
         elif states.is_finished(self._job) and self._pods:  # all lines are printed, and a node may be off
@@ -127,7 +133,10 @@ class Session:
         """Report it in spite of `--quiet`, unless the exit code says everything."""
         is_obvious = not result.code or result.summary.startswith(f"exited with {result.code}")
         text = "\n".join([f"{self._name} {result.summary}", *(f"  {line}" for line in result.details)])
-        (self._report if is_obvious else report)(text)
+        if is_obvious:
+            self._report(text)
+        else:
+            report(text)
 
     def _use_shell(self) -> None:
         pod = next(filter(_is_attachable, self._pods.values()))
@@ -144,7 +153,8 @@ class Session:
             except TimeoutError:
                 ways = f"`{self.command('attach')}` returns to it, and `{self.command('cancel')}` ends it"
                 raise WindlassError(f"the connection to the shell was lost; {ways}") from None
-            self._job, self._pods = watcher.job, _in_order(self._pods, watcher.pods)
+            self._job = watcher.job
+            self._pods = _in_order(self._pods, watcher.pods)
 
         self._scope.run(await_end)
 

@@ -60,6 +60,7 @@ def _translated(name: str, value: str) -> list[str]:
     option = equivalent_of(name)
     value = value.strip("\"'")
     if name == "--gres":
+        # The form is gpu[:TYPE][:COUNT], in a list with commas.
         gpus = re.search(r"(?:^|,)gpu(?::[^,:]*[^\d,:][^,:]*)?(?::(\d+))?(?:,|$)", value)
         value = (gpus[1] or "1") if gpus else ""
     elif option == "--gpus":

@@ -10,7 +10,10 @@ from windlass.objects import annotations_of, find_condition, is_being_deleted, i
 from windlass_run import names
 
 KILLED_BY = 128
-TIMED_OUT, NOT_RUN, NOT_FOUND, CANCELLED = 124, 125, 127, KILLED_BY + signal.SIGINT
+TIMED_OUT = 124
+NOT_RUN = 125
+NOT_FOUND = 127
+CANCELLED = KILLED_BY + signal.SIGINT
 """Exit codes, as those of `timeout`, `docker run` and a shell."""
 CANCELLED_SPEC = {"completions": 0, "parallelism": 0, "suspend": False}
 START_ERRORS = ("StartError", "ContainerCannotRun")
@@ -38,7 +41,7 @@ def _conditions(obj: Obj) -> Sequence[Obj]:
 
 def _state_of(pod: Obj, key: str, name: str) -> Obj:
     statuses = (pod.get("status") or {}).get(key) or ()
-    return next((one.get("state") or {} for one in statuses if one["name"] == name), {})
+    return next((status.get("state") or {} for status in statuses if status["name"] == name), {})
 
 
 def _container_state(pod: Obj) -> Obj:
@@ -65,7 +68,7 @@ def launcher_failure(pod: Obj) -> str:
 
 def claim_of(pod: Obj) -> str:
     """Return the name of the claim with a pod's working directory. Without a claim, the name is still unique."""
-    volume: Obj = next((one for one in pod["spec"].get("volumes") or () if one["name"] == names.VOLUME), {})
+    volume: Obj = next((entry for entry in pod["spec"].get("volumes") or () if entry["name"] == names.VOLUME), {})
     return str(volume.get("persistentVolumeClaim", {}).get("claimName") or f"{pod['metadata']['name']}-{names.VOLUME}")
 
 
@@ -97,8 +100,12 @@ def size_of(job: Obj) -> int:
 
 def indexes(job: Obj, key: str) -> list[int]:
     """Return the indexes in a field of a Job's status, such as `1,3-5`."""
-    bounds = (part.split("-") for part in ((job.get("status") or {}).get(key) or "").split(",") if part)
-    return [index for ends in bounds for index in range(int(ends[0]), int(ends[-1]) + 1)]
+    ranges = (job.get("status") or {}).get(key) or ""
+    found: list[int] = []
+    for part in filter(None, ranges.split(",")):
+        ends = part.split("-")
+        found.extend(range(int(ends[0]), int(ends[-1]) + 1))
+    return found
 
 
 def index_of(pod: Obj) -> int:
@@ -118,7 +125,10 @@ def has_started(pod: Obj) -> bool:
 
 
 def has_run(pod: Obj) -> bool:
-    """Return whether a container of a pod may have written something. One that is deleted early only counts as terminated."""
+    """Return whether a container of a pod may have written something.
+
+    If a pod is deleted early, its container is reported as terminated although it never started.
+    """
     terminated = _container_state(pod).get("terminated")
     if terminated:
         return bool(terminated.get("startedAt")) and terminated.get("reason") not in START_ERRORS
@@ -141,7 +151,8 @@ def outcome(pod: Obj) -> Outcome:
         record = pod["record"]
         is_disruption = record["reason"] in ("Preempted", "Evicted", "NodeLost")
         return Outcome(record["exitCode"] or NOT_RUN, f"was stopped: {record['reason']}", is_disruption)
-    status, terminated = pod.get("status") or {}, _container_state(pod).get("terminated") or {}
+    status = pod.get("status") or {}
+    terminated = _container_state(pod).get("terminated") or {}
     code = terminated.get("exitCode", KILLED_BY + signal.SIGKILL)
     note = _note_of(pod)
     disruption = find_condition(_conditions(pod), "DisruptionTarget") or {}

@@ -22,19 +22,24 @@ START_SECONDS = 300
 QUOTA_ADVICE = "finished runs count until they expire; after `windlass runs fetch NAME`, you can delete a run's Job"
 ADVICE = {
     "must specify": "this namespace has a quota, so state what the run needs with --cpus and --memory",
-    "restricted volume types|hostPath volumes": "ask an administrator for a claim with this data, and mount it with --volume",
+    "restricted volume types|hostPath volumes": (
+        "ask an administrator for a claim with this data, and mount it with --volume"
+    ),
     "no PriorityClass": "`windlass queues` lists the priorities that you are granted",
     "runAsUser=0": "leave out --user 0",
 }
 
 
 async def submit(client: Client, objects: Sequence[Obj]) -> Obj:
-    """Create a Job and the other objects, which it owns. Return the Job. Raises WindlassError, and then leaves nothing."""
+    """Create a Job and the objects that it owns, and return the Job. Cleans up before raising WindlassError."""
     job, *others = objects
-    namespace, own = job["metadata"]["namespace"], {one["metadata"]["name"] for one in others}
+    namespace = job["metadata"]["namespace"]
+    own = {obj["metadata"]["name"] for obj in others}
     needed = [(resource, name) for resource, name in _references(job["spec"]["template"]["spec"]) if name not in own]
     await every(
-        _check_pod(client, job), check_queue(client, job), *(_check_exists(client, *one, namespace) for one in needed)
+        _check_pod(client, job),
+        check_queue(client, job),
+        *(_check_exists(client, *reference, namespace) for reference in needed),
     )
     job = await _with_deadline(client, job)
     created: list[Obj] = []
@@ -52,7 +57,10 @@ async def submit(client: Client, objects: Sequence[Obj]) -> Obj:
 
 
 async def _create(client: Client, job: Obj, others: Sequence[Obj], claims: list[Obj]) -> Obj:
-    """Create the claims before their owner, and add them to `claims`. A pod without its claim would back off for seconds."""
+    """Create the objects, add the claims among them to `claims`, and return the Job.
+
+    The claims are created before their owner, because a pod without its claim would back off for seconds.
+    """
     for obj in others:
         if obj["kind"] == "PersistentVolumeClaim":
             await client.create(PERSISTENTVOLUMECLAIMS, obj)
@@ -89,7 +97,8 @@ async def _check_exists(client: Client, resource: Resource, name: str, namespace
     except NotFoundError:
         kind = "Secret" if resource is SECRETS else "claim"
         raise ConfigError(
-            f"the {kind} {name} does not exist in the namespace {namespace}; `windlass get {resource.plural}` lists those that do"
+            f"the {kind} {name} does not exist in the namespace {namespace}; "
+            f"`windlass get {resource.plural}` lists those that do"
         ) from None
 
 
@@ -113,7 +122,7 @@ async def _check_pod(client: Client, job: Obj) -> None:
 
 
 async def _with_deadline(client: Client, job: Obj) -> Obj:
-    """Give a gang in a Queue the deadline that lets it start in a gap. Outside a Queue, waiting would count against it."""
+    """Give a gang in a Queue the deadline that lets it be backfilled. Elsewhere, waiting would count against it."""
     seconds = job["spec"]["template"]["spec"].get("activeDeadlineSeconds")
     if not seconds or job["metadata"]["annotations"][names.GANG] == "false":
         return job
@@ -126,13 +135,17 @@ async def _with_deadline(client: Client, job: Obj) -> Obj:
 async def cancel(client: Client, job: Obj) -> bool:
     """Stop a run's pods, and return False if it has finished before. Raises ApiError.
 
-    A Job with no completions finishes at once, keeps its output, and expires as usual. A suspended one would never expire.
+    A Job with no completions finishes at once, keeps its output, and expires as usual. A suspended one would never
+    expire.
     """
-    name, namespace = job["metadata"]["name"], job["metadata"]["namespace"]
-    while not is_finished(job := await client.get(JOBS, name, namespace)) and job["spec"]["completions"]:
+    name = job["metadata"]["name"]
+    namespace = job["metadata"]["namespace"]
+    while True:
+        job = await client.get(JOBS, name, namespace)
+        if is_finished(job) or not job["spec"]["completions"]:
+            return False
         annotations = {names.CANCELLED: str(job["spec"]["completions"])}
         metadata = {"resourceVersion": job["metadata"]["resourceVersion"], "annotations": annotations}
         with suppress(ConflictError):
             await client.patch(JOBS, name, {"metadata": metadata, "spec": CANCELLED_SPEC}, namespace)
             return True
-    return False

@@ -1,4 +1,4 @@
-"""The client's end of `volume serve`. Every response has its own end, so a cut stream is never taken for a whole one."""
+"""The client's end of `volume serve`. Every response ends with a boundary, so a truncated one is always noticed."""
 
 import asyncio
 import os
@@ -62,6 +62,7 @@ class VolumeLink:
                 self._buffer = rest[1:]
                 write(body)
                 return rest.startswith(b"0")
+            # The end of the buffer is held back, because it may be the start of the boundary.
             write(self._buffer[: -len(self._boundary)])
             self._buffer = self._buffer[-len(self._boundary) :] + await self._next_output()
 

@@ -24,7 +24,8 @@ PROGRESS_REPORTS = 40
 class Watcher:
     """`job` and `pods` are the latest known states. Deleted pods stay, and a pod moves to the end when it ends.
 
-    `on_pod` gets every state of a pod, and `is_deleted`. Without `may_have_run`, no program has started while it watched.
+    `on_pod` gets every state of a pod, and `is_deleted`. Without `may_have_run`, no program has started while it
+    watched.
     """
 
     def __init__(self, client: Client, job: Obj, report: Report) -> None:
@@ -32,8 +33,10 @@ class Watcher:
         self.pods: dict[str, Obj] = {}
         self.on_pod: Callable[..., None] | None = None
         self.may_have_run = False
-        self._client, self._report = client, report
-        self._name, self._namespace = job["metadata"]["name"], job["metadata"]["namespace"]
+        self._client = client
+        self._report = report
+        self._name = job["metadata"]["name"]
+        self._namespace = job["metadata"]["namespace"]
         self._changed = asyncio.Event()
         self._is_deleted = False
         self._started: set[str] = set()
@@ -88,12 +91,14 @@ class Watcher:
             if self.on_pod:
                 self.on_pod(obj, is_deleted=is_deleted)
         elif obj["metadata"]["uid"] == self.job["metadata"]["uid"]:
-            self.job, self._is_deleted = obj, is_deleted
+            self.job = obj
+            self._is_deleted = is_deleted
             self._report_progress()
         self._changed.set()
 
     def _observe_pod(self, pod: Obj) -> None:
-        uid, is_array = pod["metadata"]["uid"], states.is_array(self.job)
+        uid = pod["metadata"]["uid"]
+        is_array = states.is_array(self.job)
         subject = self._name
         if is_array or states.size_of(self.job) > 1:
             subject += f": {'trial' if is_array else 'rank'} {trial_number(self.job, states.index_of(pod))}"
@@ -108,7 +113,8 @@ class Watcher:
         if has_stopped and uid not in self._stopped:
             self._stopped.add(uid)
             self.pods.pop(uid, None)
-            if (outcome := states.outcome(pod)).is_disruption and not states.is_finished(self.job):
+            outcome = states.outcome(pod)
+            if outcome.is_disruption and not states.is_finished(self.job):
                 self._report(f"{subject} {outcome}")
         self.may_have_run |= states.has_run(pod)  # the last state of a lost container does not show it
         self.pods[uid] = pod
@@ -126,9 +132,12 @@ class Watcher:
         reason = reported = ""
         while True:
             await asyncio.sleep(WAIT_SECONDS)
-            before, reason = reason, await self._waiting_reason()
-            if reason == before != reported and (reported := reason):
-                self._report(f"{self._name} is waiting: {reason}")
+            previous = reason
+            reason = await self._waiting_reason()
+            if reason == previous and reason != reported:
+                reported = reason
+                if reason:
+                    self._report(f"{self._name} is waiting: {reason}")
 
     async def _waiting_reason(self) -> str:
         active = [pod for uid, pod in self.pods.items() if uid not in self._stopped]
@@ -160,6 +169,7 @@ class Watcher:
         with suppress(ApiError):
             events = (await self._client.list(EVENTS, self._namespace, field_selector=selector))["items"]
             notable = [event for event in events if event.get("type") == "Warning" or event.get("reason") == "Pulling"]
-            for event in sorted(notable, key=lambda event: event.get("lastTimestamp") or "")[-1:]:
-                return re.sub(r'^Error creating: pods "\S+" is forbidden: ', "", event.get("message", ""))
+            notable.sort(key=lambda event: event.get("lastTimestamp") or "")
+            if notable:
+                return re.sub(r'^Error creating: pods "\S+" is forbidden: ', "", notable[-1].get("message", ""))
         return ""

@@ -24,7 +24,8 @@ class Executor(concurrent.futures.Executor):
         if max_workers <= 0:
             raise ValueError("max_workers must be greater than 0")
         self._max_workers = max_workers  # dask reads this attribute of the standard executors
-        setup = pack(lambda: (initializer(*initargs) if initializer else None) is None, (), {})  # drops its result
+        # `is None` discards the initializer's result, so that the worker need not pickle it.
+        setup = pack(lambda: (initializer(*initargs) if initializer else None) is None, (), {})
         self._pool = Pool(opened_hosts(max_workers, settings), setup, retries)
         weakref.finalize(self, self._pool.close)
         threading._register_atexit(_finish, weakref.ref(self._pool))  # type: ignore[attr-defined]  # noqa: SLF001
@@ -49,6 +50,7 @@ class Executor(concurrent.futures.Executor):
             raise ValueError("chunksize must be at least 1")
         calls = zip(*iterables, strict=False)
         chunks = iter(lambda: list(itertools.islice(calls, chunksize)), [])
+        # Each chunk of results is reversed, so that `pop` returns them in order.
         results = super().map(lambda chunk: [fn(*arguments) for arguments in chunk][::-1], chunks, **options)
         return (chunk.pop() for chunk in results for _ in range(len(chunk)))  # keeps no result that it has yielded
 
@@ -64,6 +66,7 @@ class Executor(concurrent.futures.Executor):
 
 
 def _finish(reference: Callable[[], Pool | None]) -> None:
-    if pool := reference():
+    pool = reference()
+    if pool:
         pool.close()
         pool.wait(pool.ended)

@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import Executor
-from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -18,7 +18,7 @@ from windlass.apis.resources import EVENTS, JOBS, PODS
 from windlass.client import Client
 from windlass.commands import connection_of
 from windlass.objects import find_condition, is_being_deleted
-from windlass_cli.public import open_channels
+from windlass_cli.public import Channels, open_channels
 from windlass_images.public import Program
 from windlass_run import manifests, names, states
 from windlass_run.executor.link import BOOTSTRAP, KEEPER, PYTHON, Link, WorkerLostError, worker_source
@@ -26,7 +26,7 @@ from windlass_run.options import Options
 from windlass_run.programs import APP, package
 from windlass_run.submission import submit
 
-HOPELESS = ("ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
+FATAL_WAITING_REASONS = ("ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
 EXPLANATION_SECONDS = 3
 HEARTBEAT_FILE = "/dev/shm/.windlass-heartbeat"  # noqa: S108 - the pod's own
 report = logging.getLogger("windlass_run").warning
@@ -58,22 +58,19 @@ class Host:
                         self.has_job = True
                     job, pod = await self._read()
                     if states.is_running(pod):
-                        words = (pod["spec"]["containers"][0]["command"][0], "-c", BOOTSTRAP)
-                        params = [("container", names.CONTAINER), *(("command", word) for word in words)]
-                        params += [(stream, "true") for stream in ("stdin", "stdout", "stderr")]
-                        path = f"/api/v1/namespaces/{self.namespace}/pods/{pod['metadata']['name']}/exec"
-                        channels = await stack.enter_async_context(open_channels(self.client, path, params))
+                        channels = await stack.enter_async_context(self._exec_bootstrap(pod))
                         break
-                    turn = find_condition(job.get("status", {}).get("conditions"), "Admitted") or {}  # in a Queue
-                    admitted = time.monotonic() if turn.get("reason", "").startswith("WaitingFor") else admitted
+                    if _waits_in_queue(job):  # that time does not count against `start_timeout`
+                        admitted = time.monotonic()
                     reason = states.waiting_reason(job, [pod] if pod else [])
                     warnings = f"involvedObject.uid={(pod or job)['metadata']['uid']},type=Warning"
                     reason = reason or (await self._last(EVENTS, field_selector=warnings)).get("message", "")
                 except ApiError as error:
+                    # Retrying cannot fix missing permissions, or a Job that the API server rejects.
                     if error.code in (401, 403) or (error.code < 429 and not self.has_job):
                         raise
                     reason = str(error)
-                if reason.startswith(HOPELESS) or time.monotonic() - admitted > self.start_seconds:
+                if reason.startswith(FATAL_WAITING_REASONS) or time.monotonic() - admitted > self.start_seconds:
                     raise WindlassError(reason or f"the pod of {self.name} did not start within `start_timeout`")
                 if reason and time.monotonic() - began > 1 and not self.reported:
                     self.reported.add(reason)
@@ -81,6 +78,14 @@ class Host:
                 await asyncio.sleep(min(0.05 + (time.monotonic() - began) / 10, 5))
             await channels.send(0, self.source)
             yield Link(channels, printer, self.grace_seconds)
+
+    def _exec_bootstrap(self, pod: Obj) -> AbstractAsyncContextManager[Channels]:
+        python = pod["spec"]["containers"][0]["command"][0]
+        params = [("container", names.CONTAINER)]
+        params += [("command", word) for word in (python, "-c", BOOTSTRAP)]
+        params += [(stream, "true") for stream in ("stdin", "stdout", "stderr")]
+        path = f"/api/v1/namespaces/{self.namespace}/pods/{pod['metadata']['name']}/exec"
+        return open_channels(self.client, path, params)
 
     async def explain(self, reason: str) -> str:
         """Return why a worker was lost. Its pod may report a better reason than its stream did, a moment later."""
@@ -107,7 +112,7 @@ class Host:
         self.has_job = False
 
     async def _read(self) -> tuple[Obj, Obj]:
-        """Return the Job and its pod, which is empty if there is none yet. Raises WorkerLostError if either has ended."""
+        """Return the Job and its pod, or {} before it has one. Raises WorkerLostError if either has ended."""
         job = await self._last(JOBS, label_selector=f"{names.LABEL}={self.name}")
         pod = await self._last(PODS, label_selector=f"{names.LABEL}={self.name}")
         reason = "its Job was cancelled"
@@ -120,7 +125,14 @@ class Host:
         raise WorkerLostError(reason)
 
     async def _last(self, resource: Resource, **selectors: Any) -> Obj:
-        return next(reversed((await self.client.list(resource, self.namespace, **selectors))["items"]), Obj())
+        items: list[Obj] = (await self.client.list(resource, self.namespace, **selectors))["items"]
+        return items[-1] if items else {}
+
+
+def _waits_in_queue(job: Obj) -> bool:
+    condition = find_condition(job.get("status", {}).get("conditions"), "Admitted") or {}
+    reason: str = condition.get("reason", "")
+    return reason.startswith("WaitingFor")
 
 
 def _find_program(*, has_image: bool) -> tuple[Program, list[str]]:
@@ -128,23 +140,28 @@ def _find_program(*, has_image: bool) -> tuple[Program, list[str]]:
     main = sys.modules["__main__"]
     is_script = getattr(main, "__file__", "").endswith(".py") and not main.__spec__ and not has_image
     found = Program.of_command(Path.cwd(), [str(main.__file__)]) if is_script else Program.of_project(Path.cwd())
-    paths = (path for one in sys.path if (path := Path(one).resolve()).is_relative_to(found.home))
+    resolved = (Path(entry).resolve() for entry in sys.path)
+    paths = (path for path in resolved if path.is_relative_to(found.home))
     return found, [*(f"{APP}/{path.relative_to(found.home)}" for path in paths), "."]
 
 
 @asynccontextmanager
 async def opened_hosts(count: int, settings: dict[str, Any]) -> AsyncIterator[list[Host]]:
     """Build the image, and yield the hosts. Afterwards, delete their Jobs."""
-    context, file = click.Context(click.Command("executor")), settings.pop("kubeconfig", None)
+    context = click.Context(click.Command("executor"))
+    file = settings.pop("kubeconfig", None)
     context.params = {"kubeconfig": file and Path(file), "context": settings.pop("context", "")}
     connection = connection_of(context)
     namespace = settings.pop("namespace", "") or connection.kubeconfig.namespace or "default"
-    start, grace = settings.pop("start_timeout", 600), max(settings.pop("grace_period", 120), 1)
+    start = settings.pop("start_timeout", 600)
+    grace = max(settings.pop("grace_period", 120), 1)
     options = replace(Options.read(Path.cwd(), settings, connection), output="", notify="never")
     program, paths = _find_program(has_image=bool(options.image))
-    source, reported = worker_source(HEARTBEAT_FILE, grace, paths), set[str]()
+    source = worker_source(HEARTBEAT_FILE, grace, paths)
+    reported = set[str]()
     async with AsyncExitStack() as stack:
-        stack.push_async_callback((client := Client(connection.kubeconfig.transport())).close)
+        client = Client(connection.kubeconfig.transport())
+        stack.push_async_callback(client.close)
         built = await package(client, namespace, program, options, report, PYTHON)
         command = ["python" if built.directory else "python3", "-c", KEEPER, HEARTBEAT_FILE, str(grace)]
 

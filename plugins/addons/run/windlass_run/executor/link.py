@@ -28,6 +28,7 @@ HEARTBEATS_PER_GRACE = 20
 PYTHON = "{}.{}".format(*sys.version_info)
 REDUCERS = {CodeType: lambda code: (marshal.loads, (marshal.dumps(code),))}  # keeps file names for tracebacks
 FRAME_WITHOUT_SOURCE = re.compile(r'  File "([^<].*)", line (\d+), in .+\n(?!    )')  # only the client has its file
+# An object that unpickles as the globals of the receiver's `__main__`.
 MAIN_GLOBALS = SimpleNamespace(__reduce_ex__=lambda _: (pkgutil.resolve_name, ("__main__:__dict__",)))
 KEEPER = """import os, sys, time
 path, grace, seen, silent = sys.argv[1], float(sys.argv[2]), False, 0
@@ -66,7 +67,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
 
 def pack(function: Callable[..., Any], arguments: tuple[Any, ...], keywords: dict[str, Any]) -> bytes:
     """Pickle a call. The functions of `__main__` share their globals in the worker, as they do here."""
-    pickler = _Pickler(buffer := io.BytesIO())
+    buffer = io.BytesIO()
+    pickler = _Pickler(buffer)
     pickler.globals_ref[id(vars(sys.modules["__main__"]))] = MAIN_GLOBALS
     pickler.dump((function, arguments, keywords))
     return buffer.getvalue()
@@ -74,15 +76,27 @@ def pack(function: Callable[..., Any], arguments: tuple[Any, ...], keywords: dic
 
 def settle(future: Future[Any], kind: int, data: bytes) -> None:
     """Give a future a reply's result or exception. If that cannot be unpickled, give it that error."""
-    text, data = ("", data) if kind == RESULT else pickle.loads(data)  # noqa: S301 - the manual says who is trusted
+    traceback = ""
+    if kind != RESULT:
+        traceback, data = pickle.loads(data)  # noqa: S301 - the manual says who is trusted
     try:
         value = pickle.loads(data)  # noqa: S301
     except BaseException as error:  # noqa: BLE001
-        kind, value = ERROR, error
-    if text:
-        text = FRAME_WITHOUT_SOURCE.sub(lambda at: f"{at[0]}    {linecache.getline(at[1], int(at[2])).strip()}\n", text)
-        BaseException.__setattr__(value, "__cause__", _RemoteTraceback(f"\n{text}"))  # type: ignore[arg-type]  # it may be frozen
-    (future.set_result if kind == RESULT else future.set_exception)(value)
+        kind = ERROR
+        value = error
+    if traceback:
+        traceback = FRAME_WITHOUT_SOURCE.sub(_with_source_line, traceback)
+        cause = _RemoteTraceback(f"\n{traceback}")  # type: ignore[arg-type]
+        BaseException.__setattr__(value, "__cause__", cause)  # a frozen dataclass would reject an assignment
+    if kind == RESULT:
+        future.set_result(value)
+    else:
+        future.set_exception(value)
+
+
+def _with_source_line(frame: re.Match[str]) -> str:
+    source = linecache.getline(frame[1], int(frame[2]))
+    return f"{frame[0]}    {source.strip()}\n"
 
 
 def _split(buffer: bytearray, data: bytes) -> Iterator[tuple[int, bytes]]:
@@ -90,7 +104,8 @@ def _split(buffer: bytearray, data: bytes) -> Iterator[tuple[int, bytes]]:
     buffer += data
     while len(buffer) >= HEADER.size:
         kind, length = HEADER.unpack_from(buffer)
-        if len(buffer) < (end := HEADER.size + length):
+        end = HEADER.size + length
+        if len(buffer) < end:
             return
         body = bytes(memoryview(buffer)[HEADER.size : end])
         del buffer[:end]
@@ -101,34 +116,44 @@ class Link:
     """Sends calls to a worker, one at a time. The thread `printer` prints their output."""
 
     def __init__(self, channels: Channels, printer: Executor, grace_seconds: float) -> None:
-        self._channels, self._printer, self._grace_seconds = channels, printer, grace_seconds
+        self._channels = channels
+        self._printer = printer
+        self._grace_seconds = grace_seconds
         self._replies: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue()
         self._silent_intervals = 0
 
     async def call(self, call: bytes) -> tuple[int, bytes]:
         """Return the reply to a packed call. `receive` and `send_heartbeats` must be running."""
         for start in range(0, len(call), CHUNK_BYTES):
-            data = (b"" if start else HEADER.pack(CALL, len(call))) + call[start : start + CHUNK_BYTES]
+            data = call[start : start + CHUNK_BYTES]
+            if start == 0:
+                data = HEADER.pack(CALL, len(call)) + data
             await self._channels.send(0, HEADER.pack(DATA, len(data)) + data)
         return await self._replies.get()
 
     async def receive(self) -> None:
-        """Raise WorkerLostError when the stream ends."""
-        frames, messages, last_words = bytearray(), bytearray(), b""
+        """Print the worker's output and queue its replies. Raises WorkerLostError when the stream ends."""
+        frames = bytearray()
+        messages = bytearray()
+        exit_message = b""
         decoders = {kind: codecs.getincrementaldecoder("utf-8")("replace") for kind in (STDOUT, STDERR)}
         async for channel, received in self._channels:
             self._silent_intervals = 0
-            last_words += received if channel == STDERR else b""
+            if channel == STDERR:
+                exit_message += received
             for kind, data in _split(frames, received if channel == STDOUT else b""):
                 if kind in decoders:
                     file = sys.stdout if kind == STDOUT else sys.stderr
                     self._printer.submit(print, decoders[kind].decode(data), end="", file=file, flush=True)
                 for reply in _split(messages, data if kind == DATA else b""):
                     self._replies.put_nowait(reply)
-        raise WorkerLostError(last_words.decode(errors="replace").strip() or "its connection was closed")
+        raise WorkerLostError(exit_message.decode(errors="replace").strip() or "its connection was closed")
 
     async def send_heartbeats(self) -> None:
-        """Raise WorkerLostError when the worker has been silent for the grace period, not counting pauses of this process."""
+        """Send heartbeats, and raise WorkerLostError when the worker has been silent for the grace period.
+
+        Intervals are counted instead of measuring time, so that a pause of this process is not taken for silence.
+        """
         while self._silent_intervals < HEARTBEATS_PER_GRACE:
             self._silent_intervals += 1
             await asyncio.sleep(self._grace_seconds / HEARTBEATS_PER_GRACE)

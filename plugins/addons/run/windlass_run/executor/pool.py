@@ -7,32 +7,50 @@ import os
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import AbstractAsyncContextManager, suppress
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 from windlass import WindlassError
 from windlass.aio import first
 from windlass_run.executor.hosts import Host, report
 from windlass_run.executor.link import BrokenExecutorError, Link, WorkerLostError, settle
 
-START_ATTEMPTS, PAUSE_SECONDS = 3, 30
+START_ATTEMPTS = 3
+PAUSE_SECONDS = 30
 RESULTS_THREAD = "windlass-results"
-Task = tuple[int, Future[Any], bytes, int]  # its number, future, packed call and lost attempts
+
+
+class Task(NamedTuple):
+    """A packed call. Tasks run in the order of `number`. `losses` counts the attempts whose worker was lost."""
+
+    number: int
+    future: Future[Any]
+    call: bytes
+    losses: int
 
 
 class Pool:
-    """The state of an Executor, which it does not refer to. Any thread may call the public methods."""
+    """The state of an Executor. Any thread may call the public methods.
+
+    It has no reference to the Executor, so that an unused one is garbage collected, which closes the pool.
+    """
 
     def __init__(self, hosts: AbstractAsyncContextManager[list[Host]], initializer: bytes, retries: int) -> None:
-        self._initializer, self._retries = initializer, retries
-        self.started, self.ended = Future[None](), Future[None]()
-        self._failure, self._is_closed, self._pid = "", False, os.getpid()  # a forked process lacks the threads
+        self._initializer = initializer
+        self._retries = retries
+        self.started = Future[None]()
+        self.ended = Future[None]()
+        self._failure = ""
+        self._is_closed = False
+        self._pid = os.getpid()  # a forked process lacks the threads
         self._lock = threading.RLock()  # the garbage collector may call `close` at any point
         self._unfinished: dict[Any, None] = {}  # the futures, oldest first
         self._waiting: asyncio.PriorityQueue[Task] = asyncio.PriorityQueue()
         self._running: dict[Host, Task] = {}
         self._states: dict[Host, Literal["starting", "ready", "failed"]] = {}
         self._results = ThreadPoolExecutor(1, RESULTS_THREAD)
-        self._loop, self._must_end, self._numbers = asyncio.new_event_loop(), asyncio.Event(), itertools.count()
+        self._loop = asyncio.new_event_loop()
+        self._must_end = asyncio.Event()
+        self._numbers = itertools.count()
         threading.Thread(target=self._main, args=(hosts,), daemon=True).start()
 
     def add(self, future: Future[Any], call: bytes) -> None:
@@ -47,14 +65,19 @@ class Pool:
             if not future.done():
                 self._unfinished[future] = None
                 future.add_done_callback(self._forget)
-                self._loop.call_soon_threadsafe(self._waiting.put_nowait, (next(self._numbers), future, call, 0))
+                task = Task(next(self._numbers), future, call, losses=0)
+                self._loop.call_soon_threadsafe(self._waiting.put_nowait, task)
 
     def close(self, *, cancel_futures: bool = False, failure: str = "") -> None:
         """End the workers when all tasks are done. With a `failure`, end them now, and fail the unfinished tasks."""
         with self._lock:
-            self._failure, self._is_closed = self._failure or failure, True
-        for future in list(self._unfinished)[list(self._states.values()).count("ready") :] if cancel_futures else ():
-            future.cancel()  # the oldest ones run, or are about to
+            self._failure = self._failure or failure
+            self._is_closed = True
+        if cancel_futures:
+            futures = list(self._unfinished)
+            ready_workers = list(self._states.values()).count("ready")
+            for future in futures[ready_workers:]:  # the oldest ones run, or are about to
+                future.cancel()
         self._forget(None)
 
     def wait(self, milestone: Future[None]) -> None:
@@ -81,7 +104,8 @@ class Pool:
                 self.close(failure=f"the executor failed: {error!r}")
                 self._results.submit(self.started.set_exception, error)
         while not self._waiting.empty():
-            if (future := self._waiting.get_nowait()[1]).cancelled():
+            future = self._waiting.get_nowait().future
+            if future.cancelled():
                 future.set_running_or_notify_cancel()  # or `wait` would not return
         for future in list(self._unfinished):
             self._results.submit(future.set_exception, BrokenExecutorError(self._failure))  # unless its result is ahead
@@ -103,21 +127,24 @@ class Pool:
                     await first(link.receive(), link.send_heartbeats(), self._work(host, link))
             except WorkerLostError as error:
                 failed_starts = 0 if self._states[host] == "ready" else failed_starts + 1
-                self._states[host] = "starting" if failed_starts < START_ATTEMPTS else self._states[host]
+                if failed_starts < START_ATTEMPTS:
+                    self._states[host] = "starting"
                 reason = await host.explain(str(error))
             except WindlassError as error:
-                reason, failed_starts = str(error), START_ATTEMPTS
+                reason = str(error)
+                failed_starts = START_ATTEMPTS
             if host in self._running:
                 self._retry_or_fail(self._running.pop(host), f"the worker {host.name} was lost: {reason}")
             if failed_starts >= START_ATTEMPTS:
                 await self._pause(host, reason)
+            # Wait until there is a task, but leave it to whichever worker is ready first.
             self._waiting.put_nowait(await self._waiting.get())
 
     def _retry_or_fail(self, task: Task, reason: str) -> None:
         number, future, call, losses = task
         if losses < self._retries:
             report(f"{reason}; its task will run again")
-            self._waiting.put_nowait((number, future, call, losses + 1))
+            self._waiting.put_nowait(Task(number, future, call, losses + 1))
         else:
             self._results.submit(future.set_exception, WorkerLostError(f"{reason} (attempt {losses + 1})"))
 
@@ -130,16 +157,18 @@ class Pool:
         await asyncio.sleep(PAUSE_SECONDS)
 
     async def _work(self, host: Host, link: Link) -> None:
-        settle(initialized := Future[None](), *await link.call(self._initializer))
-        if (error := initialized.exception()) is not None:
+        initialized = Future[None]()
+        settle(initialized, *await link.call(self._initializer))
+        error = initialized.exception()
+        if error is not None:
             logging.getLogger("concurrent.futures").critical("Exception in initializer:", exc_info=error)
             self.close(failure=f"the initializer failed: {error!r}")
             await asyncio.Future()  # until the pool ends
         self._states[host] = "ready"
         while True:
-            _, future, call, losses = task = await self._waiting.get()
-            if losses or future.set_running_or_notify_cancel():
+            task = await self._waiting.get()
+            if task.losses or task.future.set_running_or_notify_cancel():  # a retried future is running already
                 self._running[host] = task
-                self._results.submit(settle, future, *await link.call(call))
+                self._results.submit(settle, task.future, *await link.call(task.call))
                 del self._running[host]
-            del future, call, task  # an idle worker must not keep them alive
+            del task  # an idle worker must not keep its arguments and its result alive

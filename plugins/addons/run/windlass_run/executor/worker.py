@@ -32,7 +32,8 @@ def main(heartbeat: Path, interval_seconds: float, modules: dict[str, str], path
         os.killpg(int(heartbeat.read_text()), signal.SIGKILL)
     heartbeat.write_text(str(os.getpid()))
     calls, replies, stdout, stderr = (os.pipe() for _ in range(4))
-    if not (child := os.fork()):
+    child = os.fork()
+    if not child:
         for source, target in ((os.open(os.devnull, os.O_RDONLY), 0), (stdout[1], 1), (stderr[1], 2)):
             os.dup2(source, target)
         sys.path[:1] = map(os.path.abspath, paths)
@@ -91,12 +92,17 @@ def _relay_replies(child: int, kinds: dict[int, int], interval_seconds: float) -
 def _serve(calls: IO[bytes], replies: IO[bytes], modules: dict[str, str]) -> None:
     for name, source in modules.items():  # pickles need the client's cloudpickle, whichever the image has
         module = sys.modules[name] = types.ModuleType(name)
-        module.__package__, module.__path__ = "cloudpickle", []
+        module.__package__ = "cloudpickle"
+        module.__path__ = []
         exec(compile(source, f"<{name}>", "exec"), vars(module))  # noqa: S102
     sys.modules["cloudpickle"].Pickler.dispatch_table.update(module.REDUCERS)  # the last module is `caches`
     # Whole lines keep the workers from mixing their output.
-    outputs = [open(number, "w", buffering=1, encoding="utf-8", errors="backslashreplace") for number in (1, 2)]  # noqa: PTH123, SIM115
-    sys.stdin, sys.stdout, sys.stderr = open(0), *outputs  # noqa: SIM115 - the old one has buffered frames
+    outputs = [
+        open(number, "w", buffering=1, encoding="utf-8", errors="backslashreplace")  # noqa: PTH123, SIM115
+        for number in (1, 2)
+    ]
+    sys.stdin = open(0)  # noqa: SIM115 - the old one has buffered frames
+    sys.stdout, sys.stderr = outputs
     initialized: set[str] = set()
     while True:
         _write(replies, *_call(calls, initialized, outputs))
@@ -104,9 +110,10 @@ def _serve(calls: IO[bytes], replies: IO[bytes], modules: dict[str, str]) -> Non
 
 
 def _call(calls: IO[bytes], initialized: set[str], outputs: list[Any]) -> tuple[int, bytes]:
-    dumps, variables = sys.modules["cloudpickle"].dumps, vars(sys.modules["__main__"])
+    dumps = sys.modules["cloudpickle"].dumps
+    variables = vars(sys.modules["__main__"])
     try:
-        # A function of `__main__` brings the client's values of its globals, which must not undo the initializer's work.
+        # A function of `__main__` brings the client's globals, which must not undo the initializer's work.
         kept = {name: variables[name] for name in initialized & variables.keys()}
         try:
             function, arguments, keywords = pickle.loads(_read(calls)[1])  # noqa: S301

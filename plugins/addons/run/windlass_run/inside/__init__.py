@@ -1,7 +1,7 @@
 """The programs that run in a run's pods. A ConfigMap carries them there.
 
-Each exists twice, with the same behaviour: a built image has Python but may lack a shell, and an existing image usually has
-a shell but may lack Python. They do as little as possible, and the client makes every decision about local files.
+Each exists twice, with the same behaviour: a built image has Python but may lack a shell, and an existing image usually
+has a shell but may lack Python. They do as little as possible, and the client makes every decision about local files.
 
 `launcher` runs the program. `volume` fills the run's volume once, and serves it to a client through `exec`.
 
@@ -31,8 +31,8 @@ The launcher takes `NAME=VALUE` arguments, then `--` and the command:
     linger           how many seconds it waits for connected clients
     timeout          how many seconds it waits for a chunk while no sender is connected
 
-A request to `volume serve` is one line. In a path, any byte may be written as a backslash and four octal digits. A response
-ends with the boundary that the client has chosen, and then `0` for success or `1`.
+A request to `volume serve` is one line. In a path, any byte may be written as a backslash and four octal digits. A
+response ends with the boundary that the client has chosen, and then `0` for success or `1`.
 
     status                  `running` or the content of `ended`; `taken`; the sizes of stdout and stderr
     read NAME SKIP COUNT    blocks of 4096 bytes

@@ -1,4 +1,4 @@
-"""Runs a program in a built image. It needs only the standard library of Python 3.8. See the package for the contract."""
+"""Runs a program in a built image, with only Python 3.8's standard library. See the package for the contract."""
 
 from __future__ import annotations
 
@@ -41,7 +41,10 @@ def write_all(descriptor: int, data: bytes) -> None:
 
 
 class Processes:
-    """The program and all that it has started. A process can leave its session, its parent or its variables, but rarely all."""
+    """The program and all processes that it has started.
+
+    They are recognized by session, parent or environment. A process can change each of these, but rarely all.
+    """
 
     def __init__(self, leader: int, attempt: bytes) -> None:
         self._leader = leader

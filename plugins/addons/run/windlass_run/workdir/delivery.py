@@ -18,7 +18,7 @@ from windlass_run.workdir.local_files import Target, are_equal, is_directory, se
 from windlass_run.workdir.places import Place, counted_files, is_below, is_shared_with_user, place_of, shown
 from windlass_run.workdir.records import Delivered, EarlierResults, Record, signature_of
 
-OF_TOOLS = (".git", ".hg", ".svn", ".venv")
+TOOL_DIRECTORIES = (".git", ".hg", ".svn", ".venv")
 """Directories that are never sent, so what a run writes there does not belong to the local ones."""
 REQUEST_BYTES = 16 << 10
 """How much is requested ahead. It must fit into a pipe, since the server does not read while it writes."""
@@ -52,7 +52,10 @@ class _File(NamedTuple):
 
 
 class Delivery:
-    """Of several files for one path, the first stays. Those that cannot go to their places go below `aside`."""
+    """Writes a run's changes to the local directories in `places`.
+
+    Of several files for one path, the first stays. Those that cannot go to their places go below `aside`.
+    """
 
     def __init__(self, record: Record, places: Sequence[Place], aside: Path) -> None:
         self._record = record
@@ -60,7 +63,9 @@ class Delivery:
         self._aside = aside
         self._lock = asyncio.Lock()
         self._existed = cache(os.path.lexists)
-        self._results = {one: EarlierResults(one.local) for one in record.places if is_shared_with_user(places, one)}
+        self._results = {
+            place: EarlierResults(place.local) for place in record.places if is_shared_with_user(places, place)
+        }
         self._sizes: dict[Path, dict[Path, int]] = defaultdict(dict)
         self._set_aside: dict[Path, Path] = {}
         self._deleted: list[Path] = []
@@ -86,13 +91,17 @@ class Delivery:
 
     async def _apply(self, link: VolumeLink, origin: Origin, changes: Changes, *, is_final: bool) -> None:
         deleted = changes.deleted() if is_final else []
+        # A file that has become a directory, or the reverse, is deleted first, since its replacement needs the path.
         retyped = [path for path in deleted if path in changes.now]
-        self._delete(origin, changes, [path for path in deleted if any(is_below(path, one) for one in retyped)])
+        self._delete(origin, changes, [path for path in deleted if any(is_below(path, top) for top in retyped)])
         wanted = [file for file in self._files(origin, changes, changes.written()) if self._prepare(file)]
         unreadable = []
         for batch in _batches(wanted):
             await link.send("\n".join(file.request for file in batch))
-            unreadable += [file.target.path for file in batch if not await self._receive(link, file)]
+            for file in batch:
+                is_received = await self._receive(link, file)
+                if not is_received:
+                    unreadable.append(file.target.path)
         if not is_final:  # a program that runs may have renamed them
             self._left_out |= dict.fromkeys(unreadable, "it cannot be read now")
         elif unreadable or not changes.is_complete:
@@ -100,7 +109,7 @@ class Delivery:
         else:
             # Only now, so that an old checkpoint stays until the new one is here.
             self._delete(origin, changes, deleted)
-            earlier = [one.remote for one in self._record.delivered.values() if one.volume == origin.volume]
+            earlier = [entry.remote for entry in self._record.delivered.values() if entry.volume == origin.volume]
             self._delete(origin, changes, [path for path in earlier if path not in changes.now])
         for file in self._files(origin, changes, changes.touched_directories()):
             self._update_directory(file)
@@ -144,14 +153,18 @@ class Delivery:
         return True
 
     def _is_allowed(self, file: _File) -> bool:
-        """Return whether a path is the run's to write. A new hook of git or profile of a shell would run on this machine."""
+        """Return whether the run may write a path. A new git hook or shell profile would run on this machine."""
         if file.origin.is_abandoned or not file.target.is_reachable():
             return False
-        return str(file.target.path) in self._record.delivered or not any(
-            path.parent == Path.home().resolve() or (path.name.lower() in OF_TOOLS and self._existed(path))
-            for path in (*file.target.parents(), file.target.path)
-            if path.name.startswith(".")
-        )
+        if str(file.target.path) in self._record.delivered:
+            return True
+        hidden = [path for path in (*file.target.parents(), file.target.path) if path.name.startswith(".")]
+        for path in hidden:
+            if path.parent == Path.home().resolve():
+                return False
+            if path.name.lower() in TOOL_DIRECTORIES and self._existed(path):
+                return False
+        return True
 
     def _is_derived(self, file: _File) -> bool:
         """Return whether the local file is still the one that this rank or trial started with, or has delivered."""
@@ -182,8 +195,10 @@ class Delivery:
         parent = posixpath.dirname(file.remote)
         goal = posixpath.normpath(posixpath.join(parent, text))
         root = self._places[0]
-        is_in_step = os.path.normpath(root.local / posixpath.relpath(file.remote, root.remote)) == str(file.target.path)
-        top = root.remote if is_in_step else file.place.remote
+        mirrors_root = os.path.normpath(root.local / posixpath.relpath(file.remote, root.remote)) == str(
+            file.target.path
+        )
+        top = root.remote if mirrors_root else file.place.remote
         if is_below(goal, top) and is_below(parent, top) and "\0" not in text and file.remote != file.place.remote:
             new.symlink_to(posixpath.relpath(goal, parent))  # `..` behind another link could lead anywhere
         else:
@@ -214,6 +229,7 @@ class Delivery:
             with suppress(OSError):
                 new.chmod(mode & 0o777)
         new.replace(path)
+        # Equal entries have the same inode in the volume, so they become hard links here too.
         twin = self._inodes.setdefault((file.origin, file.entry), path)
         if twin != path and not path.is_symlink() and are_equal(twin, path):
             with suppress(OSError):  # this file system has no hard links
@@ -246,7 +262,8 @@ class Delivery:
             yield f"warning: left out of the output: {shown(path)}: {reason}"
         if self._set_aside:
             kept = shown(*dict.fromkeys(self._set_aside.values()))
-            yield f"warning: not replaced, because it was not sent, or you or another run, rank or trial has written it: {kept}"
+            reason = "it was not sent, or you or another run, rank or trial has written it"
+            yield f"warning: not replaced, because {reason}: {kept}"
             yield f"hint: the run's own files are {shown(*self._set_aside)}"
         if self._not_deleted:
             yield f"warning: deleted in the run, but changed here, and so kept: {shown(*sorted(self._not_deleted))}"

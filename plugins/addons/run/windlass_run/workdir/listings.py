@@ -14,7 +14,10 @@ RECORD = re.compile(rb"([0-9a-f]+)\|(\d+)\|(-?\d+)\|[^|.]*(?:\.(\d{9}))?[^|]*\|(
 
 
 class Entry(NamedTuple):
-    """`identity` has the inode and its change time, which show a change that kept the size and the modification time."""
+    """A file, link or directory in a listing.
+
+    `identity` has the inode and its change time, which show a change that kept the size and the modification time.
+    """
 
     mode: int
     size: int
@@ -29,7 +32,7 @@ class Entry(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Changes:
-    """The entries by their absolute paths in the pod. Without `is_complete`, a path that `now` lacks may still exist."""
+    """Two listings, by absolute path in the pod. Without `is_complete`, a path that `now` lacks may still exist."""
 
     before: dict[str, Entry]
     now: dict[str, Entry]

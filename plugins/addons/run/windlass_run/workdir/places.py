@@ -14,7 +14,10 @@ from windlass_run.programs import APP
 
 
 class Place(NamedTuple):
-    """Both paths are absolute. A run's first place is its working directory or project, and the others are its outputs."""
+    """A directory in the pod and the local one that it stands for. Both paths are absolute.
+
+    A run's first place is its working directory or project, and the others are its outputs.
+    """
 
     remote: str
     local: Path

@@ -1,4 +1,4 @@
-"""What this machine remembers of runs. If a record is lost, files are set aside instead of replaced. The calls block."""
+"""The local records of runs. If one is lost, files are set aside instead of replaced. The calls block."""
 
 import hashlib
 import json
@@ -87,7 +87,10 @@ class Delivered(NamedTuple):
 
 
 class Record:
-    """`places` is empty for a run from another machine. `delivered` has local paths as keys."""
+    """What was sent to a run and delivered from it.
+
+    `places` is empty for a run from another machine. `delivered` has local paths as keys.
+    """
 
     def __init__(self, job: Obj) -> None:
         self._places = _Journal(record_path(job, ".places"))
@@ -129,7 +132,7 @@ class Record:
 
 
 class EarlierResults:
-    """The `names` of the files that runs have delivered to a directory. The next run gets them, even if git ignores them."""
+    """The `names` of the files that runs have delivered to a directory. The next run gets even ignored ones."""
 
     def __init__(self, directory: Path) -> None:
         self._journal = _Journal(

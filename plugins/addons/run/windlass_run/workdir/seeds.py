@@ -39,7 +39,9 @@ class Seed(NamedTuple):
 
 def _walk(part: str, remote: str, local: Path) -> Iterator[Seed]:
     """Yield what is in a directory, without following the links in it."""
-    for path in sorted(local.iterdir()) if local.is_dir() and os.access(local, os.R_OK | os.X_OK) else ():
+    if not (local.is_dir() and os.access(local, os.R_OK | os.X_OK)):
+        return
+    for path in sorted(local.iterdir()):
         if not NEVER_SENT.fullmatch(path.name):
             seed = Seed(part, f"{remote}/{path.name}", path, path.lstat())
             yield seed
@@ -105,7 +107,10 @@ def newest_within(seeds: Sequence[Seed], limit_bytes: int) -> tuple[list[Seed], 
 
 
 class Seeds:
-    """Writes the files that `prepare` reads into a directory. `sent` has the signatures of the local files that a run gets."""
+    """Writes the files that `prepare` reads into a directory.
+
+    `sent` has the signatures of the local files that a run gets.
+    """
 
     def __init__(self, directory: Path, places: Sequence[Place], mounts: Collection[str], cwd: str) -> None:
         self.directory = directory
@@ -120,7 +125,7 @@ class Seeds:
         (directory / "mounts").write_bytes(os.fsencode("".join(f"{path}\n" for path in mounts)))
 
     def add_code(self, files: Mapping[str, Path]) -> None:
-        """Note the local files that an image is about to get, by their paths in it. Layers keep neither modes nor times."""
+        """Record the local files that an image gets, by their paths in it. Layers keep neither modes nor times."""
         records = []
         for remote, local in sorted(files.items()):
             status = local.lstat()
@@ -156,10 +161,10 @@ class Seeds:
             with tarfile.open(path, "w", format=tarfile.PAX_FORMAT if for_python else tarfile.GNU_FORMAT) as archive:
                 for _, seed in sorted(members.items(), reverse=True):  # a directory gets its time after its files
                     self.sent[str(seed.local)] = signature_of(seed.local)
-                    _add(
-                        archive, seed, seed.status.st_mtime if for_python else math.floor(seed.status.st_mtime) - shift
-                    )
+                    modified = seed.status.st_mtime if for_python else math.floor(seed.status.st_mtime) - shift
+                    _add(archive, seed, modified)
                 size = archive.offset + END_BYTES
+            # `read` joins archives, and expects each to end with END_BYTES instead of tarfile's longer padding.
             os.truncate(path, size)
 
     def files(self) -> dict[str, Path]:

@@ -1,4 +1,4 @@
-"""Finds files of a repository that a run does not get. A program that lists a directory would miss them without an error."""
+"""Finds files of a repository that a run does not get. A program that lists a directory would silently miss them."""
 
 import os
 import subprocess
@@ -44,7 +44,9 @@ def _list_files(directory: Path, *options: str) -> list[str]:
         return []
     command = ["git", "-c", "core.fsmonitor=", "ls-files", "-z", *options]
     try:
-        listed = subprocess.run(command, cwd=directory, capture_output=True, timeout=GIT_SECONDS, check=True)  # noqa: S603
+        listed = subprocess.run(  # noqa: S603
+            command, cwd=directory, capture_output=True, timeout=GIT_SECONDS, check=True
+        )
     except subprocess.CalledProcessError as error:
         cause = error.stderr.decode(errors="replace").strip().partition("\n")[0]
         raise ListingError(f"`git ls-files` exited with {error.returncode}: {cause}".removesuffix(": ")) from error

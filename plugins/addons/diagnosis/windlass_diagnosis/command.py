@@ -19,7 +19,8 @@ from windlass.commands import (
 )
 from windlass_diagnosis.command_table import PATH
 
-HAS_ERRORS, IS_INCOMPLETE = 1, 3
+HAS_ERRORS = 1
+IS_INCOMPLETE = 3
 NAME_ONE = "name one object, such as web or deployment/web, or none to examine the whole namespace"
 COLOURS = {"error": "red", "warning": "yellow", "note": "cyan"}
 
@@ -76,7 +77,8 @@ def _find(scope: Scope, name: str) -> Obj:
             raise click.UsageError(NAME_ONE) from None
         if scope.namespace and not click.get_current_context().params["namespace"]:
             with suppress(NotFoundError):
-                if (everywhere := _request(scope, "", name=name))["found"]:
+                everywhere = _request(scope, "", name=name)
+                if everywhere["found"]:
                     return everywhere
         raise
 
@@ -138,6 +140,7 @@ def _heading(entry: Obj, namespace: str) -> str:
 
 def _label(obj: Obj, namespace: str) -> str:
     """Name an object as in a command, with its namespace if that is not the chosen one."""
-    return f"{obj['kind'].lower()}/{obj['name']}" + (
-        f" -n {obj['namespace']}" if obj["namespace"] not in ("", namespace) else ""
-    )
+    label = f"{obj['kind'].lower()}/{obj['name']}"
+    if obj["namespace"] not in ("", namespace):
+        label += f" -n {obj['namespace']}"
+    return label

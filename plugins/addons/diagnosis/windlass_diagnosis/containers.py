@@ -68,7 +68,7 @@ class Container:
 
     @property
     def logs_command(self) -> str:
-        """The command that prints the log of its newest run. Unlike `--previous`, it works in every state after a start."""
+        """The command that prints its newest run's log. Unlike `--previous`, it works in any state after a start."""
         return command("logs", self.pod, f"-c {self.name}{' --history' if 'record' in self.pod else ''}")
 
     def state(self, name: str) -> Obj:
@@ -86,5 +86,6 @@ def containers_of(pod: ObjView) -> list[Container]:
     for specs, statuses in (("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")):
         by_name = {status["name"]: status for status in pod["status"].get(statuses) or ()}
         for spec in pod["spec"].get(specs) or ():
-            found.append(Container(pod, spec, by_name.get(spec["name"], {}), is_init=specs == "initContainers"))  # noqa: PERF401
+            status = by_name.get(spec["name"], {})
+            found.append(Container(pod, spec, status, is_init=specs == "initContainers"))
     return found

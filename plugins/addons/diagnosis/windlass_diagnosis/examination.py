@@ -3,6 +3,7 @@
 import asyncio
 from collections import defaultdict
 from collections.abc import AsyncIterable, Sequence
+from typing import NamedTuple
 
 from windlass import Clock, Obj, Resource
 from windlass.apis.resources import PODS
@@ -12,7 +13,7 @@ from windlass_diagnosis.checks.finalizers import stuck_deletion
 from windlass_diagnosis.checks.workloads import ROLLOUT_STUCK
 from windlass_diagnosis.formats import reworded, wording_of
 from windlass_diagnosis.hooks import Check
-from windlass_diagnosis.owners import owners_of
+from windlass_diagnosis.owners import top_owner_of
 from windlass_diagnosis.problem import Finding, Pending, Problem
 from windlass_diagnosis.reader import NARROW, ClusterReader, UnreadableError, is_simulated
 from windlass_diagnosis.wording import one_line
@@ -21,8 +22,24 @@ CHECK_SECONDS = 15.0
 """For all objects of one check together. It is above the reader's limit for requests to nodes."""
 MAX_PROBLEMS = 200
 MAX_EVIDENCE_LINES = 20
-GRAVITY = {"note": 0, "warning": 1, "error": 2}
+SEVERITY_RANKS = {"note": 0, "warning": 1, "error": 2}
 log = get_logger(__name__)
+
+
+class _Subject(NamedTuple):
+    """The object under which a finding is reported."""
+
+    namespace: str
+    kind: str
+    name: str
+
+
+class _ProblemKey(NamedTuple):
+    """Problems with the same key are reported once."""
+
+    subject: _Subject
+    reason: str
+    cause: str
 
 
 class Examination:
@@ -34,9 +51,10 @@ class Examination:
             self.checks.setdefault(check.resource, []).append(check)
         self._cluster = cluster
         self._clock = clock
-        self._problems: dict[tuple[str, ...], Obj] = {}
-        self._extensions: dict[tuple[str, ...], dict[str, Problem]] = defaultdict(dict)
-        self._pending: dict[tuple[str, ...], Obj] = {}
+        self._problems: dict[_ProblemKey, Obj] = {}
+        # What plugins add to the problems of other checks: by subject and reason, and then by fix.
+        self._extensions: dict[tuple[_Subject, str], dict[str, Problem]] = defaultdict(dict)
+        self._pending: dict[_Subject, Obj] = {}
         self._reporters: dict[tuple[str, ...], str] = {}
         self._seconds: dict[str, float] = defaultdict(float)
         self._failed: set[str] = set()
@@ -47,7 +65,8 @@ class Examination:
         """Run the checks for an object. One that is being deleted can only be stuck."""
         self._is_simulated = self._is_simulated or (resource == PODS and is_simulated(obj))
         is_deleted = obj["metadata"].get("deletionTimestamp")
-        for check in [Check("finalizers", resource, stuck_deletion)] if is_deleted else self.checks.get(resource, ()):
+        checks = [Check("finalizers", resource, stuck_deletion)] if is_deleted else self.checks.get(resource, [])
+        for check in checks:
             if check.name not in self._failed:
                 await self._run_contained(check, obj)
 
@@ -58,16 +77,21 @@ class Examination:
 
     def report(self, *, is_unlimited: bool = False) -> Obj:
         """Return the response: errors first, then by object."""
-        ordered = sorted(self._problems.items(), key=lambda item: (item[1]["severity"], item[0][:3]))
-        superfluous = {(*key[:3], ROLLOUT_STUCK) for key, entry in ordered if entry["severity"] == "error"}
-        ordered = [(key, entry) for key, entry in ordered if key[:4] not in superfluous]
+        ordered = sorted(self._problems.items(), key=lambda item: (item[1]["severity"], item[0].subject))
+        failing = {key.subject for key, entry in ordered if entry["severity"] == "error"}
+        # An error is the cause of a stuck rollout, so that is not reported too.
+        ordered = [(key, entry) for key, entry in ordered if key.reason != ROLLOUT_STUCK or key.subject not in failing]
         problems = {key: self._extended(key, entry) for key, entry in ordered if entry["severity"] != "note"}
         limit = None if is_unlimited else MAX_PROBLEMS
-        repeated = {(*key[:3], deleted.NOTE) for key in problems if key[3] in deleted.CURRENT_CRASHES}
-        notes = [entry for key, entry in ordered if entry["severity"] == "note" and key[:4] not in repeated]
+        crashing = {key.subject for key in problems if key.reason in deleted.CURRENT_CRASHES}
+        notes = []
+        for key, entry in ordered:
+            repeats_a_crash = key.reason == deleted.NOTE and key.subject in crashing
+            if entry["severity"] == "note" and not repeats_a_crash:
+                notes.append(entry)
         if limit and len(problems) > limit:
             self._cluster.skip("further problems", f"only {MAX_PROBLEMS} of {len(problems)} are listed; {NARROW}")
-        explained = {key[:3] for key in problems}
+        explained = {key.subject for key in problems}
         return {
             "problems": list(problems.values())[:limit],
             **({"notes": notes[:MAX_PROBLEMS]} if notes else {}),
@@ -77,14 +101,15 @@ class Examination:
             **({"deleted": True} if self._is_deleted else {}),
         }
 
-    def _extended(self, key: tuple[str, ...], entry: Obj) -> Obj:
-        for extension in map(_entry, self._extensions.get(key[:4], {}).values()):
+    def _extended(self, key: _ProblemKey, entry: Obj) -> Obj:
+        for extension in map(_entry, self._extensions.get((key.subject, key.reason), {}).values()):
             evidence = [*entry["evidence"], *extension["evidence"]]
             entry = entry | {"evidence": evidence, "fix": f"{entry['fix']} {extension['fix']}".strip()}
         return entry
 
     async def _run_contained(self, check: Check, obj: Obj) -> None:
-        started, timeout = self._clock.monotonic(), asyncio.timeout(CHECK_SECONDS - self._seconds[check.name])
+        started = self._clock.monotonic()
+        timeout = asyncio.timeout(CHECK_SECONDS - self._seconds[check.name])
         try:
             async with timeout:
                 await self._run(check, obj)
@@ -110,31 +135,37 @@ class Examination:
                 await self._add(obj, finding)
 
     async def _add(self, obj: Obj, finding: Finding) -> None:
-        """Record a finding for the workload that manages the object. Of two equal problems, the graver is kept."""
-        managed = [obj, *await owners_of(obj, self._cluster)][-1]
-        namespace, kind, name = managed["metadata"].get("namespace", ""), managed["kind"], managed["metadata"]["name"]
+        """Record a finding for the workload that manages the object. Of two equal problems, the more severe stays."""
+        managed = await top_owner_of(obj, self._cluster)
+        namespace = managed["metadata"].get("namespace", "")
+        kind = managed["kind"]
+        name = managed["metadata"]["name"]
         about: Obj = {
             "object": {"apiVersion": managed["apiVersion"], "kind": kind, "namespace": namespace, "name": name}
         }
-        if wording := await wording_of(managed, self._cluster):
+        wording = await wording_of(managed, self._cluster)
+        if wording:
             about["title"] = one_line(wording.title)
             finding = reworded(finding, wording)
             # A format may generate several Services for one thing, and each would repeat its problem.
-            if (
-                kind == "Service"
-                and self._reporters.setdefault((namespace, wording.title, _reason(finding)), name) != name
-            ):
-                return
+            if kind == "Service":
+                first_reporter = self._reporters.setdefault((namespace, wording.title, _reason(finding)), name)
+                if first_reporter != name:
+                    return
+        subject = _Subject(namespace, kind, name)
         if isinstance(finding, Pending):
-            self._pending.setdefault((namespace, kind, name), about | {"message": one_line(finding.message)})
+            self._pending.setdefault(subject, about | {"message": one_line(finding.message)})
             return
-        key = (namespace, kind, name, finding.reason, finding.cause)
         if finding.extends:
-            self._extensions[key[:4]].setdefault(finding.fix, finding)
-        elif key not in self._problems or GRAVITY[finding.severity] > GRAVITY[self._problems[key]["severity"]]:
-            self._problems[key] = (
-                about | _entry(finding) | ({"pod": obj["metadata"]["name"]} if obj["kind"] == "Pod" else {})
-            )
+            self._extensions[subject, finding.reason].setdefault(finding.fix, finding)
+            return
+        key = _ProblemKey(subject, finding.reason, finding.cause)
+        known = self._problems.get(key)
+        if known is None or SEVERITY_RANKS[finding.severity] > SEVERITY_RANKS[known["severity"]]:
+            entry = about | _entry(finding)
+            if obj["kind"] == "Pod":
+                entry["pod"] = obj["metadata"]["name"]
+            self._problems[key] = entry
 
 
 def _reason(finding: Finding) -> str:
@@ -142,16 +173,20 @@ def _reason(finding: Finding) -> str:
 
 
 def _entry(problem: Problem) -> Obj:
-    """Return a problem as JSON. Its text may come from logs and events, so it gets a limit and no control characters."""
+    """Return a problem as JSON. Text may come from logs and events, so it is cut and has no control characters."""
     details = {one_line(name): one_line(value) for name, value in problem.details.items()}
     is_final = problem.severity == "error" and problem.grace_seconds is not None
-    return {
+    entry: Obj = {
         "severity": problem.severity,
         "reason": one_line(problem.reason),
         "cause": one_line(problem.cause),
         "evidence": [one_line(line) for line in problem.evidence[:MAX_EVIDENCE_LINES]],
         "fix": one_line(problem.fix),
-        **({"graceSeconds": float(problem.grace_seconds or 0)} if is_final else {}),
-        **({} if problem.restarts is None else {"restarts": int(problem.restarts)}),
-        **({"details": details} if details else {}),
     }
+    if is_final:
+        entry["graceSeconds"] = float(problem.grace_seconds or 0)
+    if problem.restarts is not None:
+        entry["restarts"] = int(problem.restarts)
+    if details:
+        entry["details"] = details
+    return entry

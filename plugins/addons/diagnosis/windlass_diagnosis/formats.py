@@ -7,7 +7,7 @@ from dataclasses import replace
 from windlass import Obj, ObjView
 from windlass.logs import get_logger
 from windlass_diagnosis.hooks import Wording
-from windlass_diagnosis.owners import owners_of
+from windlass_diagnosis.owners import top_owner_of
 from windlass_diagnosis.problem import Finding, Pending
 from windlass_diagnosis.reader import ClusterReader
 
@@ -24,7 +24,7 @@ log = get_logger(__name__)
 
 async def wording_of(obj: ObjView, cluster: ClusterReader) -> Wording | None:
     """Return the wording for an object, or for the workload that manages it. A hook that fails gives none."""
-    managed = [dict(obj), *await owners_of(dict(obj), cluster)][-1]
+    managed = await top_owner_of(dict(obj), cluster)
     key = managed["metadata"].get("uid") or str(managed["metadata"])
     if key not in cluster.wordings:
         cluster.wordings[key] = _from_hook(managed, cluster)
@@ -39,14 +39,18 @@ def reworded(problem: Finding, wording: Wording) -> Finding:
         return Pending(terms.replace(problem.message, is_sentence=False))
     fix = _LOGS.sub(lambda found: wording.logs.get(found[1], found[0]), wording.fixes.get(problem.reason, problem.fix))
     guess = "If so: " if fix.startswith("If so: ") else ""
-    sentences = [terms.replace(one) for one in _SENTENCE_END.split(fix.removeprefix(guess)) if terms.can_express(one)]
+    sentences = _SENTENCE_END.split(fix.removeprefix(guess))
+    sentences = [terms.replace(sentence) for sentence in sentences if terms.can_express(sentence)]
+    # If the first sentence was left out, the next one must not begin with "Or" or "Otherwise".
     fix = _LINK.sub(lambda found: found[1].upper(), " ".join(sentences)) or f"Correct {wording.title} in its file."
-    evidence = [
-        line if line.startswith(VERBATIM) else terms.replace(line, is_sentence=False)
-        for line in problem.evidence
-        if line.startswith(VERBATIM) or terms.can_express(line)
-    ]
-    evidence += [f"apply warned: {warning}" for warning in wording.warnings[:MAX_WARNINGS] if not problem.extends]
+    evidence = []
+    for line in problem.evidence:
+        if line.startswith(VERBATIM):
+            evidence.append(line)
+        elif terms.can_express(line):
+            evidence.append(terms.replace(line, is_sentence=False))
+    if not problem.extends:
+        evidence += [f"apply warned: {warning}" for warning in wording.warnings[:MAX_WARNINGS]]
     return replace(problem, cause=terms.replace(problem.cause), fix=guess + fix, evidence=evidence)
 
 
@@ -74,6 +78,7 @@ class _Terms:
         return has_all and not _FIELD.search(self._pattern.sub("", text))
 
     def _replacement(self, found: re.Match[str]) -> str | None:
+        # Each term has one group. What matches _KEPT has none, and stays as it is.
         return self._replacements[found.lastindex - 1] if found.lastindex else found[0]
 
 

@@ -66,8 +66,9 @@ class Wording:
 def diagnosis_wording(obj: Obj) -> Wording | None:
     """Return the wording for an object that your manifest format has generated, or else None.
 
-    Runs on the API server's event loop, and must not block or change `obj`. For a pod, `obj` is its workload, unless the
-    caller may not read that. Implement it with `@hookimpl(optionalhook=True)`, and import `Wording` inside the function.
+    Runs on the API server's event loop, and must not block or change `obj`. For a pod, `obj` is its workload, unless
+    the caller may not read that. Implement it with `@hookimpl(optionalhook=True)`, and import `Wording` inside the
+    function.
     """
 
 

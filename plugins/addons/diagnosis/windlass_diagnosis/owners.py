@@ -41,18 +41,29 @@ async def owners_of(obj: Obj, cluster: ClusterReader) -> list[Obj]:
     """Return the workloads that control an object, nearest first, as far as the caller may read them."""
     owners: list[Obj] = []
     with suppress(UnreadableError):
-        while len(owners) < MAX_DEPTH and (reference := get_controller_of(obj)) and is_workload(reference):
+        while len(owners) < MAX_DEPTH:
+            reference = get_controller_of(obj)
+            if not reference or not is_workload(reference):
+                break
             namespace = obj["metadata"].get("namespace", "")
             owner = await cluster.get(WORKLOADS[reference["kind"]], reference["name"], namespace)
             if owner is None or owner["metadata"]["uid"] != reference["uid"]:
                 break
-            owners.append(obj := owner)
+            owners.append(owner)
+            obj = owner
     return owners
+
+
+async def top_owner_of(obj: Obj, cluster: ClusterReader) -> Obj:
+    """Return the outermost readable workload that controls an object, or else the object itself."""
+    owners = await owners_of(obj, cluster)
+    return owners[-1] if owners else obj
 
 
 async def pods_of(workload: ObjView, cluster: ClusterReader) -> Sequence[Obj]:
     """Return the pods that a workload or a Service selects. Raises UnreadableError."""
-    if not (selector := workload["spec"].get("selector")):
+    selector = workload["spec"].get("selector")
+    if not selector:
         return []
     parse = from_labels if workload["kind"] in ("ReplicationController", "Service") else from_label_selector
     return await cluster.find(PODS, workload["metadata"]["namespace"], str(parse(selector)))
@@ -88,8 +99,8 @@ def is_being_replaced(owners: Sequence[ObjView]) -> bool:
         return True
     if [owner["kind"] for owner in owners] != ["ReplicaSet", "Deployment"]:
         return False
-    own, current = (annotations_of(owner).get(REVISION) for owner in owners)
-    return bool(own != current)
+    replica_set, deployment = owners
+    return bool(annotations_of(replica_set).get(REVISION) != annotations_of(deployment).get(REVISION))
 
 
 async def is_freeing_capacity(workload: ObjView, cluster: ClusterReader) -> bool:

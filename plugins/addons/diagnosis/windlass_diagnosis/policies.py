@@ -71,7 +71,8 @@ def allows_port(rule: ObjView, number: int, names: dict[str, int], protocol: str
 
 
 async def _is_peer(peer: ObjView, pod: ObjView, other: ObjView | str, cluster: ClusterReader) -> bool:
-    if block := peer.get("ipBlock"):
+    block = peer.get("ipBlock")
+    if block:
         address = other if isinstance(other, str) else other["status"].get("podIP", "")
         return not address or (_is_in(address, [block["cidr"]]) and not _is_in(address, block.get("except") or ()))
     if isinstance(other, str) or not _selects(peer.get("podSelector"), other):

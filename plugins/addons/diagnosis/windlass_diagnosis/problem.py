@@ -51,7 +51,7 @@ class Problem:
 
 @dataclass(frozen=True, slots=True)
 class Pending:
-    """An object that does not work yet, where it is too early to call that a problem. `message` says what it waits for."""
+    """An object that does not work yet, but is too new to have a problem. `message` states what it waits for."""
 
     message: str
 

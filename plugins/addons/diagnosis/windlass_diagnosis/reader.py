@@ -21,9 +21,12 @@ from windlass.errors import BadRequestError
 T = TypeVar("T")
 MAX_LOOKUPS = 1000
 MAX_NODE_REQUESTS = {"log": 25, "sockets": 50, "glance": 10, "history": 25}
-NODE_REQUEST_SECONDS, ALL_NODE_REQUESTS_SECONDS = 3.0, 8.0
+NODE_REQUEST_SECONDS = 3.0
+ALL_NODE_REQUESTS_SECONDS = 8.0
 """A node that is down must not delay the diagnosis that reports it."""
-LOG_LINES, LONG_LOG_LINES, LOG_BYTES = 10, 300, 64 * 1024
+LOG_LINES = 10
+LONG_LOG_LINES = 300
+LOG_BYTES = 64 * 1024
 GLANCE_SECONDS = 60
 HISTORY = "/history.windlass.dev/v1/pods"
 NARROW = "diagnose a namespace or one object to check the rest"
@@ -71,7 +74,8 @@ class ClusterReader:
     def seconds_since(self, timestamp: str | None) -> float:
         """Return the age of an API timestamp, or 0 for None.
 
-        One that a wrong clock has dated in the future counts as that long ago. As a recent one, it would hide a problem.
+        One that a wrong clock has dated in the future counts as that long ago. As a recent one, it would hide a
+        problem.
         """
         moment = parse_rfc3339(timestamp) if timestamp else self.now
         seconds = (self.now - moment).total_seconds()
@@ -121,8 +125,9 @@ class ClusterReader:
             raise self.skip(path, error.message) from error
 
     async def warnings(self, obj: ObjView, *reasons: str) -> list[Obj]:
-        """Return an object's Warning events, newest first: all, or those with these reasons. Unreadable ones are left out."""
-        return [one for one in await self._events(obj, "type=Warning") if not reasons or one.get("reason") in reasons]
+        """Return an object's readable Warning events, newest first: all, or those with these reasons."""
+        events = await self._events(obj, "type=Warning")
+        return [event for event in events if not reasons or event.get("reason") in reasons]
 
     async def kills(self, pod: ObjView) -> list[Obj]:
         """Return the events in which a node reports that it stops a container of a pod, newest first."""
@@ -146,18 +151,17 @@ class ClusterReader:
         self, pod: ObjView, container: str, *, previous: bool = False, since: str = ""
     ) -> list[str] | None:
         """Return enough of a container's log for an error with its stack trace, or None if it cannot be read."""
-        body: bytes | None = None
-        for count in (
-            LONG_LOG_LINES,
-            5 * LOG_LINES,
-            LOG_LINES,
-        ):  # the limit in bytes cuts off the end, which matters most
-            if body is None or len(body) >= LOG_BYTES:
-                params = {"container": container, "previous": str(previous).lower(), "tailLines": str(count)}
-                body = await self._from_node(pod, "log", params | {"limitBytes": str(LOG_BYTES), "sinceTime": since})
-            if body is None:
+        body = b""
+        # The limit in bytes cuts off the end, which matters most. So fewer lines are requested until they fit.
+        for count in (LONG_LOG_LINES, 5 * LOG_LINES, LOG_LINES):
+            params = {"container": container, "previous": str(previous).lower(), "tailLines": str(count)}
+            response = await self._from_node(pod, "log", params | {"limitBytes": str(LOG_BYTES), "sinceTime": since})
+            if response is None:
                 return None
-        return _lines(body or b"")
+            body = response
+            if len(body) < LOG_BYTES:
+                break
+        return _lines(body)
 
     @property
     def may_glance(self) -> bool:
@@ -165,7 +169,10 @@ class ClusterReader:
         return self._is_narrow and self._node_requests["glance"] < MAX_NODE_REQUESTS["glance"]
 
     async def glance(self, pod: ObjView, container: str) -> list[str]:
-        """Return the newest lines of a container that seems healthy. Only a few are read, and none for the whole cluster."""
+        """Return the newest lines of a container that seems healthy.
+
+        Only a few such logs are read, and none in a diagnosis of the whole cluster.
+        """
         body = None
         if self.may_glance and not is_simulated(pod):
             limits = {"tailLines": str(LOG_LINES), "limitBytes": str(LOG_BYTES), "sinceSeconds": str(GLANCE_SECONDS)}
@@ -174,14 +181,14 @@ class ClusterReader:
         return _lines(body or b"")
 
     async def sockets(self, pod: ObjView) -> list[Socket] | None:
-        """Return the TCP sockets that listen in a pod's network, or None if they are unknown. Nothing is sent to the pod."""
+        """Return the TCP sockets that listen in a pod's network, or None if unknown. Nothing is sent to the pod."""
         # A runtime class may be a sandbox with its own network stack, whose sockets the node's kernel does not see.
         if pod["spec"].get("hostNetwork") or pod["spec"].get("runtimeClassName") or is_simulated(pod):
             return None
         body = await self._from_node(pod, "sockets", {})
-        return (
-            None if body is None else [Socket(one["address"], one["port"]) for one in orjson.loads(body)["listening"]]
-        )
+        if body is None:
+            return None
+        return [Socket(entry["address"], entry["port"]) for entry in orjson.loads(body)["listening"]]
 
     async def once(self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T:
         """Return the result of `read`, which is called once for each key. Raises UnreadableError."""
@@ -253,7 +260,8 @@ class ClusterReader:
             return None
 
     async def _request(self, path: str, params: Mapping[str, str], budget: str) -> bytes | None:
-        resource, made = f"pods/{path.rpartition('/')[2]}", self._node_requests[budget]
+        resource = f"pods/{path.rpartition('/')[2]}"
+        made = self._node_requests[budget]
         if made >= MAX_NODE_REQUESTS[budget] or self._node_seconds[budget == "history"] >= ALL_NODE_REQUESTS_SECONDS:
             raise self.skip(resource, f"only {made} pods were queried; {NARROW}")
         self._node_requests[budget] += 1

@@ -23,7 +23,8 @@ async def related(resource: Resource, obj: Obj, cluster: ClusterReader) -> list[
     if is_workload(obj):
         with suppress(UnreadableError):
             services = await cluster.find(SERVICES, obj["metadata"]["namespace"])
-            found |= {one["metadata"]["uid"]: (SERVICES, one) for one in services if selects_template(one, obj)}
+            selecting = [service for service in services if selects_template(service, obj)]
+            found |= {service["metadata"]["uid"]: (SERVICES, service) for service in selecting}
     return list(found.values())
 
 
@@ -43,7 +44,8 @@ def backends_of(ingress: ObjView) -> Iterator[Obj]:
 
 
 async def _visit(resource: Resource, obj: Obj, cluster: ClusterReader, found: dict[str, Found]) -> None:
-    if (uid := obj["metadata"].get("uid", "")) not in found:
+    uid = obj["metadata"].get("uid", "")
+    if uid not in found:
         found[uid] = resource, obj
         with suppress(UnreadableError):
             async for dependency in _dependencies(resource, obj, cluster):
@@ -52,10 +54,15 @@ async def _visit(resource: Resource, obj: Obj, cluster: ClusterReader, found: di
 
 async def _dependencies(resource: Resource, obj: Obj, cluster: ClusterReader) -> AsyncIterator[Found]:
     if resource in (PODS, INGRESSES):
-        wanted = PERSISTENTVOLUMECLAIMS if resource == PODS else SERVICES
-        names = [name for name, _ in claims_of(obj)] if resource == PODS else [one["name"] for one in backends_of(obj)]
+        if resource == PODS:
+            wanted = PERSISTENTVOLUMECLAIMS
+            names = [name for name, _ in claims_of(obj)]
+        else:
+            wanted = SERVICES
+            names = [backend["name"] for backend in backends_of(obj)]
         for name in names:
-            if found := await cluster.get(wanted, name, obj["metadata"]["namespace"]):
+            found = await cluster.get(wanted, name, obj["metadata"]["namespace"])
+            if found:
                 yield wanted, found
     elif is_workload(obj) and obj["kind"] == "CronJob":
         for job in await jobs_of(obj, cluster):

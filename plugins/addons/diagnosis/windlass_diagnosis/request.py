@@ -114,7 +114,10 @@ async def _examine_named(examination: Examination, cluster: ClusterReader, name:
     for resource in NAMED:
         with suppress(UnreadableError) if resource.namespaced else cluster.optional():
             named += [(resource, obj) for obj in await _named(resource, name, namespace, cluster)]
-    objects = {obj["metadata"]["uid"]: (its, obj) for one in named for its, obj in await related(*one, cluster)}
+    objects = {}
+    for resource, named_obj in named:
+        for related_resource, obj in await related(resource, named_obj, cluster):
+            objects[obj["metadata"]["uid"]] = related_resource, obj
     async for found in each(list(objects.values()), EXAMINATION_MICROSECONDS):
         await examination.examine(*found)
     if named or cluster.skipped:
@@ -141,8 +144,8 @@ async def _named(resource: Resource, name: str, namespace: str, cluster: Cluster
         wordings = [None if get_controller_of(obj) else await wording_of(obj, cluster) for obj in objects]
         return [
             obj
-            for obj, its in zip(objects, wordings, strict=True)
-            if name in (obj["metadata"]["name"], its and its.name)
+            for obj, wording in zip(objects, wordings, strict=True)
+            if name in (obj["metadata"]["name"], wording and wording.name)
         ]
     if namespace or not resource.namespaced:
         return list(filter(None, [await cluster.get(resource, name, namespace if resource.namespaced else "")]))
@@ -184,7 +187,10 @@ async def _resource_of(kind: str, client: Client) -> Resource:
     wanted, _, group = kind.lower().partition(".")
 
     def matching(kinds: Sequence[tuple[str, Resource]]) -> Resource | None:
-        return next((one for name, one in kinds if name.lower() == wanted and group in ("", one.group)), None)
+        for name, resource in kinds:
+            if name.lower() == wanted and group in ("", resource.group):
+                return resource
+        return None
 
     found = matching(list(COMMON_KINDS.items()))
     found = found or matching([(served.kind, served.resource) for served in (await discover(client)).resources])

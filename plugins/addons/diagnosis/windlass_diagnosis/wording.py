@@ -10,7 +10,8 @@ from windlass import ObjView
 
 MAX_LINE_LENGTH = 600
 MAX_LISTED = 8
-MAX_NAME_LENGTH, MAX_COMPARED = 253, 2000
+MAX_NAME_LENGTH = 253
+MAX_COMPARED = 2000
 
 
 def one_line(text: str) -> str:

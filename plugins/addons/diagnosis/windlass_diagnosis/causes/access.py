@@ -19,7 +19,8 @@ CAPABILITIES = {
     "SYS_CHROOT": r"chroot",
 }
 """The operations that need a capability."""
-DEFAULT_MODE, FIRST_UNPRIVILEGED_PORT = 0o644, 1024
+DEFAULT_MODE = 0o644
+FIRST_UNPRIVILEGED_PORT = 1024
 ULIMITS = "windlass.dev/ulimits"
 _PORT = re.compile(r"(?:[Pp]ort |\d\.\d{1,3}:|[\s:\]*]:|', )(\d{2,5})\b")
 _FORBIDDEN = re.compile(r'serviceaccount:([a-z0-9.:-]{1,300})\\?" cannot (\w{1,20}) resource \\?"([a-z0-9./-]{1,99})')
@@ -27,8 +28,10 @@ _FORBIDDEN = re.compile(r'serviceaccount:([a-z0-9.:-]{1,300})\\?" cannot (\w{1,2
 
 def read_only(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Find the setting that makes a file system read-only."""
-    path = "/tmp" if "temporary directory" in error_line.line else path_in(error_line, settings)  # noqa: S108 - in the container
-    mount, written = settings.mount_at(path), f'it writes to "{path}"' if path else "it writes a file"
+    lacks_tmp = "temporary directory" in error_line.line
+    path = "/tmp" if lacks_tmp else path_in(error_line, settings)  # noqa: S108 - in the container
+    mount = settings.mount_at(path)
+    written = f'it writes to "{path}"' if path else "it writes a file"
     if mount and mount.is_projected:
         fix = "Write elsewhere. Or mount an `emptyDir` there, and let an init container copy the files into it."
         return Cause(f"{written} in {mount.title}, whose files are always read-only", fix)
@@ -36,7 +39,8 @@ def read_only(error_line: ErrorLine, settings: Settings) -> Cause | None:
         return Cause(f"{written}, and {mount.title} is mounted read-only", "Remove `readOnly` from the mount.")
     if mount is None and settings.security("readOnlyRootFilesystem") and not path.startswith(("/proc/", "/sys/")):
         parent = posixpath.dirname(path)
-        place = f'"{path if parent in ("/", "/var") else parent}"' if path.startswith("/") else "that directory"
+        directory = path if parent in ("/", "/var") else parent
+        place = f'"{directory}"' if path.startswith("/") else "that directory"
         fix = f"Mount an `emptyDir` volume at {place}, or remove `readOnlyRootFilesystem`."
         return Cause(f"{written}, and `readOnlyRootFilesystem` is set", fix)
     return None
@@ -45,7 +49,10 @@ def read_only(error_line: ErrorLine, settings: Settings) -> Cause | None:
 def full(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Find the limit of a full volume."""
     mount = settings.mount_at(path_in(error_line, settings))
-    if mount and (directory := mount.volume.get("emptyDir", {})).get("medium") and directory.get("sizeLimit"):
+    if not mount:
+        return None
+    directory = mount.volume.get("emptyDir", {})
+    if directory.get("medium") and directory.get("sizeLimit"):
         because = f"{mount.title} is full at its `sizeLimit` of {directory['sizeLimit']}"
         return Cause(because, "Raise the limit, or write less.")
     return None
@@ -71,7 +78,8 @@ def open_files(error_line: ErrorLine, settings: Settings) -> Cause | None:
 
 def denied(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Compare `permission denied` with the container's user and the modes of its files."""
-    path, user = path_in(error_line, settings), _user(settings)
+    path = path_in(error_line, settings)
+    user = _user(settings)
     ports = {*map(int, _PORT.findall(error_line.line)[-1:])} or ports_of(settings.container)
     port = min(ports, default=FIRST_UNPRIVILEGED_PORT)
     is_binding = re.search(r"\b(?:bind|listen)\b", error_line.line) or ".bind(" in "".join(settings.log[-3:])
@@ -85,7 +93,10 @@ def denied(error_line: ErrorLine, settings: Settings) -> Cause | None:
         return None
     who = f"it runs as {user or 'the user of its image'}"
     if mount is None:
-        fix = "Mount an `emptyDir` volume where it writes, give the user that directory in the image, or change `runAsUser`."
+        fix = (
+            "Mount an `emptyDir` volume where it writes, give the user that directory in the image, or change "
+            "`runAsUser`."
+        )
         return Cause(f'{who}, who has no access to "{path}"', fix)
     if mount.is_projected:
         mode = _mode(path, mount)
@@ -102,7 +113,8 @@ def not_permitted(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Find the user or the dropped capability that forbids an operation."""
     needed = next((name for name, words in CAPABILITIES.items() if re.search(words, error_line.line.lower())), "")
     capabilities = settings.security("capabilities") or {}
-    if needed and (user := _user(settings)):
+    user = _user(settings)
+    if needed and user:
         fix = "Remove that step, or set `runAsUser: 0` for this container."
         return Cause(f"it runs as {user}, and does something that only root may do", fix)
     names = set(needed.split(", "))
@@ -118,7 +130,10 @@ def port_in_use(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Find who shares the container's ports."""
     logged = {int(port) for port in _PORT.findall(error_line.line)[-1:]}
     for other in settings.others:
-        if other.state("running") and (shared := (logged or ports_of(settings.container)) & ports_of(other)):
+        if not other.state("running"):
+            continue
+        shared = (logged or ports_of(settings.container)) & ports_of(other)
+        if shared:
             fix = "Give one of them another port. They share one network address."
             return Cause(f"container {other.name} in the same pod also uses port {min(shared)}", fix)
     if logged and settings.pod["spec"].get("hostNetwork"):
@@ -129,7 +144,8 @@ def port_in_use(error_line: ErrorLine, settings: Settings) -> Cause | None:
 
 def api_forbidden(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain the API server's denial of a request, if it names the pod's own account."""
-    found, account = _FORBIDDEN.search(error_line.line), settings.pod["spec"].get("serviceAccountName", "default")
+    found = _FORBIDDEN.search(error_line.line)
+    account = settings.pod["spec"].get("serviceAccountName", "default")
     if not found or found[1] != f"{settings.namespace}:{account}":
         return None
     kind = "ClusterRole" if "cluster scope" in error_line.line else "Role"
@@ -158,6 +174,7 @@ def _mode(path: str, mount: Mount) -> int:
 
 def _user(settings: Settings) -> str:
     """Name the user, if the spec shows that it is not root."""
-    if number := settings.security("runAsUser"):
+    number = settings.security("runAsUser")
+    if number:
         return f"user {number}"
     return "a user other than root" if settings.security("runAsNonRoot") else ""

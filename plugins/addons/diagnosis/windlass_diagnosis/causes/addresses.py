@@ -11,35 +11,48 @@ MAX_ADDRESSES = 20
 _HOST = r"(?<![\w.$-])(?P<host>[A-Za-z][\w.-]{0,200}|\d{1,3}(?:\.\d{1,3}){3}|::1)"
 _PORT = r"(?P<port>\d{2,5})\b"
 _WITH_PORT = rf"{_HOST}\]?(?::{_PORT})?"
-# fmt: off
-IN_LOGS = tuple(map(re.compile, (
-    rf"host='{_HOST}', port={_PORT}",                                            # Python
-    rf"""(?:server at|host) \\?"{_HOST}\\?"(?: \([\w.:]{{1,40}}\))?,? port {_PORT}""",  # PostgreSQL
-    rf"(?:lookup|ENOTFOUND|EAI_AGAIN|UnknownHostException:|getaddrinfo for|can't find) {_WITH_PORT}",  # Go, Node, Java, PHP
-    rf"""(?:address|upstream|host name|server host|server on|[Uu]nknown host) \\?['"]{_WITH_PORT}""",  # busybox, nginx, MySQL
-    rf"{_HOST}/[\d.]{{7,15}}:{_PORT}",                                           # Java
-    rf"""(?:(?:onnect\w{{0,3}}|reach)(?: to)?|REFUSED|TIMEDOUT|tcp[46]?|at|for|on|://) ?[\["']?{_HOST}[\]"]?(?::| port ){_PORT}""",
-    rf"://[^\s/@]{{1,200}}@{_HOST}:{_PORT}",                                      # a URL with a login
-    rf"remote host \({_HOST}\)",                                                 # busybox
-    rf"""resolve (?:host(?:name)?:? ['"]?|')(?!(?:name|address)\b){_HOST}""",     # curl, scripts
-    rf"{_HOST}: (?:Name or service|Name does not|Temporary failure|[Uu]nknown host)",  # getaddrinfo
-    rf"(?P<host>localhost|\d{{1,3}}(?:\.\d{{1,3}}){{3}})(?::|', ){_PORT}",
-)))
-IN_SETTINGS = tuple(map(re.compile, (
-    rf"\b(?P<scheme>[a-z+]{{2,20}})://(?:[^\s/@]{{1,200}}@)?{_WITH_PORT}",
-    rf"\b(?:nc|telnet)(?: -[A-Za-z]{{1,5}}(?: ?\d{{1,3}}(?= ))?){{0,5}} {_HOST} {_PORT}",
-    rf"(?: -h | --host[= ]|\bhost=){_HOST}(?: (?:-[pP] ?|--port[= ]|port=){_PORT})?",
-    rf"\b(?:nslookup|getent hosts|ping(?: -\w ?\d{{1,3}}){{0,3}}) {_HOST}",
-    rf"""connect(?:ion)?\(\(['"]{_HOST}['"], ?{_PORT}""",
-    rf"(?<![/@:]){_HOST}:{_PORT}",
-)))
-# fmt: on
+IN_LOGS = (
+    # Python
+    re.compile(rf"host='{_HOST}', port={_PORT}"),
+    # PostgreSQL
+    re.compile(rf"""(?:server at|host) \\?"{_HOST}\\?"(?: \([\w.:]{{1,40}}\))?,? port {_PORT}"""),
+    # Go, Node, Java, PHP
+    re.compile(rf"(?:lookup|ENOTFOUND|EAI_AGAIN|UnknownHostException:|getaddrinfo for|can't find) {_WITH_PORT}"),
+    # busybox, nginx, MySQL
+    re.compile(rf"""(?:address|upstream|host name|server host|server on|[Uu]nknown host) \\?['"]{_WITH_PORT}"""),
+    # Java
+    re.compile(rf"{_HOST}/[\d.]{{7,15}}:{_PORT}"),
+    # a host and a port after a word that introduces an address
+    re.compile(
+        r"(?:(?:onnect\w{0,3}|reach)(?: to)?|REFUSED|TIMEDOUT|tcp[46]?|at|for|on|://)"
+        rf""" ?[\["']?{_HOST}[\]"]?(?::| port ){_PORT}"""
+    ),
+    # a URL with a login
+    re.compile(rf"://[^\s/@]{{1,200}}@{_HOST}:{_PORT}"),
+    # busybox
+    re.compile(rf"remote host \({_HOST}\)"),
+    # curl, scripts
+    re.compile(rf"""resolve (?:host(?:name)?:? ['"]?|')(?!(?:name|address)\b){_HOST}"""),
+    # getaddrinfo
+    re.compile(rf"{_HOST}: (?:Name or service|Name does not|Temporary failure|[Uu]nknown host)"),
+    # localhost or an IP address anywhere
+    re.compile(rf"(?P<host>localhost|\d{{1,3}}(?:\.\d{{1,3}}){{3}})(?::|', ){_PORT}"),
+)
+IN_SETTINGS = (
+    re.compile(rf"\b(?P<scheme>[a-z+]{{2,20}})://(?:[^\s/@]{{1,200}}@)?{_WITH_PORT}"),
+    re.compile(rf"\b(?:nc|telnet)(?: -[A-Za-z]{{1,5}}(?: ?\d{{1,3}}(?= ))?){{0,5}} {_HOST} {_PORT}"),
+    re.compile(rf"(?: -h | --host[= ]|\bhost=){_HOST}(?: (?:-[pP] ?|--port[= ]|port=){_PORT})?"),
+    re.compile(rf"\b(?:nslookup|getent hosts|ping(?: -\w ?\d{{1,3}}){{0,3}}) {_HOST}"),
+    re.compile(rf"""connect(?:ion)?\(\(['"]{_HOST}['"], ?{_PORT}"""),
+    re.compile(rf"(?<![/@:]){_HOST}:{_PORT}"),
+)
 SCHEME_PORTS = {"http": 80, "https": 443, "postgres": 5432, "postgresql": 5432, "mysql": 3306, "redis": 6379}
 _HOST_AND_PORT = re.compile(rf"{_HOST} {_PORT}")
 """Two arguments of any program. They count as an address only if a Service has that name."""
 _HOST_VARIABLE = re.compile(r"(\w+?)(?:HOST|HOSTNAME|SERVER|ADDR|ADDRESS)")
 _OWN_ADDRESS = re.compile(r"BIND|LISTEN|ADVERTISE|ALLOWED|PUBLIC|PROXY|ORIGIN")
-_NOT_HOSTS = ("0.0.0.0", "on", "to", "at", "the", "with", "via", "using", "tcp", "getaddrinfo", "failed", "error")  # noqa: S104 - compared, not bound
+_ANY_ADDRESS = "0.0.0.0"  # noqa: S104 - compared, not bound
+_NOT_HOSTS = (_ANY_ADDRESS, "on", "to", "at", "the", "with", "via", "using", "tcp", "getaddrinfo", "failed", "error")
 _SOURCE_FILE = re.compile(r".*\.(?:go|py|js|ts|rb|php|java|c|cc|rs|sh|conf|yaml|yml|json)")
 
 
@@ -76,8 +89,10 @@ def logged(line: str, known: list[Address]) -> Address | None:
     found = next((address for pattern in IN_LOGS for address in _matches(pattern, line)), None)
     if found is None:
         named = next((address for address in known if address.host in words), None)
-        port = named and re.search(rf"{re.escape(named.host)}(?::| port ){_PORT}", line)
-        return named._replace(port=int(port[1])) if named and port else named
+        if named is None:
+            return None
+        port = re.search(rf"{re.escape(named.host)}(?::| port ){_PORT}", line)
+        return named._replace(port=int(port[1])) if port else named
     for address in known:
         is_same = address.host == found.host or (address.is_loopback and found.is_loopback)
         if is_same and (not found.port or address.port in (0, found.port)):
@@ -101,6 +116,7 @@ def configured(settings: Settings) -> list[Address]:
         found += [address._replace(setting=setting) for pattern in IN_SETTINGS for address in _matches(pattern, part)]
     pairs = _matches(_HOST_AND_PORT, settings.command_line)
     found += [address._replace(setting="its command") for address in pairs if address.host in settings.public]
+    # An address without a port gets the first one that another setting gives for its host.
     ports = {address.host: address.port for address in reversed(found) if address.port}
     unique: dict[tuple[str, int], Address] = {}
     for address in found:
@@ -111,7 +127,8 @@ def configured(settings: Settings) -> list[Address]:
 
 def _in_variables(settings: Settings) -> Iterator[Address]:
     for name, value in settings.variables.items():
-        prefix, host = _HOST_VARIABLE.fullmatch(name[:100]), (value.text or "").strip()
+        prefix = _HOST_VARIABLE.fullmatch(name[:100])
+        host = (value.text or "").strip()
         if prefix and re.fullmatch(_HOST, host) and not _OWN_ADDRESS.search(name) and host not in _NOT_HOSTS:
             port = settings.variables.get(f"{prefix[1]}PORT")
             number = int(port.text) if port and port.text and re.fullmatch(_PORT, port.text) else 0

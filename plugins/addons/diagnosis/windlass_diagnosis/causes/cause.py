@@ -6,7 +6,7 @@ from dataclasses import KW_ONLY, dataclass
 
 @dataclass(frozen=True, slots=True)
 class Cause:
-    """A mistake and its fix. Whatever comes from a log or a setting's value is in double quotes, where `secrecy` finds it."""
+    """A mistake and its fix. Text from a log or a setting's value is in double quotes, where `secrecy` finds it."""
 
     because: str
     """A clause that can follow the word "because"."""

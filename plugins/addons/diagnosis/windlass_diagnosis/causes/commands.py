@@ -35,11 +35,14 @@ _DETACHES = re.compile(r"(?<!&)&\s{0,9}$|--daemon|--detach|daemonize yes|\b(?:se
 
 def malformed(settings: Settings) -> Cause | None:
     """Find what makes a command fail, whatever its program does."""
-    command, arguments = settings.container.spec.get("command") or [], settings.arguments
+    command = settings.container.spec.get("command") or []
+    arguments = settings.arguments
     script, *ignored = _shell_arguments(settings.arguments) or [""]
     if ignored and len(script.split()) == 1 and not _POSITIONAL.search(script):
         # A program that needs no arguments would work, so its log must show that it got none.
-        return _split(script, is_guess=any(settings.log) and "usage" not in " ".join(settings.log).lower())
+        return _script_in_several_items(
+            script, is_guess=any(settings.log) and "usage" not in " ".join(settings.log).lower()
+        )
     if command and len(command[0].split()) > 1:
         fix = f"Make the program and each argument a separate item. Or: {IN_SHELL}"
         return Cause("the first item of its command is a whole command line, and is taken as a program's name", fix)
@@ -54,7 +57,7 @@ def suspicious(settings: Settings) -> Cause | None:
     """Find shell syntax that no shell reads."""
     script, *ignored = _shell_arguments(settings.arguments) or [""]
     if ignored and not _POSITIONAL.search(script):
-        return _split(script, is_guess=True)
+        return _script_in_several_items(script, is_guess=True)
     if _is_folded(script):
         fix = "In YAML, begin the script with `|` instead of `>`, or end each command with `;`."
         return Cause("the lines of its script have been joined into one command", fix, is_guess=True)
@@ -87,7 +90,8 @@ def detaches(container: Container) -> Cause | None:
     script = "".join(_shell_arguments(arguments)[:1]).strip()
     last = re.split(r"[;\n]|&&", script)[-1].split() if script else arguments
     program = posixpath.basename(next((word for word in last if word != "exec"), ""))
-    if program in FOREGROUND and FOREGROUND[program].split()[0] not in last and not {"-t", "-v", "-V", "-s"} & {*last}:
+    is_one_shot = bool({"-t", "-v", "-V", "-s"} & set(last))  # tests the configuration, prints the version, or signals
+    if program in FOREGROUND and FOREGROUND[program].split()[0] not in last and not is_one_shot:
         return Cause(f"{program} moves to the background", f"Keep it in the foreground with `{FOREGROUND[program]}`.")
     if _DETACHES.search(script or " ".join(arguments)):
         fix = "Keep the server in the foreground: remove the `&` or the option that detaches it."
@@ -100,14 +104,17 @@ def bad_option(error_line: ErrorLine, settings: Settings) -> Cause | None:
     arguments = settings.arguments
     if not arguments or _shell_arguments(settings.arguments):
         return None
-    if cause := suspicious(settings):
+    cause = suspicious(settings)
+    if cause:
         return cause
     quoted = [item for item in arguments if item.lstrip("-") in error_line.line]
-    if joined := next((item for item in quoted if re.match(r"--?[\w-]{1,60} \S", item)), None):
+    joined = next((item for item in quoted if re.match(r"--?[\w-]{1,60} \S", item)), None)
+    if joined:
         option = joined.split()[0]
         return Cause(f'the option "{option}" and its value are one argument', "Make them separate items of the list.")
     words = re.findall(r"[\w-]+", error_line.line[error_line.position :])
-    for argument in arguments[bool(settings.container.spec.get("command")) :]:
+    after_program = arguments[1:] if settings.container.spec.get("command") else arguments
+    for argument in after_program:
         name = argument.partition("=")[0]
         if name.startswith("-") and name.lstrip("-") in [word.lstrip("-") for word in words]:
             fix = "Correct or remove it. The image may have another version of the program."
@@ -151,7 +158,7 @@ def _shell_arguments(arguments: Sequence[str]) -> list[str]:
     return []
 
 
-def _split(script: str, *, is_guess: bool) -> Cause:
+def _script_in_several_items(script: str, *, is_guess: bool) -> Cause:
     because = "`sh -c` runs only the item that follows it, and ignores the others"
     fix = "Join the items after `-c` into one string."
     return Cause(because, fix, [f'the shell runs "{script}"'], is_guess=is_guess)

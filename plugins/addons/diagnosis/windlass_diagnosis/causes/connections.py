@@ -1,4 +1,4 @@
-"""Follows a connection that fails, from the address over DNS, the Service and the NetworkPolicies to the server's socket."""
+"""Follows a failing connection from its address through DNS, the Service and the NetworkPolicies to the socket."""
 
 from dataclasses import replace
 
@@ -24,17 +24,20 @@ PEER_NAMES = "windlass.dev/peer-names"
 
 async def failed(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a name that does not resolve, or a connection that is refused or times out."""
-    if cause := variables.malformed_in(error_line.line, settings) or _not_a_host(error_line, settings):
+    cause = variables.malformed_in(error_line.line, settings) or _not_a_host(error_line, settings)
+    if cause:
         return cause
     if any(".bind(" in line for line in settings.log[-3:]):  # Python does not say that it was opening a port
         return None
     known = addresses.configured(settings)
     with settings.cluster.optional():
-        if address := addresses.logged(error_line.line, known):
+        address = addresses.logged(error_line.line, known)
+        if address:
             return await _follow(address, error_line.error, settings, known)
         is_only = len(known) == 1 and error_line.error is not Error.UNREACHABLE
         for address in known[:MAX_TRIED]:  # the error does not say which it is, but a line beside it may
-            if (cause := await _follow(address, error_line.error, settings, known)) and (is_only or not cause.is_guess):
+            cause = await _follow(address, error_line.error, settings, known)
+            if cause and (is_only or not cause.is_guess):
                 is_named = any(f"{address.host}:{address.port}" in line for line in settings.log[-3:])
                 return cause if is_named and not address.is_loopback else replace(cause, is_guess=True)
     return None
@@ -58,8 +61,10 @@ async def _follow(address: Address, error: Error, settings: Settings, known: lis
         return await _by_ip(address, settings, known)
     if address.host in str(settings.pod["spec"].get("hostAliases", "")):
         return None
-    if error is Error.UNRESOLVED and (cause := await _dns_blocked(settings)):
-        return cause
+    if error is Error.UNRESOLVED:
+        cause = await _dns_blocked(settings)
+        if cause:
+            return cause
     wanted = await hosts.service_name(address.host, settings)
     if wanted is None:
         return hosts.outside(address) if error is Error.UNRESOLVED else await _outgoing(address, settings)
@@ -68,10 +73,21 @@ async def _follow(address: Address, error: Error, settings: Settings, known: lis
         # After any other error, the name has resolved in some other way.
         is_possible = error is Error.UNRESOLVED or (error is Error.UNREACHABLE and address.setting)
         return await hosts.no_service(address, wanted, settings) if is_possible else None
-    if error is not Error.REFUSED and (cause := hosts.without_cluster_dns(address, settings)):
-        return cause
-    if wanted.pod and (cause := await _no_record(wanted, service, settings)):
-        return cause
+    return await _by_service_name(wanted, service, address, error, settings)
+
+
+async def _by_service_name(
+    wanted: hosts.ServiceName, service: Obj, address: Address, error: Error, settings: Settings
+) -> Cause | None:
+    """Explain a connection to the name of a Service that exists."""
+    if error is not Error.REFUSED:  # a refusal shows that the name has resolved
+        cause = hosts.without_cluster_dns(address, settings)
+        if cause:
+            return cause
+    if wanted.pod:
+        cause = await _no_record(wanted, service, settings)
+        if cause:
+            return cause
     peers = [entry.partition("=")[0] for entry in annotations_of(service).get(PEER_NAMES, "").split()]
     if peers and labels_of(settings.pod).keys().isdisjoint(peers):
         return Cause(f'it shares no network with "{address.host}"', "Add a common network to the `networks` of both.")
@@ -88,8 +104,10 @@ async def _localhost(address: Address, error: Error, settings: Settings) -> Caus
             if not other.is_init or is_sidecar(other.spec):
                 return None
     because = f'it connects to "{address.host}", which is the pod itself'
-    near = [one for one in await hosts.all_services(settings) if one["metadata"]["namespace"] == settings.namespace]
-    if services := await hosts.serving_on(address.port, near, settings):
+    visible = await hosts.all_services(settings)
+    near = [service for service in visible if service["metadata"]["namespace"] == settings.namespace]
+    services = await hosts.serving_on(address.port, near, settings)
+    if services:
         host = hosts.host_of(services[0], settings)
         fix = f'Use the host "{host}" in {address.place}.'
         return Cause(f'{because}, while Service "{host}" has port {address.port}', fix)
@@ -111,6 +129,7 @@ async def _by_ip(address: Address, settings: Settings, known: list[Address]) -> 
 
 
 async def _no_record(wanted: hosts.ServiceName, service: Obj, settings: Settings) -> Cause | None:
+    """Explain why DNS has no record for the name `POD.SERVICE`."""
     pod = await settings.cluster.get(PODS, wanted.pod, wanted.namespace)
     if service["spec"].get("clusterIP") != "None":
         return None
@@ -126,8 +145,10 @@ async def _no_record(wanted: hosts.ServiceName, service: Obj, settings: Settings
 
 
 async def _through(service: Obj, address: Address, settings: Settings) -> Cause | None:
+    """Follow a connection through a Service to one of its ready pods."""
     is_encoded = service_name_for(address.host) == service["metadata"]["name"]  # as for a name with an underscore
-    spec, title = service["spec"], f'Service "{address.host if is_encoded else hosts.host_of(service, settings)}"'
+    spec = service["spec"]
+    title = f'Service "{address.host if is_encoded else hosts.host_of(service, settings)}"'
     ports = {port["port"]: port for port in spec.get("ports") or ()}
     is_forwarded = spec.get("clusterIP") not in ("None", None)
     if is_forwarded and address.port and address.port not in ports:
@@ -138,39 +159,47 @@ async def _through(service: Obj, address: Address, settings: Settings) -> Cause 
     pods = await pods_of(service, settings.cluster)
     ready = next(filter(_is_ready, pods), None)
     if ready is None:
-        look = f"`windlass why -n {service['metadata']['namespace']}`"
+        why_command = f"`windlass why -n {service['metadata']['namespace']}`"
         if not pods:
-            fix = f"Start the server, or scale it up. If it runs, correct the Service's `selector`. See {look}."
+            fix = f"Start the server, or scale it up. If it runs, correct the Service's `selector`. See {why_command}."
             selector = [f'its `selector` is "{labels_text(spec["selector"])}"']
             return Cause(f"{title} has no pod", fix, selector, is_elsewhere=True)
         if [pod["metadata"]["uid"] for pod in pods] == [settings.pod["metadata"]["uid"]]:
             fix = "Use localhost for the pod itself. Or correct the Service's `selector`."
             return Cause(f"{title} leads only to this pod, which is not ready", fix)
-        return Cause(f"{title} has no ready pod", f"Fix that workload first: see {look}.", is_elsewhere=True)
+        return Cause(f"{title} has no ready pod", f"Fix that workload first: see {why_command}.", is_elsewhere=True)
     port = ports.get(address.port) or next(iter(ports.values()), None)
     number = target_port(port, ready) if port and (is_forwarded or not address.port) else address.port
     return await _at_pod(ready, number or 0, settings, title)
 
 
 async def _at_pod(pod: Obj, port: int, settings: Settings, service_title: str = "") -> Cause | None:
+    """Find the NetworkPolicy or the closed port that stops a connection to a pod."""
     server = f"the pods of {service_title}" if service_title else f"pod {pod['metadata']['name']}"
     with settings.cluster.optional():
-        if names := await policies.blocking("egress", settings.pod, pod, port, settings.cluster):
+        names = await policies.blocking("egress", settings.pod, pod, port, settings.cluster)
+        if names:
             fix = f"Add an `egress` rule for those pods and port {port}, which is the pods' port and not the Service's."
             return Cause(f"NetworkPolicy {listed(names)} does not let it connect to {server}", fix)
-        if names := await policies.blocking("ingress", pod, settings.pod, port, settings.cluster):
+        names = await policies.blocking("ingress", pod, settings.pod, port, settings.cluster)
+        if names:
             fix = f"Add an `ingress` rule there for this pod's labels and namespace, and the pods' port {port}."
             labels = labels_text(settings.pod["metadata"].get("labels", {}))
             because = f"NetworkPolicy {listed(names)} does not let {server} accept its connections"
             return Cause(because, fix, [f"its `labels`: {labels or 'none'}"])
     sockets = await settings.cluster.sockets(pod) if port else None
-    if sockets is None or (state := listening_on(port, sockets)) is Listening.YES:
+    if sockets is None:
+        return None
+    state = listening_on(port, sockets)
+    if state is Listening.YES:
         return None
     evidence = [sockets_line(pod["metadata"]["name"], sockets)]
     if state is Listening.ON_LOOPBACK:
         return Cause(f"port {port} of {server} is open only on localhost", f"In the server: {BIND_ALL}", evidence)
-    fix = f"Connect to a port on which the server listens: {listed(open_ports(sockets))}."
-    fix = fix if state is Listening.ON_OTHER_PORTS else "If the server is not just starting, read its log."
+    if state is Listening.ON_OTHER_PORTS:
+        fix = f"Connect to a port on which the server listens: {listed(open_ports(sockets))}."
+    else:
+        fix = "If the server is not just starting, read its log."
     fix += " Check the Service's `targetPort` too."
     return Cause(f"nothing listens on port {port} of {server}", fix, evidence, is_elsewhere=state is Listening.NOWHERE)
 
@@ -180,7 +209,8 @@ async def _outgoing(address: Address, settings: Settings) -> Cause | None:
     host = address.host if address.is_ip else ""
     if host != settings.pod["status"].get("hostIP"):
         with settings.cluster.optional():
-            if names := await policies.blocking("egress", settings.pod, host, address.port, settings.cluster):
+            names = await policies.blocking("egress", settings.pod, host, address.port, settings.cluster)
+            if names:
                 because = f'NetworkPolicy {listed(names)} does not let it connect to "{address.host}"'
                 return Cause(because, "Add an `egress` rule with an `ipBlock` for that address.")
     return None
@@ -188,7 +218,8 @@ async def _outgoing(address: Address, settings: Settings) -> Cause | None:
 
 async def _dns_blocked(settings: Settings) -> Cause | None:
     """Find a policy that blocks DNS."""
-    spec, cluster = settings.pod["spec"], settings.cluster
+    spec = settings.pod["spec"]
+    cluster = settings.cluster
     servers = (spec.get("dnsConfig") or {}).get("nameservers") if spec.get("dnsPolicy") == "None" else None
     with cluster.optional():
         service = None if servers else await cluster.get(SERVICES, "kube-dns", "kube-system")

@@ -68,12 +68,16 @@ class Explanation:
             for line in redactor.lines(label, lines, is_safe=label in self.safe)
         )
         evidence = [*map(redactor.text, problem.evidence), *dict.fromkeys(quoted)]
-        evidence += ["its log is empty"] if self.key and not self.key.lines else []
+        if self.key and not self.key.lines:
+            evidence.append("its log is empty")
         if self.cause is None:
             return replace(problem, evidence=evidence)
-        link = ("probably " if self.cause.is_guess else "") + ("since" if " because " in problem.cause else "because")
+        link = "since" if " because " in problem.cause else "because"
+        fix = redactor.sentence(self.cause.fix)
+        if self.cause.is_guess:
+            link = f"probably {link}"
+            fix = f"If so: {fix}"
         cause = f"{problem.cause.removesuffix('.')}, {link} {redactor.sentence(self.cause.because)}."
-        fix = ("If so: " if self.cause.is_guess else "") + redactor.sentence(self.cause.fix)
         return replace(
             problem, cause=cause, fix=fix, evidence=[*evidence, *map(redactor.sentence, self.cause.evidence)]
         )
@@ -97,15 +101,18 @@ async def of_exit(container: Container, cluster: ClusterReader) -> Explanation:
     if of_spec and not of_spec.is_guess:
         return replace(found, cause=of_spec)
     cause = await _of_log(key, message, settings)
-    cause = cause or (variables.unset_in_script(settings) if key and not key.others else None)
-    is_fact = cause is not None and not cause.is_guess
-    return replace(found, cause=cause if is_fact else of_spec or commands.suspicious(settings) or cause)
+    if not cause and key and not key.others:
+        cause = variables.unset_in_script(settings)
+    if cause and not cause.is_guess:
+        return replace(found, cause=cause)
+    return replace(found, cause=of_spec or commands.suspicious(settings) or cause)
 
 
 async def _of_log(key: KeyLines | None, message: Sequence[str], settings: Settings) -> Cause | None:
     if key and not key.lines and not message:  # `nc -z` fails silently
         return await _confirmed([ErrorLine(Error.UNREACHABLE, "")], settings)
-    if cause := await _confirmed(error_lines_in(message), settings):
+    cause = await _confirmed(error_lines_in(message), settings)
+    if cause:
         return cause
     if key is None:
         return None
@@ -129,8 +136,8 @@ async def of_waiting(container: Container, cluster: ClusterReader, log: Sequence
     if container.is_init and not error_lines and (not log or _WAITS.search(str(container.spec))):
         error_lines.append(ErrorLine(Error.UNREACHABLE, ""))
     lasting = (*CONNECTIONS, Error.API_FORBIDDEN, Error.READ_ONLY, Error.FULL, Error.OPEN_FILES)
-    cause = await _confirmed([one for one in error_lines if one.error in lasting], settings)
-    cause = cause or await _guessed([one for one in error_lines if one.error not in lasting], settings)
+    cause = await _confirmed([line for line in error_lines if line.error in lasting], settings)
+    cause = cause or await _guessed([line for line in error_lines if line.error not in lasting], settings)
     return Explanation(settings, None if log is None else key_lines(recent), cause)
 
 

@@ -18,15 +18,18 @@ UNCOVER = "A volume hides what the image has there, so mount it at another path,
 
 def missing(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a file or a program that was not found."""
-    if 'exec: "' in error_line.line and (cause := commands.options_without_program(settings)):
-        return cause
+    if 'exec: "' in error_line.line:  # the runtime could not start the program
+        cause = commands.options_without_program(settings)
+        if cause:
+            return cause
     path = path_in(error_line, settings)
     if not path or f" in {path}" in error_line.line.replace('"', "").replace("'", ""):  # what is missing is within it
         return None
     if path in settings.files or error_line.line.startswith(("exec /", "exec .")):
         return _no_interpreter(path, settings)
     mount = settings.mount_at(path)
-    if cause := (mount and _wrong_sub_path(mount)) or _elsewhere(path, settings):
+    cause = (mount and _wrong_sub_path(mount)) or _elsewhere(path, settings)
+    if cause:
         return cause
     if mount and any(is_within(known, path) for known in (mount.path, *settings.files)):  # it exists
         return None
@@ -38,13 +41,16 @@ def directory(error_line: ErrorLine, settings: Settings) -> Cause | None:
     path = path_in(error_line, settings)
     for mount in settings.mounts:
         is_meant = path == mount.path or (not path and bool(posixpath.splitext(mount.path)[1]))
-        if is_meant and "busy" in error_line.line.lower():
+        if not is_meant:
+            continue
+        if "busy" in error_line.line.lower():
             fix = "Mount the volume at another path, and let the command copy the file to its place."
             return Cause(f'it replaces or removes "{mount.path}", where {mount.title} is mounted', fix)
-        if is_meant and (cause := _wrong_sub_path(mount)):
+        cause = _wrong_sub_path(mount)
+        if cause:
             return cause
         is_directory = not mount.spec.get("subPath") and "hostPath" not in mount.volume
-        if is_meant and is_directory and "not a dir" not in error_line.line.lower():
+        if is_directory and "not a dir" not in error_line.line.lower():
             name = similar(posixpath.basename(mount.path), mount.files or ()) or next(iter(mount.files or ()), "NAME")
             because = f'{mount.title} is mounted as a directory at "{mount.path}", where a file is expected'
             fix = f"Add `subPath: {name}` to the mount. Or mount the volume at the directory above."
@@ -86,7 +92,8 @@ def line_endings(settings: Settings) -> Cause | None:
 def wrong_format(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain `exec format error`, which names neither of its two causes."""
     path = path_in(error_line, settings)
-    if (file := settings.files.get(path)) and file.text and not file.text.startswith(("#!", "\x7fELF")):
+    file = settings.files.get(path)
+    if file and file.text and not file.text.startswith(("#!", "\x7fELF")):
         fix = "Make `#!/bin/sh`, or its interpreter, the very first line."
         return Cause(f'the script "{path}" does not begin with a `#!` line', fix)
     because = "the program was built for another CPU architecture than the node's, or is a script without a `#!` line"
@@ -142,14 +149,16 @@ def _not_in_volume(path: str, mount: Mount, settings: Settings) -> Cause:
         if reference.get("items") and name in (settings.data.get(source) or ()):
             return Cause(f'the `items` of {mount.title} leave out or rename "{name}"', "Add it there with that `path`.")
     names = [posixpath.relpath(known, mount.path) for known in mount.contents()]
-    if close := similar(name, names):
+    close = similar(name, names)
+    if close:
         because = f'it looks for "{path}", but the file in {mount.title} is named "{close}"'
         return Cause(because, "Rename the file, or use that name.")
     for other in settings.others:
         is_writer = other.is_init and mount.path in str([other.spec.get("command"), other.spec.get("args")])
-        if is_writer and (mount.volume, mount.path) not in [
-            (its.volume, its.path) for its in settings.mounts_of(other)
-        ]:
+        if not is_writer:
+            continue
+        mounted = [(other_mount.volume, other_mount.path) for other_mount in settings.mounts_of(other)]
+        if (mount.volume, mount.path) not in mounted:
             because = f'init container {other.name} uses "{mount.path}" without {mount.title} there'
             return Cause(because, "Mount the volume at that path in both containers.")
     evidence = [] if mount.files is None else [f"files in {mount.title}: {listed(names) or 'none'}"]
@@ -169,7 +178,8 @@ def _no_program(path: str, error_line: ErrorLine, settings: Settings) -> Cause |
     if posixpath.basename(path) == "bash" and "PATH" not in settings.variables:
         return Cause("the image has no bash", "Use `sh`, or an image that has bash.")
     fix = "Correct the name, give its full path, or use an image that has it."
-    if guess := hidden_code(error_line, settings):  # the image's PATH, which is unknown, may lead into the mount
+    guess = hidden_code(error_line, settings)
+    if guess:  # the image's PATH, which is unknown, may lead into the mount
         fix += f" If the image has it, it may be that {guess.because}."
     return Cause(f'it finds no program "{path}"', fix)
 

@@ -64,7 +64,8 @@ async def addresses_of(service: Obj, settings: Settings) -> Sequence[str]:
     """Return the cluster IPs to which a Service's name resolves. Raises UnreadableError."""
     name = annotations_of(service).get(ADDRESS_FROM)
     siblings = await settings.cluster.find(SERVICES, service["metadata"]["namespace"]) if name else ()
-    return next((one for one in siblings if _name(one) == name), service)["spec"].get("clusterIPs") or ()
+    addressed = next((sibling for sibling in siblings if _name(sibling) == name), service)
+    return addressed["spec"].get("clusterIPs") or ()
 
 
 def host_of(service: Obj, settings: Settings) -> str:
@@ -84,7 +85,8 @@ async def no_service(address: Address, wanted: ServiceName, settings: Settings) 
         has_workload = await settings.cluster.get(resource, wanted.name, wanted.namespace)
         if has_workload and not _closest(wanted.name, list(local)):
             return Cause(because, f'Create a Service for {kind} "{wanted.name}". Only a Service gives pods a name.')
-    if close := similar(wanted.name, local, cutoff=0.85) or _closest(wanted.name, list(local)):
+    close = similar(wanted.name, local, cutoff=0.85) or _closest(wanted.name, list(local))
+    if close:
         return Cause(because, f'Did you mean "{host_of(local[close], settings)}"? Correct the host in {address.place}.')
     owner = next((name for name in local if wanted.name.rpartition("-")[0] == name), "")
     if owner:
@@ -103,10 +105,14 @@ async def no_service(address: Address, wanted: ServiceName, settings: Settings) 
 async def serving_on(port: int, services: Sequence[Obj], settings: Settings) -> list[Obj]:
     """Return the Services of other pods that have a port. A headless one need not declare it, so its sockets count."""
     own = labels_of(settings.pod).items()
+    # A Service without a selector selects no pod, so it gets one that no labels match.
     others = [service for service in services if not (service["spec"].get("selector") or {"": ""}).items() <= own]
     found = [service for service in others if port in ports_of(service)]
-    headless = [one for one in others if one["spec"].get("clusterIP") == "None" and one["spec"].get("selector")]
-    for service in headless[:MAX_INSPECTED] if port and not found else ():
+    if found or not port:
+        return found
+    headless = [service for service in others if service["spec"].get("clusterIP") == "None"]
+    with_pods = [service for service in headless if service["spec"].get("selector")]
+    for service in with_pods[:MAX_INSPECTED]:
         with settings.cluster.optional():
             running = [pod for pod in await pods_of(service, settings.cluster) if pod["status"].get("podIP")]
             if running and port in open_ports(await settings.cluster.sockets(running[0]) or ()):

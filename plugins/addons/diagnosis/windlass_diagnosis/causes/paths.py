@@ -11,12 +11,14 @@ _FILE = re.compile(r"[\w@+~-]*[./][\w.@+~/-]*")
 _EXTENSION = re.compile(r".*\.[a-z]{2,10}")
 _MOUNT_TARGET = re.compile(r'rootfs at \\?"(/[^"\\]*)')
 _PROGRAM = re.compile(
-    r"""exec: "([^"]+)"|(?:execute|env:) ['‘]([^'’]+)['’]|: ([^\s:]+): (?:(?:command |applet )?not found|Permission)"""  # noqa: RUF001 - GNU's quotes
+    r'exec: "([^"]+)"'
+    r"|(?:execute|env:) ['‘]([^'’]+)['’]"  # noqa: RUF001 - GNU's quotes
+    r"|: ([^\s:]+): (?:(?:command |applet )?not found|Permission)"
 )
 
 
 def path_in(error_line: ErrorLine, settings: Settings) -> str:
-    """Return the path in an error, or a program's name, or ''. It stays relative if the working directory is unknown."""
+    """Return the path in an error, a program's name, or ''. It stays relative if the working directory is unknown."""
     found = _MOUNT_TARGET.search(error_line.line) or _PROGRAM.search(error_line.line)
     path = next(filter(None, found.groups())) if found else _nearest_path(error_line)
     if found and "/" not in path:
@@ -25,7 +27,10 @@ def path_in(error_line: ErrorLine, settings: Settings) -> str:
 
 
 def _nearest_path(error_line: ErrorLine) -> str:
-    """Most programs write `PATH: error`, and some `error: PATH`. A line may also begin with the script that wrote it."""
+    """Return the path nearest to the error's phrase, preferring an absolute one.
+
+    Most programs write `PATH: error`, and some `error: PATH`. A line may also begin with the script that wrote it.
+    """
     words = [(found.start(), found[0].rstrip(":.")) for found in _WORD.finditer(error_line.line)]
     paths = [(start, word) for start, word in words if _is_path(word)]
     if len(paths) > 1 and paths[0][0] == 0:

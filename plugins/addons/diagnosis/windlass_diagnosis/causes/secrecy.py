@@ -21,7 +21,8 @@ HIDDEN = "<hidden>"
 WITHHELD = "what it wrote is not shown, because that may quote a Secret that cannot be checked"
 MAX_SECRET_LENGTH = 128 * 1024
 """With more than this in a pod's Secrets, the search would block the server, so they count as unreadable."""
-SHORT, PREFIX = 8, 24
+SHORT = 8
+PREFIX = 24
 """A short value counts only as a whole word. A long one is found by its beginning, because a log may cut it."""
 COMMON_WORDS = frozenset({"password", "pass", "secret", "root", "admin", "user", "test", "token", "key", "example"})
 _SENSITIVE = re.compile(
@@ -51,15 +52,18 @@ class Redactor:
         self._public = str(
             [settings.pod["metadata"].get("name"), settings.pod["spec"], config_maps, settings.public]
         ).lower()
-        self._parts: set[str] = set()
-        self._names = set(COMMON_WORDS)
+        self._parts: set[str] = set()  # the texts to hide
+        self._names = set(COMMON_WORDS)  # harmless words, which are hidden only where they stand as a password
+        if is_too_long:
+            return
         variables = {value.text: name for name, value in settings.variables.items()}
-        for source, key, value in () if is_too_long else items:
+        for source, key, value in items:
             is_setting = source.name in settings.plain_secrets and (value in variables or len(value.split()) > 1)
             name = variables.get(value, key) if key.startswith("variable-") else key
             found = set(_credentials(name.lower(), value, is_strict=not is_setting))
             self._parts |= _forms(found)
-            self._names |= set() if found else {value.lower()}
+            if not found:
+                self._names.add(value.lower())
 
     def lines(self, label: str, lines: Sequence[str], *, is_safe: bool = False) -> list[str]:
         """Return lines that the container wrote as evidence."""
@@ -72,7 +76,8 @@ class Redactor:
         shown = text[: MAX_LINE_LENGTH + PREFIX]
         lower = "".join(char.lower()[0] for char in shown)  # of the same length
         spans = sorted(span for part in self._parts if part[:PREFIX] in lower for span in self._hidden(part, lower))
-        pieces, position = [], 0
+        pieces = []
+        position = 0
         for start, end in spans:
             if start >= position:
                 pieces += [shown[position:start], HIDDEN]
@@ -85,7 +90,10 @@ class Redactor:
         return _NAMED.sub(lambda found: self._name(found[2]) if found[2] else f'"{self._name(found[1])}"', text)
 
     def _hidden(self, part: str, text: str) -> list[tuple[int, int]]:
-        """Hiding a password such as `postgres` where it is a name would both spoil the line and reveal the password."""
+        """Return the spans of a text in which a credential must be hidden.
+
+        Hiding a password such as `postgres` where it is a name would both spoil the line and reveal the password.
+        """
         is_name = part in self._names or (part.isalnum() and self._is_public(part))
         return [span for span in _spans(part, text) if not is_name or _AS_PASSWORD.search(text[: span[0]][-80:])]
 
@@ -109,19 +117,22 @@ def _credentials(key: str, value: str, *, is_strict: bool) -> Iterator[str]:
     if (is_sensitive or (is_strict and not is_plain)) and not is_address and not _NO_VALUE.fullmatch(value):
         yield from (value.strip(), *lines)
     for user_info, path in _URL.findall(value):
-        password = user_info.partition(":")[2] if ":" in user_info else user_info * (len(user_info) > SHORT * 2)
+        _, colon, password = user_info.partition(":")
+        if not colon and len(user_info) > SHORT * 2:  # a long user name without a password may be a token
+            password = user_info
         yield from (password, *re.split(r"[#/?@]", password))  # a parser cuts it at these, and quotes the piece
         yield from (step for step in path.split("/") if is_sensitive and len(step) >= SHORT)
     pairs = [(name, "".join(forms)) for name, *forms in _ASSIGNED.findall(value)]
-    pairs += [
-        (words[0], words[1].strip(";'\"")) for words in map(str.split, lines) if len(words) == 2
-    ]  # `requirepass x`
+    for words in map(str.split, lines):
+        if len(words) == 2:  # as in `requirepass x`
+            pairs += [(words[0], words[1].strip(";'\""))]
     for name, assigned in pairs:
         is_unknown = is_strict and not is_plain and not is_address and "://" not in assigned
         is_named = _SENSITIVE.search(name.lower()) or is_unknown
         if is_named and not _PLAIN.search(name.lower()) and not _NO_VALUE.fullmatch(assigned):
             yield assigned
-    yield from () if is_plain else _RANDOM.findall(value)
+    if not is_plain:
+        yield from _RANDOM.findall(value)
 
 
 def _forms(parts: Collection[str]) -> set[str]:

@@ -42,7 +42,7 @@ class Value(NamedTuple):
 
 
 class Mount(NamedTuple):
-    """A mounted volume. `files` has those from ConfigMaps and Secrets by their path in the volume, if they are known."""
+    """A mounted volume. `files` has those from ConfigMaps and Secrets by their path in the volume, if known."""
 
     spec: Obj
     volume: Obj
@@ -65,7 +65,8 @@ class Mount(NamedTuple):
 
     def contents(self) -> dict[str, Value]:
         """Return the known files by their path in the container."""
-        files, sub_path = self.files or {}, self.spec.get("subPath")
+        files = self.files or {}
+        sub_path = self.spec.get("subPath")
         inside = {name: value for name, value in files.items() if not sub_path or is_within(name, sub_path)}
         return {posixpath.normpath(f"{self.path}/{name.removeprefix(sub_path or '')}"): inside[name] for name in inside}
 
@@ -134,8 +135,9 @@ class Settings:
 
     def security(self, name: str) -> Any:
         """Return a field of the container's `securityContext`, or else of the pod's."""
-        contexts = [spec.get("securityContext") or {} for spec in (self.pod["spec"], self.container.spec)]
-        return (contexts[0] | contexts[1]).get(name)
+        of_pod = self.pod["spec"].get("securityContext") or {}
+        of_container = self.container.spec.get("securityContext") or {}
+        return (of_pod | of_container).get(name)
 
     def mount_at(self, path: str) -> Mount | None:
         """Return the mount that contains a path."""
@@ -179,6 +181,7 @@ async def read_settings(container: Container, cluster: ClusterReader, log: Seque
     for source in sources_of(container.pod):
         with cluster.optional():
             obj = await cluster.get(RESOURCES[source.kind], source.name, container.pod["metadata"]["namespace"])
+            # Only a deleted pod, which comes from the history, has a `record`.
             if "record" not in container.pod or (obj and _is_unchanged(obj, container)):
                 data[source] = None if obj is None else _decoded(obj, source)
     public: list[object] = [container.pod["metadata"]["namespace"]]
@@ -191,7 +194,10 @@ async def read_settings(container: Container, cluster: ClusterReader, log: Seque
 
 
 def _is_unchanged(obj: ObjView, container: Container) -> bool:
-    """Return whether a deleted container saw these values. Earlier ones can neither explain its log nor be hidden in it."""
+    """Return whether a deleted container saw an object's current values.
+
+    Values that have been replaced since can neither explain its log nor be hidden in it.
+    """
     writes = [entry.get("time") or "" for entry in obj["metadata"].get("managedFields") or ()]
     return bool(max([obj["metadata"]["creationTimestamp"], *writes]) <= (container.last_exit.get("startedAt") or ""))
 
@@ -225,7 +231,8 @@ def variable_title(name: str, value: Value) -> str:
 
 def _sources(holder: ObjView, config_map_field: str, secret_field: str) -> Iterator[tuple[Source, Obj]]:
     for kind, name in (("ConfigMap", config_map_field), ("Secret", secret_field)):
-        if reference := holder.get(name):
+        reference = holder.get(name)
+        if reference:
             yield Source(kind, reference.get("name") or reference.get("secretName", "")), reference
 
 

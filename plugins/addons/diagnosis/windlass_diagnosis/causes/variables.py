@@ -25,17 +25,22 @@ _OF_ENVIRONMENT = re.compile(
 
 async def missing(error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Explain a program that lacks a variable. A name in capitals may also be a constant or the key of a dictionary."""
-    log, line = list(settings.log), error_line.line
-    index = len(log) - log[::-1].index(line) if line in log else 0
-    text = " ".join([line, *log[index:][:3]]) if line.rstrip().endswith(":") else line
-    is_variable = bool(_OF_ENVIRONMENT.search(line))
-    is_variable = is_variable or ("KeyError" in line and any("environ[" in one for one in log[:index][-8:]))
+    log = list(settings.log)
+    line = error_line.line
+    next_index = len(log) - log[::-1].index(line) if line in log else 0  # after the line's last occurrence
+    text = line
+    if line.rstrip().endswith(":"):  # the names follow on further lines
+        text = " ".join([line, *log[next_index:][:3]])
+    traceback = log[:next_index][-8:]
+    is_python_lookup = "KeyError" in line and any("environ[" in frame for frame in traceback)
+    is_variable = bool(_OF_ENVIRONMENT.search(line)) or is_python_lookup
     names = [name for name in _NAME.findall(text) if "_" in name or re.search(rf"""['":] ?{name}['":]""", text)]
     names = [name for name in names if name not in ("ERROR", "FATAL")]
     if not names or (names[0] in settings.variables and settings.variables[names[0]].text):
         return None
     name = names[0]
-    if cause := _misnamed(name, settings) or await _not_imported(name, settings):
+    cause = _misnamed(name, settings) or await _not_imported(name, settings)
+    if cause:
         return cause if is_variable or name in settings.variables else replace(cause, is_guess=True)
     fix = ADD
     if name.endswith(("_SERVICE_HOST", "_SERVICE_PORT")):
@@ -58,7 +63,8 @@ def unset_in_script(settings: Settings) -> Cause | None:
 
 def _misnamed(name: str, settings: Settings) -> Cause | None:
     """Find a variable that a program needs under another name, or in another place of the pod."""
-    if value := settings.variables.get(name):
+    value = settings.variables.get(name)
+    if value:
         if value.source in settings.data and value.text is None:
             because = f"the `optional` {variable_title(name, value)} is not set: that object or its key does not exist"
             return Cause(because, "Correct the name or the key, or create it.")
@@ -89,9 +95,10 @@ def _in_source(name: str, settings: Settings) -> Cause | None:
 
 def _is_misspelled(name: str, other: str) -> bool:
     """Compare the words that differ, since DB_HOST and DB_PORT are as alike as a typo."""
-    own, its = (
-        "".join(word for word in a.split("_") if word not in b.split("_")) for a, b in ((name, other), (other, name))
-    )
+    words = name.split("_")
+    other_words = other.split("_")
+    own = "".join(word for word in words if word not in other_words)
+    its = "".join(word for word in other_words if word not in words)
     if not own or not its:
         return name.endswith(other) or other.endswith(name)
     is_abbreviated = min(len(own), len(its)) > 3 and (own.startswith(its) or its.startswith(own))
@@ -128,7 +135,10 @@ async def service_link(error_line: ErrorLine, settings: Settings) -> Cause | Non
 def login(_error_line: ErrorLine, settings: Settings) -> Cause | None:
     """Find a credential that was stored wrongly. A server does not say which one it has rejected."""
     for name, value in settings.variables.items():
-        if _CREDENTIAL.search(name) and (cause := _malformed(name, value, settings) or _encoded_twice(name, value)):
+        if not _CREDENTIAL.search(name):
+            continue
+        cause = _malformed(name, value, settings) or _encoded_twice(name, value)
+        if cause:
             return replace(cause, is_guess=True)
     return None
 
@@ -139,7 +149,8 @@ def malformed_in(line: str, settings: Settings) -> Cause | None:
         text = value.text or ""
         quotable = [text, repr(text)[1:-1], *(found[0] for found in _REFERENCE.finditer(text[:600]))]
         is_quoted = len(text) > 2 and (any(part in line for part in quotable) or line.endswith(f"'{text.rstrip()}"))
-        if is_quoted and (cause := _malformed(name, value, settings)):
+        cause = _malformed(name, value, settings) if is_quoted else None
+        if cause:
             return cause
     for reference in re.findall(r"\$\((\w{1,80})\)", line):
         if reference not in settings.variables and f"$({reference})" in " ".join(settings.arguments):
@@ -150,7 +161,8 @@ def malformed_in(line: str, settings: Settings) -> Cause | None:
 
 def _malformed(name: str, value: Value, settings: Settings) -> Cause | None:
     """Find what is wrong with a value, whatever it is for."""
-    text, title = value.text or "", variable_title(name, value)
+    text = value.text or ""
+    title = variable_title(name, value)
     if text != text.strip() and "\n" not in text.strip():
         fix = "Store it without. For a Secret, use `printf %s VALUE | base64` instead of `echo`, or `stringData`."
         return Cause(f"the {title} has a newline or a space at its end or start", fix)
@@ -159,7 +171,10 @@ def _malformed(name: str, value: Value, settings: Settings) -> Cause | None:
     names = list(settings.variables)
     for bracket, other in _REFERENCE.findall(text[:600]):
         if value.source and other in names:
-            fix = "Write the value out. Or move it to `env`, after the variables that it uses, and write them as `$(NAME)`."
+            fix = (
+                "Write the value out. Or move it to `env`, after the variables that it uses, and write them as "
+                "`$(NAME)`."
+            )
             return Cause(f"the {title} refers to another, and such a reference is not replaced", fix)
         if not value.source and bracket != "(" and (bracket or other in names):
             fix = f"Write `$({other})`, and define it earlier."

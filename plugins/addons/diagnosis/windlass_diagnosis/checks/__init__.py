@@ -1,7 +1,7 @@
 """The built-in checks.
 
-An alarm during a normal start or rollout would teach users to ignore the diagnosis. So a state that is also normal for a
-moment counts only after a delay, which each module states, and pods that are being replaced are not examined.
+An alarm during a normal start or rollout would teach users to ignore the diagnosis. So a state that is also normal for
+a moment counts only after a delay, which each module states, and pods that are being replaced are not examined.
 """
 
 from windlass.apis.resources import (

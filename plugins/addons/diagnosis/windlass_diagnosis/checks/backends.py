@@ -7,7 +7,7 @@ from windlass import Obj, ObjView
 from windlass.apis.resources import INGRESSES
 from windlass_diagnosis import policies
 from windlass_diagnosis.containers import containers_of
-from windlass_diagnosis.owners import owners_of
+from windlass_diagnosis.owners import top_owner_of
 from windlass_diagnosis.ports import (
     BIND_ALL,
     Listening,
@@ -22,7 +22,8 @@ from windlass_diagnosis.reader import ClusterReader, Socket
 from windlass_diagnosis.related import backends_of
 from windlass_diagnosis.wording import labels_text, listed
 
-LISTEN_SECONDS, SLOW_LISTEN_SECONDS = 15.0, 120.0
+LISTEN_SECONDS = 15.0
+SLOW_LISTEN_SECONDS = 120.0
 """Without a readiness probe, a pod is an endpoint before it listens. That is a note after the first, then an error."""
 
 
@@ -40,7 +41,7 @@ async def examine(service: Obj, pods: Sequence[Obj], cluster: ClusterReader) -> 
             if isinstance(finding, Pending):
                 findings.append(finding)
             elif finding and serving:
-                findings.append(await _stranger(service, pod, serving[0], finding, cluster))
+                findings.append(await _blame_selector(service, pod, serving[0], finding, cluster))
             elif finding:
                 closed.append((port, finding))
         if serving:
@@ -55,7 +56,8 @@ async def examine(service: Obj, pods: Sequence[Obj], cluster: ClusterReader) -> 
 
 def closed_port(port: ObjView, target: int, pod: ObjView, sockets: Sequence[Socket], running: float) -> Problem | None:
     """Return a problem if connections to a pod's target port are refused. Pure."""
-    listening, evidence = listening_on(target, sockets), [sockets_line(pod["metadata"]["name"], sockets)]
+    listening = listening_on(target, sockets)
+    evidence = [sockets_line(pod["metadata"]["name"], sockets)]
     forwards = f"Port {port['port']} is forwarded to port {target} of the pods"
     if listening is Listening.YES:
         return None
@@ -84,13 +86,18 @@ async def _at_pod(service: Obj, port: Obj, pod: Obj, cluster: ClusterReader) -> 
     return problem if running > LISTEN_SECONDS else Pending(f"port {target} of its pods is not open")
 
 
-async def _stranger(service: Obj, pod: Obj, serving: Obj, problem: Problem, cluster: ClusterReader) -> Problem:
+async def _blame_selector(service: Obj, pod: Obj, serving: Obj, problem: Problem, cluster: ClusterReader) -> Problem:
     """Blame the selector if a pod that does not listen belongs to another workload than one that does."""
-    stranger, server = [[obj, *await owners_of(obj, cluster)][-1] for obj in (pod, serving)]
-    if stranger["metadata"]["uid"] == server["metadata"]["uid"] or problem.reason != "TargetPortClosed":
+    workload = await top_owner_of(pod, cluster)
+    server = await top_owner_of(serving, cluster)
+    if workload["metadata"]["uid"] == server["metadata"]["uid"] or problem.reason != "TargetPortClosed":
         return problem
-    name, selector = "{kind} {metadata[name]}".format_map(stranger), labels_text(service["spec"]["selector"])
-    cause = f"Its selector {selector} also matches {name}, which does not listen on the target port, so some connections fail."
+    name = "{kind} {metadata[name]}".format_map(workload)
+    selector = labels_text(service["spec"]["selector"])
+    cause = (
+        f"Its selector {selector} also matches {name}, which does not listen on the target port, so some connections "
+        "fail."
+    )
     fix = "Add a label to the `selector` that only the server's pods have."
     evidence = [
         f"pod {item['metadata']['name']} has the labels {labels_text(item['metadata']['labels'])}"
@@ -100,6 +107,7 @@ async def _stranger(service: Obj, pod: Obj, serving: Obj, problem: Problem, clus
 
 
 async def _is_used(service: Obj, port: Obj, cluster: ClusterReader) -> bool:
+    """Return whether an Ingress uses a Service's port."""
     with cluster.optional():
         ingresses = await cluster.find(INGRESSES, service["metadata"]["namespace"])
         backends = [backend for ingress in ingresses for backend in backends_of(ingress)]
@@ -114,14 +122,18 @@ def _as_spare(problem: Problem) -> Problem:
 
 
 async def _isolated(port: Obj, pod: Obj, cluster: ClusterReader) -> list[Problem]:
-    """Report NetworkPolicies that let nobody reach a port. That is a mistake if they open the Service's port instead."""
+    """Report NetworkPolicies that close a port to all pods. It is a mistake if they open the Service's instead."""
     with cluster.optional():
-        target, found = target_port(port, pod) or 0, await policies.isolating("ingress", pod, cluster)
+        target = target_port(port, pod) or 0
+        found = await policies.isolating("ingress", pod, cluster)
         rules = policies.rules_of(found, "ingress")
         if found and not any(policies.allows_port(rule, target, named_ports(pod)) for rule in rules):
             names = listed(policy["metadata"]["name"] for policy in found)
             cause = f"NetworkPolicy {names} lets no other pod connect to port {target} of its pods."
-            fix = f"To allow that, add an `ingress` rule for port {target}. A policy names the pods' port, not the Service's."
+            fix = (
+                f"To allow that, add an `ingress` rule for port {target}. "
+                "A policy names the pods' port, not the Service's."
+            )
             is_mistake = any(policies.allows_port(rule, port["port"], {}) for rule in rules)
             return [Problem("BlockedByPolicy", cause, fix, severity="warning" if is_mistake else "note")]
     return []
@@ -134,7 +146,8 @@ async def _wrong_protocol(service: Obj, pod: Obj, cluster: ClusterReader) -> lis
         return []
     with cluster.optional():
         for port in service["spec"].get("ports") or ():
-            if (target := target_port(port, pod)) in open_ports(await cluster.sockets(pod) or ()):
+            target = target_port(port, pod)
+            if target in open_ports(await cluster.sockets(pod) or ()):
                 cause = (
                     f"Port {port['port']} forwards only {port['protocol']}, while the pods listen on TCP port {target}."
                 )

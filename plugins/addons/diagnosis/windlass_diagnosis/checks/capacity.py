@@ -11,8 +11,9 @@ from windlass_diagnosis.problem import Problem
 from windlass_diagnosis.reader import ClusterReader, UnreadableError
 from windlass_kinds.objects.pods import CPU, matches_node, pod_requests, reserved_spec, resource_amount
 
-MIB, GIB = 2**20, 2**30
-SLIP_FROM = {CPU: 50_000, "memory": 64 * GIB}
+MIB = 2**20
+GIB = 2**30
+WRONG_UNIT_FROM = {CPU: 50_000, "memory": 64 * GIB}
 """A request of this size that no node could ever meet probably has the wrong unit."""
 RUNNING = "status.phase!=Succeeded,status.phase!=Failed,spec.nodeName!="
 
@@ -20,10 +21,15 @@ RUNNING = "status.phase!=Succeeded,status.phase!=Failed,spec.nodeName!="
 async def insufficient(pod: Obj, resource: str, evidence: Sequence[str], cluster: ClusterReader) -> Problem:
     """Explain a request that no node can meet. The nodes' numbers need the right to list nodes and all pods."""
     wanted = pod_requests(pod["spec"]).get(resource, 0)
-    cause, lines, largest = f"The pod requests {amount(resource, wanted)}, more than any node has free.", [], 0
+    cause = f"The pod requests {amount(resource, wanted)}, more than any node has free."
+    lines = []
+    largest = 0
     with suppress(UnreadableError):
-        nodes = [one for one in await cluster.find(NODES) if matches_node(pod["spec"], one) and _is_usable(one, pod)]
-        if problem := await unusable_devices(pod, resource, nodes, evidence, cluster):
+        nodes = [
+            node for node in await cluster.find(NODES) if matches_node(pod["spec"], node) and _is_usable(node, pod)
+        ]
+        problem = await unusable_devices(pod, resource, nodes, evidence, cluster)
+        if problem:
             return problem
         sizes = {node["metadata"]["name"]: _allocatable(node, resource) for node in nodes}
         largest = max(sizes.values(), default=0)
@@ -31,7 +37,9 @@ async def insufficient(pod: Obj, resource: str, evidence: Sequence[str], cluster
         free = {name: max(size - requested[name][resource], 0) for name, size in sizes.items()}
         if free:
             best = max(free, key=lambda name: free[name])
-            most, size, taken = (amount(resource, one) for one in (free[best], sizes[best], requested[best][resource]))
+            most = amount(resource, free[best])
+            size = amount(resource, sizes[best])
+            taken = amount(resource, requested[best][resource])
             cause = f"The pod requests {amount(resource, wanted)}, but no node has more than {most} free."
             lines = [f"node {best} has {size}, of which other pods request {taken}"]
     question = _unit_question(resource, wanted) if wanted > largest else ""
@@ -50,7 +58,7 @@ def amount(resource: str, number: int) -> str:
 
 
 def _unit_question(resource: str, wanted: int) -> str:
-    if resource not in SLIP_FROM or wanted < SLIP_FROM[resource]:
+    if resource not in WRONG_UNIT_FROM or wanted < WRONG_UNIT_FROM[resource]:
         return ""
     return f"Did you mean {wanted // 1000}m? " if resource == CPU else f"Did you mean {wanted // GIB}Mi? "
 

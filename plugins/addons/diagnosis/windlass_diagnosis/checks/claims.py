@@ -29,14 +29,16 @@ async def examine(claim: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
     if phase == "Lost":
         cause = f'Its PersistentVolume "{claim["spec"].get("volumeName")}" was deleted, or belongs to another claim.'
         yield Problem("VolumeLost", cause, "Create the PersistentVolume again, or replace the claim.")
-    if problem := await lost_node(claim, cluster):
+    problem = await lost_node(claim, cluster)
+    if problem:
         yield problem
     if phase != "Pending" or cluster.age(claim) < BINDING_SECONDS:
         return
     classes = None
     with suppress(UnreadableError):
         classes = await cluster.find(STORAGECLASSES)
-    if problem := explain_pending(claim, classes, await cluster.warnings(claim), cluster.age(claim)):
+    problem = explain_pending(claim, classes, await cluster.warnings(claim), cluster.age(claim))
+    if problem:
         yield problem
 
 
@@ -85,12 +87,14 @@ def _unreachable(volume: Obj, nodes: Sequence[Obj]) -> Problem:
 
 def explain_pending(claim: Obj, classes: Sequence[Obj] | None, events: Sequence[Obj], age: float) -> Problem | None:
     """Explain a pending claim. `classes` is None if the caller may not list them. Pure."""
-    name, by_name = storage_class_of(claim), {one["metadata"]["name"]: one for one in classes or ()}
+    name = storage_class_of(claim)
+    by_name = {storage_class["metadata"]["name"]: storage_class for storage_class in classes or ()}
     evidence = [*map(event_line, events[:1]), "pods that use the claim cannot start"]
     if classes is not None:
         evidence.append(f"StorageClasses in this cluster: {listed(by_name) or 'none'}")
     is_reported_missing = any(f'"{name}" not found' in event.get("message", "") for event in events)
-    if volume := claim["spec"].get("volumeName"):
+    volume = claim["spec"].get("volumeName")
+    if volume:
         fix = "Create that volume with the claim's class, size and access modes, or remove `volumeName`."
         return Problem("ClaimPending", f'The claim cannot be bound to PersistentVolume "{volume}".', fix, evidence)
     if not name:
@@ -98,8 +102,12 @@ def explain_pending(claim: Obj, classes: Sequence[Obj] | None, events: Sequence[
         return Problem(
             "ClaimPending", cause, "Set `storageClassName`, or create a matching PersistentVolume.", evidence
         )
-    if is_reported_missing if classes is None else name not in by_name:
-        fix = f"{did_you_mean(name, by_name)}Delete the claim, and apply it with another `storageClassName`, or with none for the default."
+    is_missing = is_reported_missing if classes is None else name not in by_name
+    if is_missing:
+        fix = (
+            f"{did_you_mean(name, by_name)}Delete the claim, and apply it with another `storageClassName`, or with "
+            "none for the default."
+        )
         return Problem("MissingStorageClass", f'StorageClass "{name}" does not exist.', fix, evidence)
     if events and not is_reported_missing:
         general = "Change the claim as the event requires, or create a matching PersistentVolume."
@@ -120,6 +128,5 @@ def explain_pending(claim: Obj, classes: Sequence[Obj] | None, events: Sequence[
 
 
 def _waits_for_pod(claim: Obj, storage_class: Obj) -> bool:
-    return storage_class.get("volumeBindingMode") == WAIT_FOR_FIRST_CONSUMER and SELECTED_NODE not in annotations_of(
-        claim
-    )
+    binds_late = storage_class.get("volumeBindingMode") == WAIT_FOR_FIRST_CONSUMER
+    return binds_late and SELECTED_NODE not in annotations_of(claim)

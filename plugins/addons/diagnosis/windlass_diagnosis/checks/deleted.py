@@ -20,7 +20,16 @@ NOTE_SECONDS = 3600.0
 MAX_NOTES = 5
 """Each costs a request to a node."""
 CURRENT_CRASHES = frozenset(
-    "CrashLoop ExitsImmediately BadCommand StartFailed InitContainerFailed OutOfMemory JobFailed CronJobFailed".split()  # noqa: SIM905
+    {
+        "CrashLoop",
+        "ExitsImmediately",
+        "BadCommand",
+        "StartFailed",
+        "InitContainerFailed",
+        "OutOfMemory",
+        "JobFailed",
+        "CronJobFailed",
+    }
 )
 """A workload with one of these problems needs no note."""
 
@@ -41,16 +50,18 @@ async def examine_workload(workload: Obj, cluster: ClusterReader) -> AsyncIterat
 
 
 async def final_crash(kind: str, cluster: ClusterReader) -> Obj | None:
-    """Return the record of a crash in the last version of the deleted object that is diagnosed, unless it then succeeded."""
+    """Return the record of a crash in the last version of the deleted object, unless it succeeded afterwards."""
     records = await cluster.records()
     last = [record for record in records if record["owners"] == records[0]["owners"]]
-    last = last[:1] if kind == "Pod" else last  # a StatefulSet's pods share their name and their owner
+    if kind == "Pod":  # a StatefulSet's pods share their name and their owner
+        last = last[:1]
     return next((record for record in last if record["crashed"] and last[0]["state"] != "Succeeded"), None)
 
 
 async def describe_end(cluster: ClusterReader) -> str:
     """Return what to add to "not found" for a deleted object without a final crash."""
-    if not (records := await cluster.records()):
+    records = await cluster.records()
+    if not records:
         return ""
     crashed = next((record["name"] for record in records if record["crashed"]), "")
     earlier = (
@@ -61,7 +72,8 @@ async def describe_end(cluster: ClusterReader) -> str:
 
 async def examine_deleted(obj: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
     """Yield the final crash of a deleted pod or workload."""
-    if record := await final_crash(obj["kind"], cluster):
+    record = await final_crash(obj["kind"], cluster)
+    if record:
         unknown = Problem("PodFailed", f"Pod {record['name']} has crashed.", f"Read {command('logs', obj)}.")
         yield replace(await _explain(record, cluster) or unknown, severity="error")
 
@@ -83,11 +95,16 @@ async def _newest_crash(workload: ObjView, cluster: ClusterReader) -> Obj | None
 async def _explain(record: Obj, cluster: ClusterReader, within_seconds: float = math.inf) -> Problem | None:
     """Explain a deleted pod's last crash, if it is known and recent enough."""
     pod = await cluster.deleted_pod(record)
-    crashes = [crash for container in (containers_of(pod) if pod else ()) if (crash := _crash(container, record))]
+    if not pod:
+        return None
+    candidates = (_crash(container, record) for container in containers_of(pod))
+    crashes = [crash for crash in candidates if crash]
     if not crashes:
         return None
     # A container that was stopped with its pod may exit with an error too, but that is its only exit.
-    container = max(crashes, key=lambda one: (bool(one.status.get("lastState")), one.last_exit.get("finishedAt") or ""))
+    container = max(
+        crashes, key=lambda crash: (bool(crash.status.get("lastState")), crash.last_exit.get("finishedAt") or "")
+    )
     seconds = cluster.seconds_since(container.last_exit.get("finishedAt"))
     if seconds >= within_seconds:
         return None
@@ -99,7 +116,8 @@ async def _explain(record: Obj, cluster: ClusterReader, within_seconds: float = 
 
 def _crash(container: Container, record: Obj) -> Container | None:
     """Return the container as if its last crash were its last exit, or None if it has not crashed."""
-    last, earlier = container.state("terminated"), (container.status.get("lastState") or {}).get("terminated") or {}
+    last = container.state("terminated")
+    earlier = (container.status.get("lastState") or {}).get("terminated") or {}
     was_stopped = record["state"] == "Stopped" or bool(container.pod["status"].get("reason"))
     is_own = last.get("reason") == "OOMKilled" or (last.get("exitCode") and not was_stopped)
     if not is_own and (earlier or last.get("exitCode", 0) in exits.KILLED_CODES):

@@ -1,4 +1,4 @@
-"""Pods that wait for the devices of ResourceClaims. The scheduler's message has the cause, and this module adds the fix."""
+"""Pods that wait for the devices of ResourceClaims. The scheduler reports the cause, and this module adds the fix."""
 
 import re
 from collections.abc import Sequence
@@ -107,10 +107,12 @@ def may_be_incidental(problem: Problem) -> bool:
 async def device_problem(pod: Obj, reasons: str, evidence: Sequence[str], cluster: ClusterReader) -> Problem:
     """Explain the reasons that concern claims."""
     for missing, resource, kind in _MISSING:
-        if found := missing.search(reasons):
+        found = missing.search(reasons)
+        if found:
             return await _missing_object(pod, resource, kind, found[1], evidence, cluster)
     for pattern, reason, cause, fix in _SHORTAGES:
-        if found := re.search(pattern, reasons):
+        found = re.search(pattern, reasons)
+        if found:
             return Problem(reason, cause.format(found[1]), fix, evidence)
     if NO_DRIVER in reasons:
         return await _no_driver(evidence, cluster)

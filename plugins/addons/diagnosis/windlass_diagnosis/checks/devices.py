@@ -17,7 +17,11 @@ _WAITING = re.compile(r"not enough free (\S+):|(\S+) is not assigned until")
 async def awaited_devices(pod: ObjView, message: str, cluster: ClusterReader) -> Problem | None:
     """Explain a container whose node reports in `message` that it has no device for it."""
     with cluster.optional():
-        if (found := _WAITING.match(message)) and (node := await cluster.get(NODES, pod["spec"]["nodeName"])):
+        found = _WAITING.match(message)
+        if not found:
+            return None
+        node = await cluster.get(NODES, pod["spec"]["nodeName"])
+        if node:
             return await unusable_devices(pod, found[1] or found[2], [node], [message], cluster)
     return None
 
@@ -30,9 +34,11 @@ async def unusable_devices(
     for node in nodes:
         devices = [device for device in node_devices(node) if device.resource == resource]
         unusable = [device for device in devices if not device.healthy]
-        if not unusable or sum(not (device.healthy and device.holders) for device in devices) < wanted:
+        in_use = [device for device in devices if device.healthy and device.holders]
+        if not unusable or len(devices) - len(in_use) < wanted:
             continue
-        name, uids = node["metadata"]["name"], {uid for device in unusable for uid in device.holders}
+        name = node["metadata"]["name"]
+        uids = {uid for device in unusable for uid in device.holders}
         has = "only unhealthy ones" if unusable == devices else f"too few, with {len(unusable)} unusable"
         reason = max(unusable, key=lambda device: len(device.holders)).message or "their driver gives no reason"
         cause = f"The pod requests {wanted} {resource}, but node {name} has {has}: {reason}."

@@ -14,7 +14,8 @@ from windlass_diagnosis.reader import ClusterReader, time_of
 from windlass_diagnosis.wording import command, counted, duration
 from windlass_kinds.objects.pods import has_failed_for_good, restart_limits
 
-RECOVERY_SECONDS, MAX_RECOVERY_SECONDS = 10.0, 60.0
+RECOVERY_SECONDS = 10.0
+MAX_RECOVERY_SECONDS = 60.0
 """A crash loop has ended when the container has run this much longer than the last time, or for the maximum."""
 OOM_SECONDS = 600.0
 """How long an OOM kill is reported after the restart. The limit is unchanged, so it is likely to recur."""
@@ -29,7 +30,7 @@ NOT_ITS_FAULT = ("ContainerStatusUnknown", "Unknown", "RestartingAllContainers")
 
 
 def has_exited_recently(container: Container, cluster: ClusterReader) -> bool:
-    """Return whether a ready container needs a closer look."""
+    """Return whether a container has restarted so recently that it must be examined although it is ready."""
     return container.restarts > 0 and cluster.seconds_since(container.last_exit.get("finishedAt")) < OOM_SECONDS
 
 
@@ -59,13 +60,15 @@ async def recent_oom(container: Container, cluster: ClusterReader) -> list[Probl
 
 async def killed_processes(container: Container, cluster: ClusterReader) -> list[Problem]:
     """Report a running container in which the kernel has killed a process, such as a server's worker."""
-    started, events = container.state("running").get("startedAt", ""), []
+    started = container.state("running").get("startedAt", "")
+    events = []
     with cluster.optional():
         events = await cluster.warnings(container.pod, "ProcessOOMKilled") if started and container.memory_limit else []
     event = next(filter(container.is_subject_of, events), None)
     if event is None or time_of(event) < started or cluster.seconds_since(time_of(event)) > OOM_SECONDS:
         return []
-    limit, log = container.memory_limit, await cluster.glance(container.pod, container.name)
+    limit = container.memory_limit
+    log = await cluster.glance(container.pod, container.name)
     cause = f"{container.title} runs, but the kernel kills processes in it for lack of memory. Its limit is {limit}."
     evidence = [
         f"pod {container.pod['metadata']['name']}: last reported {duration(cluster.seconds_since(time_of(event)))} ago"
@@ -92,7 +95,8 @@ async def finished_server(container: Container, cluster: ClusterReader) -> list[
 
 async def explain_failed_pod(pod: Obj, cluster: ClusterReader) -> Problem:
     """Explain a pod in the phase Failed."""
-    reason, message = pod["status"].get("reason", ""), pod["status"].get("message", "")
+    reason = pod["status"].get("reason", "")
+    message = pod["status"].get("message", "")
     failed = next((container for container in containers_of(pod) if container.last_exit.get("exitCode")), None)
     if failed and not reason:
         return tiny_limit(failed) or await explain(failed, cluster)
@@ -150,8 +154,10 @@ async def failed_hook(container: Container, cluster: ClusterReader) -> Problem |
 
 def classify(container: Container) -> Problem:
     """Explain a container's last exit from its status. Pure."""
-    last, title = container.last_exit, container.title
-    code, message = last.get("exitCode", 0), last.get("message", "").strip()
+    last = container.last_exit
+    title = container.title
+    code = last.get("exitCode", 0)
+    message = last.get("message", "").strip()
     restarts = f", {counted(container.restarts, 'restart')}" if container.restarts else ""
     evidence = [f"pod {container.pod['metadata']['name']}: exit code {code}{restarts}"]
     if last.get("reason") == "OOMKilled":
@@ -172,8 +178,10 @@ def classify(container: Container) -> Problem:
         )
     fix = f"Fix the error in its log. {container.logs_command} prints all of it."
     if container.state("running"):  # the newest run has not failed yet
-        fix = f"Fix the error in its log. {command('logs', container.pod, f'-c {container.name} --previous')} prints all of it."
-    if code == 128 + signal.SIGKILL and (limit := container.memory_limit):  # Docker can miss an OOM kill
+        previous_logs = command("logs", container.pod, f"-c {container.name} --previous")
+        fix = f"Fix the error in its log. {previous_logs} prints all of it."
+    limit = container.memory_limit
+    if code == 128 + signal.SIGKILL and limit:  # Docker can miss an OOM kill
         fix = f"It may have exceeded its memory limit of {limit}. Otherwise: {fix}"
     is_restarted = container.restart_policy != "Never" and "record" not in container.pod
     is_restarted = is_restarted and not has_failed_for_good(container.pod, container.status)
@@ -189,7 +197,8 @@ def classify(container: Container) -> Problem:
 
 
 def _out_of_memory(container: Container, evidence: list[str]) -> Problem:
-    if not (limit := container.memory_limit):
+    limit = container.memory_limit
+    if not limit:
         cause = f"{container.title} was killed because its node ran out of memory."
         return Problem("OutOfMemory", cause, "Set `resources.requests.memory` to what it needs.", evidence)
     cause = f"{container.title} was killed because it exceeded its memory limit of {limit}."

@@ -30,38 +30,52 @@ async def stuck_deletion(obj: Obj, cluster: ClusterReader) -> AsyncIterator[Prob
     seconds = cluster.seconds_since(rfc3339(requested)) - grace
     if seconds < STUCK_SECONDS:
         return
-    subject, finalizers = f"{obj['kind']} {obj['metadata']['name']}", obj["metadata"].get("finalizers") or []
+    problem = await _explain(obj, seconds, cluster)
+    if problem:
+        yield problem
+
+
+async def _explain(obj: Obj, seconds: float, cluster: ClusterReader) -> Problem | None:
+    """Return the most specific cause of a deletion that has been due for `seconds`."""
+    subject = f"{obj['kind']} {obj['metadata']['name']}"
+    finalizers = obj["metadata"].get("finalizers") or []
     evidence = [f"its deletion has been due for {duration(seconds)}"]
-    if CLAIM_PROTECTION in finalizers and (users := await _users(obj, cluster)):
-        fix = "Delete those pods' workloads, or remove the claim from them. The claim and its data are then deleted."
-        yield Problem(
-            "ClaimInUse",
-            "The claim is being deleted, but pods still use it.",
-            fix,
-            [*evidence, f"used by {listed(users)}"],
-        )
-    elif obj["kind"] in COPY_SOURCES and (pending := await cluster.warnings(obj, *COPY_REASONS)):
-        fix = "Wait for the copy, or delete it if it cannot finish. Removing the finalizer may lose its data."
-        yield Problem("CopyInProgress", f"{pending[0]['message']}.", fix, evidence)
-    elif blocking := [one for one in finalizers if seconds > SLOW_SECONDS or not one.startswith(BUILT_IN)]:
+    if CLAIM_PROTECTION in finalizers:
+        users = await _users(obj, cluster)
+        if users:
+            cause = "The claim is being deleted, but pods still use it."
+            fix = (
+                "Delete those pods' workloads, or remove the claim from them. The claim and its data are then deleted."
+            )
+            return Problem("ClaimInUse", cause, fix, [*evidence, f"used by {listed(users)}"])
+    if obj["kind"] in COPY_SOURCES:
+        pending = await cluster.warnings(obj, *COPY_REASONS)
+        if pending:
+            fix = "Wait for the copy, or delete it if it cannot finish. Removing the finalizer may lose its data."
+            return Problem("CopyInProgress", f"{pending[0]['message']}.", fix, evidence)
+    blocking = [name for name in finalizers if seconds > SLOW_SECONDS or not name.startswith(BUILT_IN)]
+    if blocking:
+        cause = f"The deletion of {subject} waits for the finalizer {listed(blocking)}."
         fix = (
             "Start the controller that owns the finalizer. To skip its cleanup, remove it from `metadata.finalizers`: "
             "in your manifest, followed by `windlass apply`, or in `windlass dashboard` if a controller added it."
         )
-        yield Problem(
-            "StuckFinalizer", f"The deletion of {subject} waits for the finalizer {listed(blocking)}.", fix, evidence
-        )
-    elif obj["kind"] == "Pod" and seconds > POD_SECONDS:
+        return Problem("StuckFinalizer", cause, fix, evidence)
+    if obj["kind"] == "Pod" and seconds > POD_SECONDS:
         node = obj["spec"].get("nodeName")
         cause = f"Node {node} has not confirmed that a deleted pod has stopped."
         fix = f"Run `windlass why node/{node}`. {volumes.FENCE.format(node=node)}"
         stuck = Problem("StuckTerminating", cause, fix, [f"pod {obj['metadata']['name']}", *evidence])
-        yield await volumes.not_released(obj, cluster) or stuck
-    elif obj["kind"] == "Namespace" and (remaining := _remaining(obj, seconds)):
-        fix = "Start the controllers that own those finalizers, or remove the finalizers from the remaining objects."
-        yield Problem(
-            "StuckNamespace", "The namespace is being deleted, but objects remain in it.", fix, [*evidence, *remaining]
-        )
+        return await volumes.not_released(obj, cluster) or stuck
+    if obj["kind"] == "Namespace":
+        remaining = _remaining(obj, seconds)
+        if remaining:
+            cause = "The namespace is being deleted, but objects remain in it."
+            fix = (
+                "Start the controllers that own those finalizers, or remove the finalizers from the remaining objects."
+            )
+            return Problem("StuckNamespace", cause, fix, [*evidence, *remaining])
+    return None
 
 
 async def _users(claim: Obj, cluster: ClusterReader) -> list[str]:
@@ -75,7 +89,7 @@ async def _users(claim: Obj, cluster: ClusterReader) -> list[str]:
 
 def _remaining(namespace: Obj, seconds: float) -> list[str]:
     """Return what the namespace controller reports, once that is more than pods that are shutting down."""
-    conditions = [one for one in namespace.get("status", {}).get("conditions") or () if one["status"] == "True"]
+    conditions = [entry for entry in namespace.get("status", {}).get("conditions") or () if entry["status"] == "True"]
     messages = {condition["type"]: condition.get("message", "") for condition in conditions}
     # The message is "Some content in the namespace has finalizers remaining: NAME in 1 resource instances, ...".
     finalizers = messages.get("NamespaceFinalizersRemaining", "").partition("remaining: ")[2].split(", ")

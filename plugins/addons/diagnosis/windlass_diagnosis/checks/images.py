@@ -45,7 +45,8 @@ def explain(container: Container, absent_secrets: list[str]) -> Problem:
 
 
 def _classify(container: Container, absent_secrets: list[str]) -> Problem:
-    image, message = container.spec["image"], container.waiting_message
+    image = container.spec["image"]
+    message = container.waiting_message
     detail = message.replace(image, "")  # the name itself may contain any of the words
 
     def certain(reason: str, cause: str, fix: str) -> Problem:
@@ -65,8 +66,8 @@ def _classify(container: Container, absent_secrets: list[str]) -> Problem:
     if is_rate_limit(detail):
         cause = f'The registry of image "{image}" limits pulls, and the node has reached that limit.'
         fix = (
-            "For a higher limit, put a login in a Secret and name it in `imagePullSecrets`, or run `docker login` on the node. "
-            f"Or configure a mirror, or wait: the node tries again.{_policy_advice(container)}"
+            "For a higher limit, put a login in a Secret and name it in `imagePullSecrets`, or run `docker login` on "
+            f"the node. Or configure a mirror, or wait: the node tries again.{_policy_advice(container)}"
         )
         return Problem("ImagePullRateLimited", cause, fix, _evidence(container, absent_secrets))
     if _PLATFORM.search(detail):
@@ -102,7 +103,8 @@ def _evidence(container: Container, absent_secrets: list[str]) -> list[str]:
 def _credentials_advice(container: Container, absent_secrets: list[str]) -> str:
     if absent_secrets:
         return f"Create the Secret {listed(absent_secrets)}, of type kubernetes.io/dockerconfigjson, with a login."
-    if names := _pull_secrets(container):
+    names = _pull_secrets(container)
+    if names:
         return f"Check the name, and that the Secret {listed(names)} has a valid login for this registry."
     return "Check the name. For a private image, put a login in a Secret and name it in `imagePullSecrets`."
 

@@ -52,7 +52,8 @@ async def _controller(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Pro
 def class_problems(ingress: ObjView, classes: Sequence[ObjView], age: float) -> Iterator[Problem]:
     """Explain an Ingress without an address. Pure."""
     names = [ingress_class["metadata"]["name"] for ingress_class in classes]
-    default = next((one["metadata"]["name"] for one in classes if annotations_of(one).get(IS_DEFAULT) == "true"), "")
+    defaults = [ingress_class for ingress_class in classes if annotations_of(ingress_class).get(IS_DEFAULT) == "true"]
+    default = defaults[0]["metadata"]["name"] if defaults else ""
     name = (
         ingress["spec"].get("ingressClassName") or annotations_of(ingress).get("kubernetes.io/ingress.class") or default
     )
@@ -72,7 +73,8 @@ def class_problems(ingress: ObjView, classes: Sequence[ObjView], age: float) -> 
 async def _backends(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
     namespace = ingress["metadata"]["namespace"]
     for backend in backends_of(ingress):
-        name, wanted = backend["name"], backend["port"].get("name") or backend["port"].get("number")
+        name = backend["name"]
+        wanted = backend["port"].get("name") or backend["port"].get("number")
         service = await cluster.get(SERVICES, name, namespace)
         if service is None:
             others = [other["metadata"]["name"] for other in await cluster.find(SERVICES, namespace)]
@@ -101,9 +103,8 @@ async def _certificates(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[P
         is_ordered = any(key in annotations_of(ingress) for key in ISSUER_ANNOTATIONS)
         if is_ordered and not events and cluster.age(ingress) < ISSUING_SECONDS:
             continue
-        cause = f'The Secret "{name}" for its certificate ' + (
-            "lacks tls.crt or tls.key." if secret else "does not exist."
-        )
+        fault = "lacks tls.crt or tls.key" if secret else "does not exist"
+        cause = f'The Secret "{name}" for its certificate {fault}.'
         hosts = listed(entry.get("hosts") or ()) or "its hosts"
         evidence = [*map(event_line, events[:1]), f"clients of {hosts} get a certificate that they do not trust"]
         create = "Correct `secretName`, or create a Secret of type kubernetes.io/tls with `tls.crt` and `tls.key`."

@@ -22,7 +22,8 @@ RUN_FETCHED = "windlass.dev/run-fetched"
 
 async def examine(job: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
     """Yield an error for a Job that has failed, and a warning for one that retries."""
-    failure, status = _failure(job), job.get("status", {})
+    failure = _failure(job)
+    status = job.get("status", {})
     if _is_complete(job) or not (failure or status.get("failed")):
         return
     cron_job = next(iter(await owners_of(job, cluster)), None)
@@ -45,11 +46,15 @@ def _failed(job: Obj, failure: ObjView, attempt: Problem | None, *, is_scheduled
         limit = "--time" if RUN in labels_of(job) else "activeDeadlineSeconds"
         fix = f"Raise `{limit}`, or make the work faster."
     elif attempt:
-        cause, fix = f"{subject} failed: {clause(attempt.cause)}", attempt.fix
+        cause = f"{subject} failed: {clause(attempt.cause)}"
+        fix = attempt.fix
         evidence += attempt.evidence
     else:
         cause = f"{subject} failed, and its pods have been deleted."
-        fix = f"Read {command('logs', job)} and {command('describe', job)}. With `restartPolicy: Never`, failed pods are kept."
+        fix = (
+            f"Read {command('logs', job)} and {command('describe', job)}. "
+            "With `restartPolicy: Never`, failed pods are kept."
+        )
     return Problem("CronJobFailed" if is_scheduled else "JobFailed", cause, fix + again, evidence)
 
 
@@ -73,24 +78,28 @@ async def _last_attempt(job: Obj, cluster: ClusterReader) -> Problem | None:
 
 async def _is_superseded(job: Obj, cron_job: Obj, cluster: ClusterReader) -> bool:
     """Return whether a later run has finished, or the CronJob has been suspended or given other pods since."""
-    own, current = (comparable_template(template_of(obj))["spec"] for obj in (job, cron_job))
+    own = comparable_template(template_of(job))["spec"]
+    current = comparable_template(template_of(cron_job))["spec"]
     if cron_job["spec"].get("suspend") or own != current:
         return True
-    created, succeeded = job["metadata"]["creationTimestamp"], cron_job.get("status", {}).get("lastSuccessfulTime", "")
+    created = job["metadata"]["creationTimestamp"]
+    succeeded = cron_job.get("status", {}).get("lastSuccessfulTime", "")
 
     def is_later(time: str, than: str) -> bool:
         return chronological(time, cluster.now) > chronological(than, cluster.now)
 
     if is_later(succeeded, job.get("status", {}).get("startTime", created)):
         return True  # the successful Job may have been deleted
-    later = [one for one in await jobs_of(cron_job, cluster) if is_later(one["metadata"]["creationTimestamp"], created)]
+    siblings = await jobs_of(cron_job, cluster)
+    later = [other for other in siblings if is_later(other["metadata"]["creationTimestamp"], created)]
     return any(_failure(other) or _is_complete(other) for other in later)
 
 
 def _failure(job: ObjView) -> ObjView | None:
     conditions = job.get("status", {}).get("conditions") or ()
     return next(
-        (one for one in conditions if one["type"] in ("Failed", "FailureTarget") and one["status"] == "True"), None
+        (entry for entry in conditions if entry["type"] in ("Failed", "FailureTarget") and entry["status"] == "True"),
+        None,
     )
 
 

@@ -37,7 +37,8 @@ def examine(node: Obj, cluster: ClusterReader) -> Iterator[Problem]:
         fix = f"Run `windlass unfence {node['metadata']['name']}`."
         yield Problem("NodeFenced", "The node is back, but is still declared out of service.", fix, severity="warning")
     for condition in conditions:
-        kind, evidence = condition["type"], [_line(condition, cluster)]
+        kind = condition["type"]
+        evidence = [_line(condition, cluster)]
         if condition["status"] != "True":
             continue
         if kind in PRESSURES:

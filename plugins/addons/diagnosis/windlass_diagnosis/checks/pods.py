@@ -63,7 +63,8 @@ async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
 async def _in_any_state(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
     """Return the problems that a pod's status does not show."""
     found = await volumes.unhealthy(pod, cluster)
-    if UNPACK_VOLUMES in annotations_of(pod) and (conflicts := await cluster.warnings(pod, "UnpackConflict")):
+    conflicts = await cluster.warnings(pod, "UnpackConflict") if UNPACK_VOLUMES in annotations_of(pod) else ()
+    if conflicts:
         cause = "It runs without the newest copy of your files."
         fix = "Delete the conflicting files there, and restart it."
         found.append(Problem("UnpackConflict", cause, fix, [event_line(conflicts[0])], severity="warning"))
@@ -77,20 +78,28 @@ def _is_healthy(pod: Obj, containers: Sequence[Container], cluster: ClusterReade
         return True
     is_ready = is_condition_true(pod["status"].get("conditions"), "Ready")
     return is_ready and not any(
-        exits.has_exited_recently(one, cluster) or probes.may_fail_liveness(one, cluster) for one in containers
+        exits.has_exited_recently(container, cluster) or probes.may_fail_liveness(container, cluster)
+        for container in containers
     )
 
 
 async def _while_ready(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
-    """Look at the logs of one ready pod of each template."""
-    if not cluster.may_glance or (key := running.template_key(pod)) in cluster.explained:
+    """Look at the logs of container ready pod of each template."""
+    if not cluster.may_glance:
+        return []
+    key = running.template_key(pod)
+    if key in cluster.explained:
         return []
     cluster.explained.add(key)
     return [problem for container in containers for problem in await running.repeated_errors(container, cluster)]
 
 
 def _symptoms(pod: Obj, containers: Sequence[Container]) -> Hashable:
-    states = tuple((one.waiting_reason, one.last_exit.get("exitCode"), one.status.get("ready")) for one in containers)
+    """Return a key that is equal for pods that fail in the same way, so that only one of them is examined."""
+    states = tuple(
+        (container.waiting_reason, container.last_exit.get("exitCode"), container.status.get("ready"))
+        for container in containers
+    )
     return running.template_key(pod), bool(pod["spec"].get("nodeName")), states
 
 
@@ -99,7 +108,8 @@ async def _problems(
 ) -> list[Problem]:
     if pod["status"].get("phase") == "Failed":
         return await _failed(pod, owners, cluster)
-    if tiny := [problem for problem in map(exits.tiny_limit, containers) if problem]:
+    tiny = [problem for problem in map(exits.tiny_limit, containers) if problem]
+    if tiny:
         return tiny
     if not pod["spec"].get("nodeName"):
         return await scheduling.unscheduled(pod, owners, cluster)
@@ -124,12 +134,13 @@ def _is_queued(pod: Obj) -> bool:
 
 def _event_lines(events: Sequence[Obj]) -> list[str]:
     """Return events as evidence, without the output of probes and hooks, which may have the value of a Secret."""
-    return [
-        event_line(
-            event | {"message": event.get("message", "").partition(":")[0]} if event.get("reason") in QUOTING else event
-        )
-        for event in events
-    ]
+    lines = []
+    for event in events:
+        shown = event
+        if event.get("reason") in QUOTING:
+            shown = event | {"message": event.get("message", "").partition(":")[0]}
+        lines.append(event_line(shown))
+    return lines
 
 
 def _stage(pod: Obj, containers: Sequence[Container]) -> str:
@@ -172,7 +183,8 @@ async def _failed(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -> li
     """Explain a failed pod. A Job's is left to the Job's check, and other workloads have replaced theirs."""
     if not owners:
         return [replace(await exits.explain_failed_pod(pod, cluster), grace_seconds=CERTAIN_SECONDS)]
-    changed = max((one.get("lastTransitionTime") or "" for one in pod["status"].get("conditions") or ()), default="")
+    conditions = pod["status"].get("conditions") or ()
+    changed = max((condition.get("lastTransitionTime") or "" for condition in conditions), default="")
     is_recent = cluster.seconds_since(changed or pod["metadata"]["creationTimestamp"]) < EVICTION_SECONDS
     if owners[0]["kind"] != "Job" and pod["status"].get("reason") and is_recent:
         return [replace(await exits.explain_failed_pod(pod, cluster), severity="warning")]
@@ -181,7 +193,7 @@ async def _failed(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -> li
 
 async def _unexplained(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
     unmet = [condition for condition in pod["status"].get("conditions") or () if condition["status"] != "True"]
-    seconds = min((cluster.seconds_since(one.get("lastTransitionTime")) for one in unmet), default=cluster.age(pod))
+    seconds = min((cluster.seconds_since(entry.get("lastTransitionTime")) for entry in unmet), default=cluster.age(pod))
     if is_condition_true(pod["status"].get("conditions"), "Ready"):
         return []
     if await claims.has_lost_volume(pod, cluster):

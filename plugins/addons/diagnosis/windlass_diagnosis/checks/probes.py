@@ -1,8 +1,8 @@
 """Probes that fail.
 
 A failing probe is normal while an application starts, and nobody knows how long that takes. So it is an error only if
-waiting is unlikely to help: the application listens elsewhere, the path does not exist, the pod was ready before, or the
-time that its author allows has passed. Otherwise it is a note at first.
+waiting is unlikely to help: the application listens elsewhere, the path does not exist, the pod was ready before, or
+the time that its author allows has passed. Otherwise it is a note at first.
 """
 
 import re
@@ -28,7 +28,8 @@ START_SECONDS = 15.0
 """How long after its initial delay a probe may fail without a report."""
 STARTUP_NOTE_SECONDS = 60.0
 """The same for a startup probe, whose author expects it to fail for a while."""
-WARNING_SECONDS, SLOW_START_SECONDS = 120.0, 600.0
+WARNING_SECONDS = 120.0
+SLOW_START_SECONDS = 600.0
 """When the note becomes a warning, and then an error. The second is the default of a Deployment's progress deadline."""
 OPENING_SECONDS = 3.0
 EVENT_BURST = 25
@@ -71,11 +72,16 @@ class Failure:
 
     def problem(self, predicate: str, fix: str, grace_seconds: float | None = CLUSTER_SECONDS) -> Problem:
         """Return a problem whose cause is a sentence about the probe."""
-        name, is_command = self.container.pod["metadata"]["name"], "exec" in self.probe
-        report = self.event and (f"{self.kind.capitalize()} probe failed" if is_command else self.event["message"])
+        name = self.container.pod["metadata"]["name"]
+        is_command = "exec" in self.probe
+        report = ""
+        if self.event:  # a command's output may have a credential, so `shown` adds it
+            report = f"{self.kind.capitalize()} probe failed" if is_command else self.event["message"]
         evidence = [f"pod {name}: {report}" if report else f"pod {name} is not ready"]
-        evidence += [f"it runs: {_command(self.probe)}"] if is_command else []
-        evidence += [] if self.sockets is None else [sockets_line(name, self.sockets)]
+        if is_command:
+            evidence.append(f"it runs: {_command(self.probe)}")
+        if self.sockets is not None:
+            evidence.append(sockets_line(name, self.sockets))
         cause = f"The {self.kind} probe of container {self.container.name} {predicate}."
         return Problem(f"{self.kind.capitalize()}ProbeFailed", cause, fix, evidence, grace_seconds=grace_seconds)
 
@@ -92,9 +98,8 @@ async def failing(container: Container, owners: Sequence[Obj], cluster: ClusterR
     probe = container.spec.get(f"{kind}Probe")
     if container.status.get("ready") or not probe:
         return []
-    if kind == "startup" and (
-        stopped := await killed(container, cluster)
-    ):  # the last run had no more time than this one
+    stopped = await killed(container, cluster) if kind == "startup" else None
+    if stopped:  # the last run had no more time than this one
         return [stopped if container.restarts > 1 else replace(stopped, severity="warning")]
     running = cluster.seconds_since(container.state("running").get("startedAt"))
     if running < probe.get("initialDelaySeconds", 0) + START_SECONDS:
@@ -102,10 +107,12 @@ async def failing(container: Container, owners: Sequence[Obj], cluster: ClusterR
     event = await _last_failure(container, [kind], cluster)
     if event is None and kind == "readiness" and container.spec.get("startupProbe"):
         return []  # the startup probe has only just passed
-    failure, found = await _failure(container, kind, event, cluster), await _of_log(container, cluster)
+    failure = await _failure(container, kind, event, cluster)
+    found = await _of_log(container, cluster)
     wording = await wording_of(container.pod, cluster)
     allowed = wording.start_seconds.get(container.name) if wording else None
-    if certain := _misconfigured(failure, is_overdue=running > (allowed or WARNING_SECONDS)):
+    certain = _misconfigured(failure, is_overdue=running > (allowed or WARNING_SECONDS))
+    if certain:
         found = replace(found, cause=None)
     problem = certain or replace(_unspecific(failure), severity=_severity(failure, found, running, allowed, cluster))
     if kind == "startup" and problem.severity == "note" and running < STARTUP_NOTE_SECONDS:
@@ -130,16 +137,14 @@ def _severity(
     if was_ready or (running > (allowed or SLOW_START_SECONDS) and not is_limited):
         return "error"
     is_server_error = "statuscode: 500" in failure.message and found.key and found.key.is_error
-    return (
-        "warning"
-        if _is_mistake(found) or is_server_error or (failure.kind == "readiness" and running > WARNING_SECONDS)
-        else "note"
-    )
+    is_slow = failure.kind == "readiness" and running > WARNING_SECONDS
+    return "warning" if _is_mistake(found) or is_server_error or is_slow else "note"
 
 
 def may_fail_liveness(container: Container, cluster: ClusterReader) -> bool:
     """Return whether a container is so new that a liveness probe that always fails would not have restarted it yet."""
-    probe, started = container.spec.get("livenessProbe"), container.state("running").get("startedAt")
+    probe = container.spec.get("livenessProbe")
+    started = container.state("running").get("startedAt")
     if not probe or not started:
         return False
     stopping_seconds = container.pod["spec"].get("terminationGracePeriodSeconds", 0)
@@ -147,7 +152,7 @@ def may_fail_liveness(container: Container, cluster: ClusterReader) -> bool:
 
 
 async def failing_liveness(container: Container, cluster: ClusterReader) -> list[Problem]:
-    """Explain a liveness probe that is failing now. With the defaults, a crash loop would show it only after minutes."""
+    """Explain a liveness probe that is failing now. By default, a crash loop would show it only after minutes."""
     event = await _last_failure(container, ["liveness"], cluster) if may_fail_liveness(container, cluster) else None
     if event is None or event.get("count", 1) < 2 or cluster.age(container.pod) < START_SECONDS:
         return []
@@ -157,8 +162,10 @@ async def failing_liveness(container: Container, cluster: ClusterReader) -> list
         return []
     if has_stopped_failing and time_of(event) < container.state("running")["startedAt"]:
         return []
-    failure, found = await _failure(container, "liveness", event, cluster), await _of_log(container, cluster)
-    if certain := _misconfigured(failure):
+    failure = await _failure(container, "liveness", event, cluster)
+    found = await _of_log(container, cluster)
+    certain = _misconfigured(failure)
+    if certain:
         return [failure.shown(replace(found, cause=None), certain)]
     is_imminent = container.restarts or 2 * event["count"] >= probe["failureThreshold"]
     return [replace(failure.shown(found, _unspecific(failure)), severity="warning" if is_imminent else "note")]
@@ -175,12 +182,17 @@ async def killed(container: Container, cluster: ClusterReader) -> Problem | None
     kind = event["message"].split()[0].lower()
     # A program chooses its exit code after SIGTERM, so only the node's event shows that it was stopped.
     kills = [
-        one for one in await cluster.kills(container.pod) if container.is_subject_of(one) and "probe" in one["message"]
+        kill
+        for kill in await cluster.kills(container.pod)
+        if container.is_subject_of(kill) and "probe" in kill["message"]
     ]
-    is_confirmed = any(time_of(one) >= last.get("startedAt", "") or one.get("count", 1) >= EVENT_BURST for one in kills)
+    is_confirmed = any(
+        time_of(kill) >= last.get("startedAt", "") or kill.get("count", 1) >= EVENT_BURST for kill in kills
+    )
     if not is_confirmed and (kills or last.get("exitCode") not in KILLED_CODES[1:]):
         return None
-    failure, found = await _failure(container, kind, event, cluster), await explanation.of_stop(container, cluster)
+    failure = await _failure(container, kind, event, cluster)
+    found = await explanation.of_stop(container, cluster)
     certain = _misconfigured(failure)
     problem = certain or _unspecific(failure)
     limit = f"the probe allows {duration(_allowed_seconds(failure.probe))}; {counted(container.restarts, 'restart')}"
@@ -191,8 +203,8 @@ async def killed(container: Container, cluster: ClusterReader) -> Problem | None
 
 
 def _slow_start(failure: Failure, found: Explanation) -> Cause | None:
-    """Guess that a container was stopped before it opened its declared port, if its log shows only a normal start. Pure."""
-    declared = {one["containerPort"] for one in failure.container.spec.get("ports") or ()}
+    """Guess that a container was stopped before it opened its port, if its log shows only a normal start. Pure."""
+    declared = {port["containerPort"] for port in failure.container.spec.get("ports") or ()}
     is_closed = "refused" in failure.message and _port(failure.container, failure.probe) in declared
     is_working = found.key and found.key.lines and not found.key.is_error
     if not is_closed or not is_working or any(map(_SERVES.search, found.settings.log)):
@@ -210,26 +222,29 @@ async def _of_log(container: Container, cluster: ClusterReader) -> Explanation:
 
 async def _failure(container: Container, kind: str, event: Obj | None, cluster: ClusterReader) -> Failure:
     running = cluster.seconds_since(container.state("running").get("startedAt"))
-    is_telling = _port(container, container.spec[f"{kind}Probe"]) and running >= OPENING_SECONDS
+    needs_sockets = _port(container, container.spec[f"{kind}Probe"]) and running >= OPENING_SECONDS
     status = _STATUS.search(event["message"]) if event else None
     prefix = f"{kind.capitalize()} probe got status {status and status[1]}: "
-    responses = [
-        one["message"] for one in await cluster.warnings(container.pod, "ProbeResponse") if container.is_subject_of(one)
-    ]
+    warnings = await cluster.warnings(container.pod, "ProbeResponse")
+    responses = [warning["message"] for warning in warnings if container.is_subject_of(warning)]
     response = next((text.removeprefix(prefix) for text in responses if text.startswith(prefix)), "")
-    return Failure(container, kind, event, response, await cluster.sockets(container.pod) if is_telling else None)
+    return Failure(container, kind, event, response, await cluster.sockets(container.pod) if needs_sockets else None)
 
 
 async def _last_failure(container: Container, kinds: Sequence[str], cluster: ClusterReader) -> Obj | None:
     prefixes = tuple(f"{kind.capitalize()} probe" for kind in kinds if container.spec.get(f"{kind}Probe"))
     events = await cluster.warnings(container.pod, "Unhealthy") if prefixes else ()
-    own = [one for one in events if container.is_subject_of(one) and one.get("message", "").startswith(prefixes)]
+    own = [
+        event for event in events if container.is_subject_of(event) and event.get("message", "").startswith(prefixes)
+    ]
     return max(own, key=time_of, default=None)
 
 
 def _misconfigured(failure: Failure, *, is_overdue: bool = False) -> Problem | None:
     """Return the problem if the evidence shows more than a slow start. Pure."""
-    probe, sockets, port = failure.probe, failure.sockets, _port(failure.container, failure.probe)
+    probe = failure.probe
+    sockets = failure.sockets
+    port = _port(failure.container, failure.probe)
     if isinstance(port, str):
         fix = f"Add a port with `name: {port}` to the container's `ports`, or give the probe a number."
         return failure.problem(f'uses the port "{port}", which the container does not have', fix, RETRY_SECONDS)
@@ -237,7 +252,7 @@ def _misconfigured(failure: Failure, *, is_overdue: bool = False) -> Problem | N
     if listening is Listening.ON_LOOPBACK and "exec" not in probe:
         return failure.problem(f"fails, because port {port} is open only on localhost", BIND_ALL, RETRY_SECONDS)
     # A port for metrics may open long before the main one.
-    declared = {one["containerPort"] for one in failure.container.spec.get("ports") or ()}
+    declared = {entry["containerPort"] for entry in failure.container.spec.get("ports") or ()}
     may_open = {port, *open_ports(sockets or ())} <= declared and not is_overdue
     if listening is Listening.ON_OTHER_PORTS and not may_open and not _STATUS.search(failure.message):
         fix = f"Give the probe a port on which the application listens: {listed(open_ports(sockets or ()))}."
@@ -250,8 +265,9 @@ def _misconfigured(failure: Failure, *, is_overdue: bool = False) -> Problem | N
 
 
 def _wrong_handler(failure: Failure) -> Problem | None:
-    """Compare the way in which a probe asks with the node's message. Pure."""
-    probe, message = failure.probe, failure.message[:2000]
+    """Find a mistake in the probe's command, scheme or host, with the help of the node's message. Pure."""
+    probe = failure.probe
+    message = failure.message[:2000]
     handler = probe.get("httpGet") or probe.get("tcpSocket") or {}
     first = "".join(probe.get("exec", {}).get("command", ())[:1])
     if " " in first.strip():
@@ -276,15 +292,22 @@ def _wrong_handler(failure: Failure) -> Problem | None:
 
 
 def _unspecific(failure: Failure) -> Problem:
-    probe, port, sockets = failure.probe, _port(failure.container, failure.probe), failure.sockets
+    probe = failure.probe
+    port = _port(failure.container, failure.probe)
+    sockets = failure.sockets
     allowance = "raise its `failureThreshold`" if failure.kind == "startup" else "add a `startupProbe`"
-    fix = f"Check the probe, and read {failure.container.logs_command}. If the application only starts slowly, {allowance}."
-    predicate, addresses = "fails", [one.address for one in sockets or () if one.port == port]
+    fix = (
+        f"Check the probe, and read {failure.container.logs_command}. "
+        f"If the application only starts slowly, {allowance}."
+    )
+    predicate = "fails"
+    addresses = [socket.address for socket in sockets or () if socket.port == port]
     is_late = failure.message.startswith("command timed out") if "exec" in probe else _TIMEOUT.search(failure.message)
+    status = _STATUS.search(failure.message)
     if is_late:
         predicate = f"gets no response within {probe.get('timeoutSeconds', 1)} s"
         fix = f"Raise the probe's `timeoutSeconds`, or make the check faster. Otherwise: {fix}"
-    elif "httpGet" in probe and (status := _STATUS.search(failure.message)):
+    elif "httpGet" in probe and status:
         predicate = f"gets HTTP status {status[1]} for {probe['httpGet'].get('path', '/')}"
     elif sockets is not None and not addresses:
         predicate = f"fails, because nothing listens on port {port}"

@@ -36,7 +36,9 @@ async def missing(pod: Obj, containers: Sequence[Container], cluster: ClusterRea
     problems = []
     for reference in references_of(pod):
         report = next((text for text in reports if _is_about(text, reference)), "")
-        evidence = [f"{reference.user} needs it", *([f"pod {pod['metadata']['name']}: {report}"] if report else [])]
+        evidence = [f"{reference.user} needs it"]
+        if report:
+            evidence.append(f"pod {pod['metadata']['name']}: {report}")
         try:
             found = await cluster.get(RESOURCES[reference.kind], reference.name, namespace)
         except UnreadableError:  # the node's report is all that the caller may know
@@ -70,8 +72,10 @@ def references_of(pod: ObjView) -> Iterator[Reference]:
             yield from _required("Secret", source.get("secretKeyRef"), user)
     mounted = {mount["name"] for container in containers for mount in container.get("volumeMounts") or ()}
     for volume in pod["spec"].get("volumes") or ():
-        sources = (volume, *((volume.get("projected") or {}).get("sources") or ())) if volume["name"] in mounted else ()
-        for source in sources:
+        if volume["name"] not in mounted:
+            continue
+        projected = (volume.get("projected") or {}).get("sources") or ()
+        for source in (volume, *projected):
             yield from _required("ConfigMap", source.get("configMap"), f"volume {volume['name']}")
             yield from _required("Secret", source.get("secret"), f"volume {volume['name']}")
 
@@ -121,7 +125,8 @@ async def _namesakes(reference: Reference, cluster: ClusterReader) -> list[str]:
         return [obj["metadata"]["namespace"] async for obj in objects]
 
     with cluster.optional():
-        if namespaces := await cluster.once(("namesakes", reference.kind, reference.name), read):
+        namespaces = await cluster.once(("namesakes", reference.kind, reference.name), read)
+        if namespaces:
             return [f"one of that name is in namespace {listed(namespaces)}, but a pod can use only those of its own"]
     return []
 
@@ -132,8 +137,12 @@ def _as_reported(reference: Reference, report: str, namespace: str, evidence: Se
 
 
 def _missing_object(reference: Reference, namespace: str, evidence: Sequence[str], others: Sequence[str]) -> Problem:
-    kind, name = reference.kind, reference.name
-    fix = f"{did_you_mean(name, others)}Correct the name, or create the {kind} with `windlass apply`. The pod then starts by itself."
+    kind = reference.kind
+    name = reference.name
+    fix = (
+        f"{did_you_mean(name, others)}Correct the name, or create the {kind} with `windlass apply`. "
+        "The pod then starts by itself."
+    )
     return Problem(f"Missing{kind}", f'{kind} "{name}" does not exist in namespace {namespace}.', fix, evidence)
 
 

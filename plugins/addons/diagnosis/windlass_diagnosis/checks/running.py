@@ -1,4 +1,4 @@
-"""Containers that run, and still do not work: init containers that wait, helpers that outlive a Job, repeated errors."""
+"""Containers that run but do not work: init containers that wait, helpers that outlive a Job, repeated errors."""
 
 import re
 from collections.abc import Sequence
@@ -82,9 +82,10 @@ async def repeated_errors(container: Container, cluster: ClusterReader) -> list[
     log = await cluster.glance(container.pod, container.name)
     lines = [line[:MAX_LINE_LENGTH] for line in complaints(log)]
     # A timeout that names no connection is usually that of a poll or an idle client.
-    own = [one for line in lines for one in error_lines_in([line]) if one.error in OWN_ERRORS]
-    is_own = len(own) > 1 and any(one.error is not Error.TIMEOUT or _CONNECTS.search(one.line) for one in own)
-    is_retrying = sum(bool(_OUTGOING.search(line) and addresses.logged(line, [])) for line in lines) > 1
+    own = [match for line in lines for match in error_lines_in([line]) if match.error in OWN_ERRORS]
+    is_own = len(own) > 1 and any(match.error is not Error.TIMEOUT or _CONNECTS.search(match.line) for match in own)
+    failed_connections = [line for line in lines if _OUTGOING.search(line) and addresses.logged(line, [])]
+    is_retrying = len(failed_connections) > 1
     if not is_own and not is_retrying:
         return []
     found = await explanation.of_waiting(container, cluster, log)
@@ -117,7 +118,8 @@ def template_key(pod: ObjView) -> tuple[str, str]:
 
 
 async def _is_server(container: Container, cluster: ClusterReader) -> bool:
-    if sum(bool(other.state("running")) for other in containers_of(container.pod)) > 1:  # a sidecar may own the port
+    running = [other for other in containers_of(container.pod) if other.state("running")]
+    if len(running) > 1:  # a sidecar may own the port
         return False
     with cluster.optional():
         return bool(open_ports(await cluster.sockets(container.pod) or ()))

@@ -1,4 +1,4 @@
-"""Pods without a node. The scheduler's message names the rules that rejected the nodes, and this module adds the numbers."""
+"""Pods without a node. The scheduler names the rules that rejected the nodes, and this module adds the numbers."""
 
 import re
 from collections.abc import Sequence
@@ -55,7 +55,8 @@ async def _rule_problems(pod: Obj, message: str, evidence: Sequence[str], cluste
     if "persistentvolumeclaim" in message.lower():
         return await _claim_problems(pod, evidence, cluster)
     # The scheduler's filters run in this order. The last one that rejected a node is the nearest miss.
-    if names := _INSUFFICIENT.findall(message):
+    names = _INSUFFICIENT.findall(message)
+    if names:
         return [await insufficient(pod, name, evidence, cluster) for name in dict.fromkeys(names)]
     if _NODE_NOT_READY.search(message) and cluster.age(pod) < NODE_START_SECONDS:
         return []
@@ -84,7 +85,9 @@ def _ignored(pod: Obj, age: float) -> list[Problem]:
 
 async def _claim_problems(pod: Obj, evidence: Sequence[str], cluster: ClusterReader) -> list[Problem]:
     """Report claims that do not exist or cannot be used. One that is pending is left to the check of claims."""
-    problems, namespace, is_pending = [], pod["metadata"]["namespace"], False
+    problems = []
+    namespace = pod["metadata"]["namespace"]
+    is_pending = False
     for name, is_ephemeral in claims_of(pod):
         claim = await cluster.get(PERSISTENTVOLUMECLAIMS, name, namespace)
         is_pending = is_pending or claim is None or not is_bound(claim)
@@ -99,7 +102,8 @@ async def _claim_problems(pod: Obj, evidence: Sequence[str], cluster: ClusterRea
 
 
 async def _no_matching_node(pod: Obj, evidence: Sequence[str], cluster: ClusterReader) -> Problem:
-    selector, lines = pod["spec"]["nodeSelector"], []
+    selector = pod["spec"]["nodeSelector"]
+    lines = []
     cause = f"No available node matches the `nodeSelector` {labels_text(selector)}."
     with suppress(UnreadableError):
         labels = [labels_of(node) for node in await cluster.find(NODES)]
@@ -121,7 +125,9 @@ def _rejected(pod: Obj, message: str, evidence: Sequence[str]) -> Problem:
         fix = "Raise the limit with `windlass up --max-pods`, add a node, or run fewer pods."
         return Problem("TooManyPods", "Every suitable node has reached its maximum number of pods.", fix, evidence)
     if "free ports" in message:
-        ports = [port.get("hostPort") for one in pod["spec"]["containers"] for port in one.get("ports") or ()]
+        ports = [
+            port.get("hostPort") for container in pod["spec"]["containers"] for port in container.get("ports") or ()
+        ]
         cause = f"Another pod uses host port {listed(filter(None, ports))} on every suitable node."
         fix = "Use a Service instead of `hostPort`, or run one pod per node and update it with the strategy Recreate."
         return Problem("HostPortConflict", cause, fix, evidence)
@@ -134,7 +140,8 @@ def _rejected(pod: Obj, message: str, evidence: Sequence[str]) -> Problem:
     if "were unschedulable" in message or "node.kubernetes.io/unschedulable" in message:
         fix = "Find the node with `windlass get nodes`, and run `windlass uncordon NODE`."
         return Problem("NodesCordoned", "The nodes that could run the pod are cordoned.", fix, evidence)
-    if taints := _TAINT.findall(message):
+    taints = _TAINT.findall(message)
+    if taints:
         is_pressure = all(taint.endswith("-pressure") for taint in taints)
         fix = (
             "Run `windlass why -A` to see what the nodes lack."

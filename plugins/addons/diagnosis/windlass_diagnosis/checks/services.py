@@ -40,8 +40,9 @@ async def examine(service: Obj, cluster: ClusterReader) -> AsyncIterator[Finding
     if _lacks_address(service):
         is_new = cluster.age(service) < ADDRESS_SECONDS
         yield Pending("no external address") if is_new else _without_address(await cluster.warnings(service))
-    for problem in await _ports_in_use(service, cluster) if HOST_ADDRESS in annotations_of(service) else ():
-        yield problem
+    if HOST_ADDRESS in annotations_of(service):
+        for problem in await _ports_in_use(service, cluster):
+            yield problem
     if service["spec"].get("type") == "ExternalName":
         return
     findings: Sequence[Finding] = []
@@ -60,9 +61,9 @@ async def _ready_pods(service: Obj, cluster: ClusterReader) -> list[Obj]:
 
     async def read() -> Mapping[str, Mapping[str, str]]:
         pod_names: dict[str, dict[str, str]] = defaultdict(dict)
-        async for piece in cluster.scan(ENDPOINTSLICES, namespace):
-            names = pod_names[labels_of(piece).get(SERVICE_NAME, "")]
-            for endpoint in piece.get("endpoints") or ():
+        async for endpoint_slice in cluster.scan(ENDPOINTSLICES, namespace):
+            names = pod_names[labels_of(endpoint_slice).get(SERVICE_NAME, "")]
+            for endpoint in endpoint_slice.get("endpoints") or ():
                 target = endpoint.get("targetRef") or {}
                 if target.get("kind") == "Pod" and endpoint.get("conditions", {}).get("ready"):
                     names.setdefault(_GENERATED.sub("", target["name"]), target["name"])
@@ -70,7 +71,8 @@ async def _ready_pods(service: Obj, cluster: ClusterReader) -> list[Obj]:
 
     pod_names = await cluster.once(("ready pods", namespace), read)
     names = sorted(pod_names.get(service["metadata"]["name"], {}).values())[:MAX_PODS]
-    return [pod for name in names if (pod := await cluster.get(PODS, name, namespace))]
+    pods = [await cluster.get(PODS, name, namespace) for name in names]
+    return [pod for pod in pods if pod]
 
 
 async def _check_selector(service: Obj, cluster: ClusterReader) -> list[Finding]:
@@ -93,11 +95,13 @@ async def _check_ports(service: Obj, pods: Sequence[Obj], cluster: ClusterReader
 
 async def _without_selector(service: Obj, cluster: ClusterReader) -> list[Problem]:
     """Report a Service that has neither a selector nor endpoints, beside a Deployment of its name."""
-    name, namespace = service["metadata"]["name"], service["metadata"]["namespace"]
+    name = service["metadata"]["name"]
+    namespace = service["metadata"]["namespace"]
     with cluster.optional():
         workload = await cluster.get(WORKLOADS["Deployment"], name, namespace)
         if workload and not await cluster.find(ENDPOINTSLICES, namespace, f"{SERVICE_NAME}={name}"):
-            fix = f"Set `selector` to the labels of Deployment {name}'s pods: {labels_text(labels_of(template_of(workload)))}."
+            labels = labels_text(labels_of(template_of(workload)))
+            fix = f"Set `selector` to the labels of Deployment {name}'s pods: {labels}."
             return [Problem("SelectsNothing", "It has no `selector`, and no endpoints.", fix, severity="warning")]
     return []
 
@@ -117,10 +121,13 @@ def _unknown_port_names(service: ObjView, pods: Sequence[ObjView]) -> list[Probl
 
 async def _selects_nothing(service: Obj, cluster: ClusterReader) -> list[Problem]:
     """Report the selector, unless it matches a workload that has no pods at the moment."""
-    namespace, selector = service["metadata"]["namespace"], labels_text(service["spec"]["selector"])
+    namespace = service["metadata"]["namespace"]
+    selector = labels_text(service["spec"]["selector"])
     candidates = {}
     for kind, resource in WORKLOADS.items():
-        for workload in await cluster.find(resource, namespace) if kind != "ReplicaSet" else ():
+        if kind == "ReplicaSet":
+            continue
+        for workload in await cluster.find(resource, namespace):
             if selects_template(service, workload):
                 return []
             labels = labels_of(template_of(workload))
@@ -135,7 +142,8 @@ async def _selects_nothing(service: Obj, cluster: ClusterReader) -> list[Problem
 async def _ports_in_use(service: Obj, cluster: ClusterReader) -> list[Problem]:
     events = await cluster.warnings(service, "PortInUse", "AddressInUse", "NotServed")
     evidence = [event_line(event) for event in events if cluster.seconds_since(time_of(event)) < CONFLICT_SECONDS]
-    cause, fix = "A node has recently failed to serve one of its host ports.", "Free that port, or choose another one."
+    cause = "A node has recently failed to serve one of its host ports."
+    fix = "Free that port, or choose another one."
     return [Problem("HostPortNotServed", cause, fix, evidence[:3], severity="warning")] if evidence else []
 
 

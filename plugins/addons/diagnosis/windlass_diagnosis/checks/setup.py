@@ -1,4 +1,4 @@
-"""Failures between scheduling and the start of a container: volumes, the pod's network, and the container's settings."""
+"""Failures between scheduling and a container's start: volumes, the pod's network, and the container's settings."""
 
 from collections.abc import Sequence
 
@@ -36,7 +36,8 @@ def _failed_step(pod: Obj, reason: str, message: str) -> Problem:
         fix = "Run `windlass doctor` on that node, and read `logs/hostagent.log` in its data directory."
         cause = "The node cannot set up the pod's sandbox or network."
         return Problem("SandboxFailed", cause, fix, evidence, grace_seconds=CLUSTER_SECONDS)
-    volume: Obj = next((one for one in pod["spec"].get("volumes") or () if f'volume "{one["name"]}"' in message), {})
+    declared = pod["spec"].get("volumes") or ()
+    volume: Obj = next((entry for entry in declared if f'volume "{entry["name"]}"' in message), {})
     cause = f"Volume {volume['name']} cannot be mounted." if volume else "A volume cannot be mounted."
     if "hostPath" in volume and "was lost with its machine" in message:
         cause = f"The host path {volume['hostPath']['path']} was lost with its machine, and was in no backup."
@@ -52,7 +53,8 @@ def _failed_step(pod: Obj, reason: str, message: str) -> Problem:
 
 def not_created(container: Container) -> list[Problem]:
     """Explain a container that the node has rejected or could not create. Pure."""
-    message, evidence = container.waiting_message, [container.waiting_line]
+    message = container.waiting_message
+    evidence = [container.waiting_line]
     if container.waiting_reason in STARTING or is_about_reference(message):
         return []
     if container.waiting_reason == "StartBlocked":

@@ -67,7 +67,7 @@ async def _recoveries(pod: Obj, cluster: ClusterReader) -> Sequence[Obj]:
     namespace = pod["metadata"]["namespace"]
 
     async def read() -> list[Obj]:
-        return [one async for one in cluster.scan(EVENTS, namespace, field_selector="reason=VolumeConditionNormal")]
+        return [event async for event in cluster.scan(EVENTS, namespace, field_selector="reason=VolumeConditionNormal")]
 
     events = await cluster.once(("volume recoveries", namespace), read)
     return [event for event in events if event["involvedObject"].get("uid") == pod["metadata"]["uid"]]

@@ -18,7 +18,8 @@ ROLLOUT_STUCK = "RolloutStuck"
 CREATION_SECONDS = 3.0
 """The first pods of a new namespace are rejected until its ServiceAccount and the status of its quota exist."""
 CONTROLLER_SECONDS = 60.0
-WAITING, FAILED = "windlass.dev/gate-waiting", "windlass.dev/gate-failed"
+WAITING = "windlass.dev/gate-waiting"
+FAILED = "windlass.dev/gate-failed"
 FAILURE_SECONDS = 5.0
 """Long enough for the dependency's own diagnosis to be reported too."""
 UNATTENDED = "waiting for its gate, which the manager's plugin windlass-compose opens"
@@ -40,7 +41,8 @@ async def examine(workload: Obj, cluster: ClusterReader) -> AsyncIterator[Findin
         fix = "Check what it has left undone. It is not restarted until it is deployed again."
         yield Problem("PodsLost", cause, fix, [f"pod {name}" for name in recorded_pods(workload, PODS_LOST)])
         return
-    existing, wanted = workload.get("status", {}).get("replicas", 0), workload["spec"].get("replicas", 0)
+    existing = workload.get("status", {}).get("replicas", 0)
+    wanted = workload["spec"].get("replicas", 0)
     if existing < wanted:
         yield Pending(f"{existing} of {wanted} pods exist")
     if cluster.age(workload) < CREATION_SECONDS:
@@ -54,7 +56,8 @@ async def examine(workload: Obj, cluster: ClusterReader) -> AsyncIterator[Findin
     message = await _rejection(workload, cluster)
     if not message or ("exceeded quota" in message and await is_freeing_capacity(workload, cluster)):
         return
-    namespace, account = workload["metadata"]["namespace"], _SERVICE_ACCOUNT.search(message)
+    namespace = workload["metadata"]["namespace"]
+    account = _SERVICE_ACCOUNT.search(message)
     if account is None or await cluster.get(SERVICEACCOUNTS, account[1], namespace) is None:
         yield explain_rejection(_POD_NAME.sub("", message), namespace)
 
@@ -64,7 +67,10 @@ async def _rejection(workload: Obj, cluster: ClusterReader) -> str:
     if workload["kind"] in ("Deployment", "ReplicaSet", "ReplicationController"):
         condition = find_condition(workload.get("status", {}).get("conditions"), "ReplicaFailure") or {}
         return str(condition.get("message", "")) if condition.get("status") == "True" else ""
-    if not _lacks_pods(workload) or not (events := await cluster.warnings(workload, "FailedCreate")):
+    if not _lacks_pods(workload):
+        return ""
+    events = await cluster.warnings(workload, "FailedCreate")
+    if not events:
         return ""
     created = [pod["metadata"]["creationTimestamp"] for pod in await pods_of(workload, cluster)]
     is_current = time_of(events[0]) >= max(created, default=workload.get("status", {}).get("lastScheduleTime", ""))
@@ -72,7 +78,8 @@ async def _rejection(workload: Obj, cluster: ClusterReader) -> str:
 
 
 def _lacks_pods(workload: Obj) -> bool:
-    spec, status = workload["spec"], workload.get("status", {})
+    spec = workload["spec"]
+    status = workload.get("status", {})
     if workload["kind"] == "StatefulSet":
         return bool(status.get("replicas", 0) < spec["replicas"])
     if workload["kind"] == "DaemonSet":
@@ -83,21 +90,27 @@ def _lacks_pods(workload: Obj) -> bool:
 
 def explain_rejection(message: str, namespace: str) -> Problem:
     """Classify an error from admission. Pure."""
-    if quota := _QUOTA.search(message):
+    quota = _QUOTA.search(message)
+    if quota:
         if quota[1] == "failed":
             cause = f'ResourceQuota "{quota[2]}" rejects pods that do not state their resources.'
             return Problem(
                 "QuotaRequiresResources", cause, "Add the `resources` that it names to every container.", [message]
             )
-        fix = f"Request less, or raise the quota. `windlass describe resourcequota/{quota[2]} -n {namespace}` shows its use."
+        fix = (
+            f"Request less, or raise the quota. `windlass describe resourcequota/{quota[2]} -n {namespace}` shows its "
+            "use."
+        )
         return Problem("QuotaExceeded", f'Another pod would exceed ResourceQuota "{quota[2]}".', fix, [message])
-    if level := _POD_SECURITY.search(message):
+    level = _POD_SECURITY.search(message)
+    if level:
         cause = f'The pods violate the Pod Security level "{level[1]}" of namespace {namespace}.'
         fix = (
             "Change the settings that the message names, or the namespace's label `pod-security.kubernetes.io/enforce`."
         )
         return Problem("PodSecurityViolation", cause, fix, [message])
-    if account := _SERVICE_ACCOUNT.search(message):
+    account = _SERVICE_ACCOUNT.search(message)
+    if account:
         cause = f'ServiceAccount "{account[1]}" does not exist in namespace {namespace}.'
         fix = "Correct `serviceAccountName`, or create the ServiceAccount with `windlass apply`."
         return Problem("MissingServiceAccount", cause, fix, [message])
@@ -110,7 +123,8 @@ def examine_gate(workload: Obj, _cluster: ClusterReader) -> Iterator[Finding]:
     if not is_gated(workload):
         return
     annotations = annotations_of(workload)
-    if failure := annotations.get(FAILED):
+    failure = annotations.get(FAILED)
+    if failure:
         fix = f"Fix that service first. `windlass why -n {workload['metadata']['namespace']}` lists its problem too."
         yield Problem("GateFailed", f"Its new pods do not start: {failure}.", fix, grace_seconds=FAILURE_SECONDS)
     else:

@@ -12,18 +12,35 @@ from windlass_diagnosis.logs.records import Level, Record, records_of
 from windlass_diagnosis.wording import MAX_LINE_LENGTH
 
 SCORES = {Level.INFO: 8, Level.WARNING: 8, Level.NONE: 25, Level.ERROR: 30, Level.FATAL: 40}
-SPECIFIC, GENERAL, LAST_WORDS, TELLING = 15, 12, 20, 20
-"""What a concrete complaint adds, the scores of a general line and of a plain last one, and the least that is an error."""
-PER_STEP, MAX_STEPS, RECOVERED, SUPERSEDED = 3, 6, 25, 20
-"""What is subtracted for each later message of normal work, for a later success, and for a wrapped exception."""
-MAX_SHOWN, MAX_OTHERS, TAIL, FINAL_STEPS = 10, 2, 5, 3
+SPECIFIC = 15
+"""What a concrete complaint adds to the score of its level."""
+GENERAL = 12
+"""The score of a message that only announces a failure or a shutdown."""
+USAGE = GENERAL + 1
+"""The score of a program's help text."""
+LAST_LINE = 20
+"""The score of a plain last message. Whatever scores more by itself is an error."""
+NOTABLE = 20
+"""From this score, a message is shown beside the best one."""
+PER_STEP = 3
+"""Subtracted for each later message of normal work, up to MAX_STEPS times."""
+MAX_STEPS = 6
+RECOVERED = 25
+"""Subtracted if a later message reports a success."""
+SUPERSEDED = 20
+"""Subtracted for an exception that a later one wraps."""
+MAX_SHOWN = 10
+MAX_OTHERS = 2
+TAIL = 5
+FINAL_STEPS = 3
 
 _SPECIFIC = re.compile(
     r"no such |not found|not exist|denied|refused|not permitted|read-only|no space|already (?:in use|exists|running)"
     r"|timed out|i/o timeout|\btimeout (?:\w+ing|while|expired|exceeded)\b|unreachable|no route|bad address|not known"
     r"|resolve|unknown|unrecognized|unsupported|invalid"
     r"|not valid|illegal|missing|not set|not defined|not specified|required|must |no module|cannot (?:find|load|open)"
-    r"|expired|certificate|authentication|unauthorized|forbidden|out of ?memory|incompatible|mismatch|syntax|too (?:many|low)"
+    r"|expired|certificate|authentication|unauthorized|forbidden|out of ?memory|incompatible|mismatch|syntax"
+    r"|too (?:many|low)"
     r"|unbound|not empty|is a directory|not allowed|lock(?:ed)?\b|format error|corrupt|please |undefined|wrong|at least"
     r"|\be(?:conn[a-z]+|noent|acces|addr[a-z]+|notfound|ai_again|rofs|perm|timedout)\b|not supported|not writable"
 )
@@ -32,15 +49,19 @@ _COMPLAINT = re.compile(
     r"|killed|segmentation|abort|unexpected|usage:|need to"
 )
 _GENERAL = re.compile(
-    r"shut(?:ting)? ?down|exit(?:ing|ed)|exit (?:code|status)|\baborting\b|\baborted\b|stopp(?:ing|ed)|terminat(?:ing|ed)"
+    r"shut(?:ting)? ?down|exit(?:ing|ed)|exit (?:code|status)|\baborting\b|\baborted\b"
+    r"|stopp(?:ing|ed)|terminat(?:ing|ed)"
     r"|clos(?:ing|ed)|giving up|gave up|\bbye\b|goodbye|cleaning up|sigterm|failed to (?:boot|start|load application)"
     r"|(?:start(?:up)?|run|boot|command|build|initiali[sz]ation|application|process|job|task) (?:has )?(?:failed|error)"
-    r"|exception in (?:worker|asgi)|haltserver|app crashed|see (?:above|the logs?)|for (?:more )?(?:details|information)"
-    r"|unrecoverable error|fatal error(?: occurred)?\W*$|error starting \w+context|unhandled error|(?:could not|cannot|unable to) start"
+    r"|exception in (?:worker|asgi)|haltserver|app crashed|see (?:above|the logs?)"
+    r"|for (?:more )?(?:details|information)|unrecoverable error|fatal error(?: occurred)?\W*$"
+    r"|error starting \w+context|unhandled error|(?:could not|cannot|unable to) start"
 )
 _NOISE = re.compile(
-    r"^npm (?:err!|error)(?: (?:code|errno|path|syscall|command|signal|a complete log|this is probably|failed at|\S+@|  )|$)"
-    r"|elifecycle|^make(?:\[\d+\])?: \*\*\*|^info visit|\b(?:get|head|post|put|delete) +\"?/\S* (?:http/[\d.]+\"? )?\d{3}\b"
+    r"^npm (?:err!|error)"
+    r"(?: (?:code|errno|path|syscall|command|signal|a complete log|this is probably|failed at|\S+@|  )|$)"
+    r"|elifecycle|^make(?:\[\d+\])?: \*\*\*|^info visit"
+    r"|\b(?:get|head|post|put|delete) +\"?/\S* (?:http/[\d.]+\"? )?\d{3}\b"
 )
 _HARMLESS = re.compile(
     r"continuing|ignor(?:ed|ing)|skipping|deprecat|fall(?:ing|s)? ?back|using (?:the )?default|non-?fatal|\boptional\b"
@@ -73,14 +94,15 @@ def key_lines(log: Sequence[str]) -> KeyLines:
         tail = [line for record in records or everything for line in record.lines] or list(filter(str.strip, log))
         return KeyLines(tail[-TAIL:])
     best = ranked[0]
-    is_error = _score(records[best]) > LAST_WORDS
+    is_error = _score(records[best]) > LAST_LINE
     # Plain lines after an error often state the fix. Without an error, the lines before the last give its context.
     first = best if is_error else max(best - TAIL + 1, 0)
     last = next((index for index in range(best + 1, len(records)) if not _is_remark(records[index])), len(records))
     lines = [line for record in records[first:last] for line in record.lines][:MAX_SHOWN]
+    # The best index for each distinct message. -1 excludes repetitions of the lines that are shown already.
     others = {_gist(line): -1 for line in lines}
     for index in ranked:
-        is_notable = scores[index] >= TELLING or (
+        is_notable = scores[index] >= NOTABLE or (
             _score(records[index]) > SCORES[Level.ERROR] and scores[index] > GENERAL
         )
         if is_notable and records[index].level is not Level.INFO and not first <= index < last:
@@ -93,18 +115,25 @@ def key_lines(log: Sequence[str]) -> KeyLines:
 
 def complaints(log: Sequence[str]) -> list[str]:
     """Return the lines among the last few messages that report an error which the program does not call harmless."""
-    return [line for record in records_of(log)[-TAIL:] if _score(record) > LAST_WORDS for line in record.lines]
+    return [line for record in records_of(log)[-TAIL:] if _score(record) > LAST_LINE for line in record.lines]
 
 
 def _scores(records: Sequence[Record]) -> list[int]:
+    """Return each message's score, lowered by what follows it in the log."""
     scores: list[int] = []
-    steps, has_recovered = 0, False
+    steps = 0
+    has_recovered = False
     for record in reversed(records):
-        score, text = _score(record), _text(record.lines[:1])
+        score = _score(record)
+        text = _text(record.lines[:1])
         if not scores and not score and record.level is Level.NONE:
-            score = LAST_WORDS
+            score = LAST_LINE
         is_wrapped = record.is_superseded and max(scores, default=0) > GENERAL
-        penalty = PER_STEP * min(steps, MAX_STEPS) + RECOVERED * has_recovered + SUPERSEDED * is_wrapped
+        penalty = PER_STEP * min(steps, MAX_STEPS)
+        if has_recovered:
+            penalty += RECOVERED
+        if is_wrapped:
+            penalty += SUPERSEDED
         scores.append(score if score == GENERAL else score - penalty)
         if not score:
             steps += 1
@@ -116,18 +145,19 @@ def _score(record: Record) -> int:
     """Score a message by itself. 0 is normal work."""
     head = _text(record.lines[:1])
     if head.startswith(("usage:", "options:", "flags:", "available commands:")):
-        return GENERAL + 1
-    is_grave = record.level >= Level.ERROR
-    text = _text(record.lines) if is_grave or head.rstrip().endswith(":") else head
+        return USAGE
+    is_severe = record.level >= Level.ERROR
+    text = _text(record.lines) if is_severe or head.rstrip().endswith(":") else head
     is_specific = bool(_SPECIFIC.search(text))
     if not is_specific and _is_general(text):
         return GENERAL
-    if not (is_grave or is_specific or _COMPLAINT.search(text)):
+    if not (is_severe or is_specific or _COMPLAINT.search(text)):
         return 0
     if record.level is not Level.FATAL and _HARMLESS.search(text):
         return 1
-    is_remark = record.level is Level.INFO and not _COMPLAINT.search(text)
-    return 0 if is_remark else SCORES[record.level] + SPECIFIC * is_specific
+    if record.level is Level.INFO and not _COMPLAINT.search(text):
+        return 0
+    return SCORES[record.level] + (SPECIFIC if is_specific else 0)
 
 
 def _is_general(text: str) -> bool:
@@ -141,7 +171,7 @@ def _is_general(text: str) -> bool:
 
 
 def _is_remark(record: Record) -> bool:
-    return record.level is Level.NONE and _score(record) not in (GENERAL, GENERAL + 1)
+    return record.level is Level.NONE and _score(record) not in (GENERAL, USAGE)
 
 
 def _text(lines: Sequence[str]) -> str:

@@ -14,7 +14,7 @@ MAX_LINES = 9
 
 
 class Level(IntEnum):
-    """How grave a message calls itself."""
+    """The severity that a message states."""
 
     INFO = 0
     NONE = 1
@@ -72,30 +72,46 @@ class Record:
 def records_of(log: Sequence[str]) -> list[Record]:
     """Return the messages of a log. Their lines are not cut, so that a credential at the cut is still recognized."""
     records: list[Record] = []
-    is_traceback, place = False, ""
-    for whole, given in (item for line in log for item in _unpacked(_ESCAPE.sub("", line))):
-        line = whole[:MAX_LINE_LENGTH]
-        if _CHAINED.match(line) and (wrapper := next((one for one in records[::-1] if one.level > Level.NONE), None)):
-            wrapper.is_superseded = True
+    is_traceback = False
+    place = ""
+    for full_line, json_level in (item for line in log for item in _unpacked(_ESCAPE.sub("", line))):
+        line = full_line[:MAX_LINE_LENGTH]
+        if _CHAINED.match(line):
+            _supersede_last_complaint(records)
         is_indented = line[:1].isspace()
         if _FRAME.match(line) or (is_traceback and is_indented) or line.startswith(("During handling", "The above ")):
             is_code = is_traceback and bool(line.strip(" ^~"))
-            place = (
-                whole
-                if line.startswith('  File "')
-                else f"{place}: {whole.strip()}"
-                if is_code and is_indented
-                else place
-            )
+            if line.startswith('  File "'):
+                place = full_line
+            elif is_code and is_indented:
+                place = f"{place}: {full_line.strip()}"
             is_traceback = line.startswith(("Traceback (", '  File "')) or (is_traceback and (is_indented or not line))
             continue
-        level = Level.FATAL if is_traceback else _level(line) if given is None else given
-        if records and not is_traceback and given is None and _continues(records[-1], line, level):
-            records[-1].lines += [whole][: MAX_LINES - len(records[-1].lines)]
+        if is_traceback:  # the first line after the frames is the exception
+            records.append(Record([full_line], Level.FATAL, place=place))
+        elif json_level is not None:
+            records.append(Record([full_line], json_level))
         else:
-            records.append(Record([whole], level, place=place if is_traceback else ""))
+            _add_plain_line(records, full_line)
         is_traceback = False
     return records
+
+
+def _supersede_last_complaint(records: Sequence[Record]) -> None:
+    for record in reversed(records):
+        if record.level > Level.NONE:
+            record.is_superseded = True
+            return
+
+
+def _add_plain_line(records: list[Record], full_line: str) -> None:
+    """Start a new message with a line, or add it to the last one."""
+    line = full_line[:MAX_LINE_LENGTH]
+    level = _level(line)
+    if not records or not _continues(records[-1], line, level):
+        records.append(Record([full_line], level))
+    elif len(records[-1].lines) < MAX_LINES:
+        records[-1].lines.append(full_line)
 
 
 def _continues(record: Record, line: str, level: Level) -> bool:
@@ -126,12 +142,14 @@ def _unpacked(line: str) -> Iterator[tuple[str, Level | None]]:
     details = " ".join(f"{key}={text}" for key, text in fields.items() if not _MESSAGE_KEY.search(key))
     level = _LEVELS.get(name.lower())
     if message or details:
-        yield (
-            " ".join(filter(None, ["" if level is None else f"{level.name}:", message, details and f"({details})"])),
-            level,
-        )
-    is_grave = level is None or level >= Level.ERROR
-    yield from ((part, None if is_grave else Level.INFO) for trace in traces for part in trace.split("\n")[-100:])
+        prefix = "" if level is None else f"{level.name}:"
+        suffix = f"({details})" if details else ""
+        yield " ".join(filter(None, [prefix, message, suffix])), level
+    is_severe = level is None or level >= Level.ERROR
+    trace_level = None if is_severe else Level.INFO
+    for trace in traces:
+        for trace_line in trace.split("\n")[-100:]:
+            yield trace_line, trace_level
 
 
 def _fields(value: object, path: str = "", depth: int = 0) -> Iterator[tuple[str, str]]:

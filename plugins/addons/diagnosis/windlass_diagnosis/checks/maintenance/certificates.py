@@ -1,4 +1,4 @@
-"""Certificates of Ingresses, and the cluster's CA, that will expire. Each node reports its machine's other certificates."""
+"""Expiring certificates of Ingresses and of the cluster's CA. Each node reports its machine's other certificates."""
 
 from base64 import b64decode
 from collections.abc import AsyncIterator
@@ -15,7 +15,8 @@ from windlass_diagnosis.problem import Problem
 from windlass_diagnosis.reader import ClusterReader
 from windlass_diagnosis.wording import command, event_line
 
-NOTICE, CA_NOTICE = timedelta(days=21), timedelta(days=365)
+NOTICE = timedelta(days=21)
+CA_NOTICE = timedelta(days=365)
 OVERDUE = 1 / 6
 """Issuers renew when a third of the lifetime is left. With this much left, they have failed for a long time."""
 REASON = "CertificateExpiring"
@@ -27,14 +28,18 @@ async def examine_ingress(ingress: Obj, cluster: ClusterReader) -> AsyncIterator
         secret = None
         with cluster.optional():  # the check of Ingresses reports a Secret that is missing or cannot be read
             secret = await cluster.get(SECRETS, name, ingress["metadata"]["namespace"])
-        if not secret or not (chain := _parsed(b64decode(secret.get("data", {}).get("tls.crt", "")))):
+        if not secret:
+            continue
+        chain = _parsed(b64decode(secret.get("data", {}).get("tls.crt", "")))
+        if not chain:
             continue
         annotations = {**annotations_of(ingress), **annotations_of(secret)}
         is_renewed = any(
             annotations.get(key, "false") != "false" for key in (*ISSUER_ANNOTATIONS, "cert-manager.io/issuer-name")
         )
         left = chain[0].not_valid_after_utc - cluster.now
-        if left < (min(NOTICE, _lifetime(chain[0]) * OVERDUE) if is_renewed else NOTICE):
+        notice = min(NOTICE, _lifetime(chain[0]) * OVERDUE) if is_renewed else NOTICE
+        if left < notice:
             fix = "Replace `tls.crt` and `tls.key` in the Secret."
             if is_renewed:
                 fix = f"Fix what keeps it from being renewed: see {command('describe', ingress)}."

@@ -13,7 +13,8 @@ from windlass.commands import Scope, Seconds, all_namespaces_option, echo_styled
 from windlass_history import paths, reports
 
 STATES = ("Pending", "Running", "Succeeded", "Failed", "Stopped")
-DEFAULT_LIMIT, PAGE_SIZE = 100, 2000
+DEFAULT_LIMIT = 100
+PAGE_SIZE = 2000
 
 
 class Moment(Seconds):
@@ -31,21 +32,24 @@ class Moment(Seconds):
         try:
             moment = datetime.fromisoformat(value)
             is_date = len(value) <= len("2030-01-31")
-            return max((moment + timedelta(days=is_date and self._is_end)).timestamp(), 0)
+            if is_date and self._is_end:
+                moment += timedelta(days=1)
+            return max(moment.timestamp(), 0)
         except (ValueError, OverflowError):
             self.fail(f"{value!r} is neither a duration such as 7d, nor a time such as 2030-01-31 or 2030-01-31T06:00")
 
 
 def _period(since: float | None, until: float | None) -> dict[str, str]:
-    """Return the parameters of a period. The server resolves a duration until now, since its clock dated the records."""
+    """Return a period's parameters. The server resolves a duration until now, since its clock dated the records."""
     if since is not None and since < 0 and until is None:
         return {"sinceSeconds": str(math.ceil(-since))}
     now = datetime.now(UTC).timestamp()
-    return {
-        name: datetime.fromtimestamp(max(now + moment, 0) if moment < 0 else moment, UTC).isoformat()
-        for name, moment in (("since", since), ("until", until))
-        if moment is not None
-    }
+    params = {}
+    for name, moment in (("since", since), ("until", until)):
+        if moment is not None:
+            seconds = max(now + moment, 0) if moment < 0 else moment  # a negative one is relative to now
+            params[name] = datetime.fromtimestamp(seconds, UTC).isoformat()
+    return params
 
 
 def _selection_options(command: Callable[..., None]) -> Callable[..., None]:
@@ -82,7 +86,8 @@ def _read(scope: Scope, path: str, params: Mapping[str, str]) -> Obj:
 
 
 def _warn_of_gap(response: Obj) -> None:
-    if before := response["incompleteBefore"]:
+    before = response["incompleteBefore"]
+    if before:
         _warn(f"records before {reports.local_time(before)} were removed to stay within max_record_bytes")
 
 
@@ -140,7 +145,8 @@ def _list(scope: Scope, params: Mapping[str, str], limit: float) -> Obj:
         size = str(min(limit - len(items), PAGE_SIZE))
         response = _read(scope, paths.PODS, {**params, "limit": size, "continue": position})
         items |= {item["uid"]: item for item in response["items"]}
-        if not (position := response.pop("continue")) or len(items) >= limit:
+        position = response.pop("continue")
+        if not position or len(items) >= limit:
             _warn_of_gap(response)
             return response | {"items": list(items.values())}
 
@@ -160,7 +166,8 @@ def usage(*, scope: Scope, since: float | None, until: float | None, output: str
     """  # noqa: D301 - click's marker for a block that it must not wrap
     response = _read(scope, paths.USAGE, {**_period(since, until), **chosen})
     _warn_of_gap(response)
-    _show(scope, response, (reports.usage_values if output == "csv" else reports.usage_cells)(response), output)
+    rows = reports.usage_values(response) if output == "csv" else reports.usage_cells(response)
+    _show(scope, response, rows, output)
 
 
 @scoped_command("erase-history")

@@ -1,4 +1,4 @@
-"""The built-in plugin `windlass-history`. Every process loads this module, so it imports the others when they are used."""
+"""The built-in plugin `windlass-history`. Every process loads this module, so it imports the others on first use."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path

@@ -12,9 +12,24 @@ Rows = list[list[object]]
 NONE = "-"
 MIB = 1 << 20
 RECORD_FIELDS = (
-    "namespace", "name", "uid", "workload", "user", "queue", "node", "state", "reason", "exitCode", "restarts",
-    "created", "started", "finished", "seconds", "cpuSeconds", "peakMemoryBytes",
-)  # fmt: skip
+    "namespace",
+    "name",
+    "uid",
+    "workload",
+    "user",
+    "queue",
+    "node",
+    "state",
+    "reason",
+    "exitCode",
+    "restarts",
+    "created",
+    "started",
+    "finished",
+    "seconds",
+    "cpuSeconds",
+    "peakMemoryBytes",
+)
 USAGE_FIELDS = ("pods", "seconds", "cpuSeconds", "peakMemoryBytes")
 WIDE = ("WORKLOAD", "QUEUE", "NODE", "FINISHED", "RESTARTS")
 FORMULA_STARTS = ("=", "+", "-", "@", "\t", "\r")
@@ -33,11 +48,14 @@ def _duration(seconds: float | None) -> str | None:
 
 
 def _memory(size: int | None) -> str | None:
-    return f"{-(-size // MIB)}Mi" if size else None
+    return f"{(size + MIB - 1) // MIB}Mi" if size else None
 
 
 def _workload(record: Obj) -> str:
-    return "".join(f"{owner['kind'].lower()}/{owner['name']}" for owner in record["owners"][-1:])
+    if not record["owners"]:
+        return ""
+    owner = record["owners"][-1]
+    return f"{owner['kind'].lower()}/{owner['name']}"
 
 
 def _devices(items: Sequence[Obj]) -> list[str]:
@@ -68,7 +86,9 @@ def record_cells(records: Sequence[Obj], *, shows_namespace: bool, is_wide: bool
         }
         for record in records
     ]
-    hidden = (*(() if is_wide else WIDE), *(() if shows_namespace else ("NAMESPACE",)))
+    hidden = [] if is_wide else list(WIDE)
+    if not shows_namespace:
+        hidden.append("NAMESPACE")
     titles = [title for row in rows[:1] for title in row if title not in hidden]
     return [[*titles], *([row[title] for title in titles] for row in rows)]
 

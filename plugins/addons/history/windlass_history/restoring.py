@@ -1,7 +1,7 @@
 """Puts the records into the cluster's backups. The logs stay on the nodes.
 
-The entries are saved instead of the file, so that they can be merged like another server's: nothing newer is lost, and an
-erased record stays erased.
+The entries are saved instead of the file, so that they can be merged like another server's: nothing newer is lost, and
+an erased record stays erased.
 """
 
 import asyncio

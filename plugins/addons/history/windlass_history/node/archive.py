@@ -11,6 +11,7 @@ import zlib
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from windlass.clock import Clock
 from windlass.plugin.interfaces.runtime import ContainerStatus
@@ -18,15 +19,18 @@ from windlass_history.node.database import PAGE_BYTES, Database
 from windlass_history.node.entries import newest_stamp
 from windlass_hostlib.workers import PodContainers
 
-KIB, MIB = 1 << 10, 1 << 20
+KIB = 1 << 10
+MIB = 1 << 20
 ROW_BYTES = 512
 """What a chunk costs in addition to its data, for its rows and index entries."""
 MARGIN_BYTES = 256 * MIB
 """The distance from the eviction threshold, or 1% of the disk if that is less."""
 KEPT_RUNS = 10
 """Older runs of a container are forgotten once they have no chunks."""
-OVER_BUDGET, DISK_LOW = "to stay within max_log_bytes", "because the node's disk was nearly full"
-TOO_OLD, ERASED = "after max_log_days", "by an administrator"
+OVER_BUDGET = "to stay within max_log_bytes"
+DISK_LOW = "because the node's disk was nearly full"
+TOO_OLD = "after max_log_days"
+ERASED = "by an administrator"
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +41,14 @@ class Piece:
     data: bytes
     cursor: str
     follows_gap: bool = False
+
+
+class _ClockReading(NamedTuple):
+    """The archive's own time, with both clocks at that moment. All are in seconds."""
+
+    elapsed: float
+    wall: float
+    monotonic: float
 
 
 class Archive:
@@ -51,7 +63,7 @@ class Archive:
         self._reserve = 6 * self.chunk_bytes + 128 * KIB  # the write-ahead log, and the commit that overfills it
         self._clock = clock
         self._max_age = max_days * 86400
-        self._reading: tuple[float, float, float] | None = None
+        self._reading: _ClockReading | None = None
 
     def run_of(self, pod: PodContainers, container: ContainerStatus) -> sqlite3.Row:
         """Return a container's run, which is added if it is new."""
@@ -61,10 +73,12 @@ class Archive:
             if not db.execute(query, key).fetchone():
                 db.execute("INSERT OR IGNORE INTO pods (uid, namespace) VALUES (?, ?)", (pod.uid, pod.namespace))
                 db.execute("INSERT INTO runs (uid, container, container_id, attempt) VALUES (?, ?, ?, ?)", key)
+                # The newest run whose lines were removed stays, so that a reader can still report why.
                 db.execute(
                     """DELETE FROM runs WHERE uid = ?1 AND container = ?2 AND attempt < ?3
                     AND NOT EXISTS (SELECT 1 FROM chunks WHERE uid = ?1 AND run = runs.id)
-                    AND id IS NOT (SELECT max(id) FROM runs WHERE uid = ?1 AND container = ?2 AND removed_why NOTNULL)""",
+                    AND id IS NOT
+                        (SELECT max(id) FROM runs WHERE uid = ?1 AND container = ?2 AND removed_why NOTNULL)""",
                     (pod.uid, container.name, container.attempt - KEPT_RUNS),
                 )
             run: sqlite3.Row = db.execute(query, key).fetchone()
@@ -72,9 +86,11 @@ class Archive:
 
     def append(self, run: int, cursor: str, piece: Piece) -> bool:
         """Add a piece and move the run's cursor, in one commit. Return False if it is no longer at `cursor`."""
-        data, newest = zlib.compress(piece.data, 1), newest_stamp(piece.format, piece.data)
+        data = zlib.compress(piece.data, 1)
+        newest = newest_stamp(piece.format, piece.data)
         with self.database.use() as db:
-            if why := self._make_room(db, len(data) + 2 * PAGE_BYTES):
+            why = self._evict_for(db, len(data) + 2 * PAGE_BYTES)
+            if why:
                 raise OSError(f"they were not stored {why}")
             row = db.execute("SELECT * FROM runs JOIN pods USING (uid) WHERE id = ?", (run,)).fetchone()
             if row is None or row["cursor"] != cursor:
@@ -98,7 +114,7 @@ class Archive:
             db.execute("DELETE FROM chunks WHERE uid = ? AND run ISNULL", (uid,))
             values = uid, namespace, self._elapsed(db), 2 * ROW_BYTES
             db.execute("INSERT INTO chunks (uid, namespace, written, cost) VALUES (?, ?, ?, ?)", values)
-            self._make_room(db, 0)
+            self._evict_for(db, 0)
 
     def rows(self, query: str, *values: object) -> list[sqlite3.Row]:
         """Return the result of a query. There is none before the first write."""
@@ -122,11 +138,14 @@ class Archive:
             return
         try:
             with self.database.use() as db:
-                limit, expired = self._elapsed(db) - self._max_age, False
-                while (row := db.execute("SELECT id, written FROM chunks LIMIT 1").fetchone()) and row[1] < limit:
+                limit = self._elapsed(db) - self._max_age
+                expired = False
+                while row := db.execute("SELECT id, written FROM chunks LIMIT 1").fetchone():
+                    if row["written"] >= limit:
+                        break
                     self._remove(db, row["id"], TOO_OLD)
                     expired = True
-                self._make_room(db, 0)
+                self._evict_for(db, 0)
                 if expired or _size(db, "page_count") > self._limit(db)[0]:
                     self._shrink(db)
         except OSError as error:
@@ -139,10 +158,10 @@ class Archive:
         """Return how large the file may be, and why."""
         disk = os.statvfs(self.database.path)
         margin = min(MARGIN_BYTES, disk.f_blocks * disk.f_frsize // 100)
-        room = _size(db, "page_count") + disk.f_bavail * disk.f_frsize - self.floor_bytes - margin
-        return min((self.max_bytes - self._reserve, OVER_BUDGET), (room, DISK_LOW))
+        available = _size(db, "page_count") + disk.f_bavail * disk.f_frsize - self.floor_bytes - margin
+        return min((self.max_bytes - self._reserve, OVER_BUDGET), (available, DISK_LOW))
 
-    def _make_room(self, db: sqlite3.Connection, wanted: int) -> str:
+    def _evict_for(self, db: sqlite3.Connection, wanted: int) -> str:
         """Evict chunks until `wanted` bytes fit. Return '', or why they do not."""
         limit, why = self._limit(db)
         while _size(db, "page_count") - _size(db, "freelist_count") + wanted > limit:
@@ -158,13 +177,15 @@ class Archive:
         for uid, run, newest in db.execute("SELECT uid, run, newest FROM chunks WHERE id = ?", (chunk,)).fetchall():
             db.execute("DELETE FROM chunks WHERE id = ?", (chunk,))
             db.execute("UPDATE runs SET removed_until = ?, removed_why = ? WHERE id = ?", (newest, why, run))
-            for table in ("chunks", "runs", "pods") if run is None else ():
-                db.execute(f"DELETE FROM {table} WHERE uid = ?", (uid,))  # noqa: S608
+            if run is None:  # the last chunk of a deleted pod
+                for table in ("chunks", "runs", "pods"):
+                    db.execute(f"DELETE FROM {table} WHERE uid = ?", (uid,))  # noqa: S608
         db.commit()
 
     def _shrink(self, db: sqlite3.Connection) -> None:
         """Return the free pages to the file system."""
-        if free := _size(db, "freelist_count"):
+        free = _size(db, "freelist_count")
+        if free:
             self.freed_bytes += free
             for _ in range(0, free, self.chunk_bytes):
                 db.executescript(f"PRAGMA incremental_vacuum({self.chunk_bytes // PAGE_BYTES + 1})")
@@ -176,12 +197,19 @@ class Archive:
         It follows the monotonic clock. The wall clock only adds the time for which the node was off, and at most a
         quarter of the maximum age at once. So a wrong clock neither erases everything nor keeps anything for ever.
         """
-        wall, monotonic = self._clock.now().timestamp(), self._clock.monotonic()
+        wall = self._clock.now().timestamp()
+        monotonic = self._clock.monotonic()
         saved = db.execute("SELECT elapsed, wall FROM clock").fetchone()
-        elapsed, last_wall, last_monotonic = self._reading or (*(saved or (0.0, wall)), monotonic)
-        by_wall, by_monotonic = min(wall - last_wall, self._max_age / 4), monotonic - last_monotonic
-        elapsed += max(by_wall, by_monotonic)
-        self._reading = elapsed, wall, monotonic
+        if self._reading:
+            last = self._reading
+        elif saved:
+            last = _ClockReading(saved["elapsed"], saved["wall"], monotonic)
+        else:
+            last = _ClockReading(0.0, wall, monotonic)
+        by_wall = min(wall - last.wall, self._max_age / 4)
+        by_monotonic = monotonic - last.monotonic
+        elapsed = last.elapsed + max(by_wall, by_monotonic)
+        self._reading = _ClockReading(elapsed, wall, monotonic)
         if saved is None or abs(elapsed - saved["elapsed"]) + abs(wall - saved["wall"]) > self._max_age / 4:
             db.execute("INSERT OR REPLACE INTO clock VALUES (0, ?, ?)", (elapsed, wall))
         return float(elapsed)

@@ -40,10 +40,11 @@ class _Pod:
     problem: str = ""
 
     def started(self) -> list[ContainerStatus]:
-        return sorted((c for c in self.state.containers if c.started_at > 0), key=lambda c: c.attempt)
+        started = [container for container in self.state.containers if container.started_at > 0]
+        return sorted(started, key=lambda container: container.attempt)
 
     def running(self) -> list[ContainerStatus]:
-        return [c for c in self.state.containers if c.state is ContainerState.RUNNING]
+        return [container for container in self.state.containers if container.state is ContainerState.RUNNING]
 
 
 class Collector:
@@ -73,11 +74,13 @@ class Collector:
     def note(self, state: PodContainers) -> None:
         """Accept a pod's current containers."""
         pod = self._pods.setdefault(state.uid, _Pod(state))
-        pod.state, pod.watched = state, set()
+        pod.state = state
+        pod.watched = set()
         with pod.watches.pop_all():  # closed after the new ones exist, so that no event is lost
             for container in pod.running():
                 with suppress(OSError, RuntimeDriverError):
-                    if files := self.node.log_files(container):
+                    files = self.node.log_files(container)
+                    if files:
                         directory = str(Path(files.path).parent)
                         pod.watches.enter_context(self._watch.closes(directory, partial(self._on_close, state.uid)))
                         pod.watched.add(container.id)
@@ -115,7 +118,8 @@ class Collector:
 
     async def catch_up(self, uid: str) -> str:
         """Copy all that a pod has printed. Return '', or why that failed."""
-        if pod := self._pods.get(uid):
+        pod = self._pods.get(uid)
+        if pod:
             await self._sync(pod, is_forced=True)
         return pod.problem if pod else ""
 
@@ -126,9 +130,10 @@ class Collector:
         await asyncio.to_thread(self.archive.erase, uids)
 
     async def free_disk(self) -> bool:
-        """Trim the archive. Return whether it has shrunk since the last call, which the agent may not have measured yet."""
+        """Trim the archive. Return whether it has shrunk since the last call, which the agent may not know yet."""
         await in_own_thread(self.archive.trim)
-        freed, self.archive.freed_bytes = self.archive.freed_bytes, 0
+        freed = self.archive.freed_bytes
+        self.archive.freed_bytes = 0
         return freed >= MIB
 
     async def run(self, node: WorkerNode) -> None:
@@ -144,7 +149,8 @@ class Collector:
         while True:
             uid = await self._changed.get()
             self._queued.remove(uid)
-            if pod := self._pods.get(uid):
+            pod = self._pods.get(uid)
+            if pod:
                 await self._sync(pod, is_forced=False)
 
     async def _maintain(self, node: WorkerNode) -> None:
@@ -172,8 +178,12 @@ class Collector:
     async def _sync(self, pod: _Pod, *, is_forced: bool) -> None:
         """Copy a pod's logs and measure it. One failure does not prevent the rest."""
         async with pod.lock:
-            state, started = pod.state, pod.started()
-            copies = (self._copy(state, c, is_forced=is_forced or c.id not in pod.watched) for c in started)
+            state = pod.state
+            started = pod.started()
+            copies = (
+                self._copy(state, container, is_forced=is_forced or container.id not in pod.watched)
+                for container in started
+            )
             try:
                 try:
                     await every(*copies)
@@ -188,12 +198,16 @@ class Collector:
 
     async def _copy(self, state: PodContainers, container: ContainerStatus, *, is_forced: bool) -> None:
         """Copy a container's new lines. Unless it is forced, that waits for the first rotation or the exit."""
-        files, archive = self.node.log_files(container), self.archive
+        files = self.node.log_files(container)
+        archive = self.archive
         run = await in_own_thread(lambda: archive.run_of(state, container))
         if not archive.max_bytes:
             return
-        has_exited, cursor = container.state is ContainerState.EXITED, run["cursor"]
+        has_exited = container.state is ContainerState.EXITED
+        cursor = run["cursor"]
         is_copied = False
+        # The cursor shows whether a run is copied from its files or through the runtime. Neither way can continue from
+        # the other's cursor.
         if files and not cursor.startswith("line"):
             copy = partial(sources.copy_files, archive, run["id"], files, is_running=not has_exited)
             is_copied = await in_own_thread(partial(copy, only_if_rotated=not is_forced))
@@ -208,19 +222,30 @@ class Collector:
             await in_own_thread(archive.complete, run["id"])
 
     def _sample(self, pod: _Pod) -> None:
-        if pod.usage is not None and not pod.usage.is_exact:
-            found = {c.id: sample for c in pod.running() if (sample := self.node.sampled_usage(c.id))}
-            memory = sum(sample[1] for sample in found.values())
-            pod.usage.add_counters({key: sample[0] for key, sample in found.items()}, memory, is_exact=False)
+        """Add the agent's samples of a pod whose cgroup cannot be read."""
+        if pod.usage is None or pod.usage.is_exact:
+            return
+        counters = {}
+        total_memory = 0
+        for container in pod.running():
+            sample = self.node.sampled_usage(container.id)
+            if sample:
+                cpu_seconds, memory_bytes = sample
+                counters[container.id] = cpu_seconds
+                total_memory += memory_bytes
+        pod.usage.add_counters(counters, total_memory, is_exact=False)
 
     async def _measure(self, pod: _Pod, state: PodContainers, started: Sequence[ContainerStatus]) -> None:
         if not started and state.stage is PodStage.ACTIVE:
             return
-        usage = pod.usage = pod.usage or await in_own_thread(measurements.load, self.archive, state.uid)
+        if pod.usage is None:
+            pod.usage = await in_own_thread(measurements.load, self.archive, state.uid)
+        usage = pod.usage
         times = usage.started, usage.changed
         usage.add_times(started)
         newest = max(started, key=lambda container: container.created_at, default=None)
-        if newest and (read := await self.node.pod_usage(newest.sandbox_id)):
+        read = await self.node.pod_usage(newest.sandbox_id) if newest else None
+        if read:
             usage.add_counters({read.cgroup_id: read.cpu_seconds}, read.peak_memory_bytes, is_exact=True)
         self._sample(pod)
         is_steady = state.stage is PodStage.ACTIVE and times == (usage.started, usage.changed)

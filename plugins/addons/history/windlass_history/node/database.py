@@ -39,7 +39,8 @@ END;
 CREATE TABLE outbox (id INTEGER PRIMARY KEY AUTOINCREMENT, uid TEXT UNIQUE, measurement BLOB);
 CREATE TABLE clock (id INTEGER PRIMARY KEY, elapsed REAL, wall REAL);
 -- An id that a thread still has from a discarded file must not name another pod's row.
-INSERT INTO sqlite_sequence SELECT name, abs(random() >> 20) FROM sqlite_master WHERE name IN ('runs', 'chunks', 'outbox');
+INSERT INTO sqlite_sequence
+    SELECT name, abs(random() >> 20) FROM sqlite_master WHERE name IN ('runs', 'chunks', 'outbox');
 """
 log = get_logger(__name__)
 

@@ -17,7 +17,10 @@ def stamp_of(seconds: float) -> bytes:
 
 
 def normalized(stamp: bytes) -> bytes:
-    """Return a time in UTC with nanoseconds. Go omits trailing zeros, and containerd uses local time. Raises ValueError."""
+    """Return a time in UTC with nanoseconds. Raises ValueError.
+
+    Go omits trailing zeros, and containerd uses local time.
+    """
     if len(stamp) == STAMP_LENGTH and stamp.endswith(b"Z"):
         return stamp
     zone = stamp[19:].lstrip(b".0123456789")
@@ -40,7 +43,8 @@ def _json_file(raw: bytes) -> Entry:
     except ValueError:
         entry = json.loads(raw.decode(errors="replace"), strict=False)
     content = entry["log"].encode(errors="replace")
-    content = content[:-2] + b"\n" if content.endswith(b"\r\n") else content  # as the runtime's own reader does
+    if content.endswith(b"\r\n"):  # as the runtime's own reader does
+        content = content[:-2] + b"\n"
     return normalized(entry["time"].encode()), entry["stream"].encode(), content
 
 
@@ -56,5 +60,7 @@ def parse(log_format: str, data: bytes) -> Iterator[Entry]:
 
 def newest_stamp(log_format: str, data: bytes) -> str:
     """Return the later timestamp of the first and the last entry, since the clock may have been set back."""
-    ends = data[: data.find(b"\n") + 1] + data[data.rfind(b"\n", 0, -1) + 1 :]
+    first_line = data[: data.find(b"\n") + 1]
+    last_line = data[data.rfind(b"\n", 0, -1) + 1 :]
+    ends = first_line + last_line
     return max((entry[0] for entry in parse(log_format, ends)), default=b"").decode("ascii", "ignore")

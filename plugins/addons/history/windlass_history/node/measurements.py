@@ -23,8 +23,10 @@ MAX_UNSENT = 10_000
 BATCH = 50
 """On an overloaded server, a full node's report would time out, and be sent again for ever."""
 KEPT_BATCH = 10_000
-BATCH_SECONDS, KEPT_SECONDS = 0.2, 3600.0
-MAX_RETRY_SECONDS, UNSUPPORTED_RETRY_SECONDS = 15.0, 600.0
+BATCH_SECONDS = 0.2
+KEPT_SECONDS = 3600.0
+MAX_RETRY_SECONDS = 15.0
+UNSUPPORTED_RETRY_SECONDS = 600.0
 log = get_logger(__name__)
 
 
@@ -47,23 +49,28 @@ class Usage:
     def add_times(self, started: Sequence[ContainerStatus]) -> None:
         """Add containers that have started."""
         if started:
-            self.started = min(self.started or float("inf"), *(c.started_at for c in started))
+            self.started = min(self.started or float("inf"), *(run.started_at for run in started))
             # After a reboot, a runtime may report a container as exited without knowing when.
-            unknown = [c for c in started if c.state != ContainerState.EXITED or c.reason == "ContainerStatusUnknown"]
-            self.exited = max([self.exited, *(c.finished_at for c in started if c not in unknown)])
-            later = [c.started_at for c in started if c.started_at > self.started]
+            unknown = [
+                run for run in started if run.state != ContainerState.EXITED or run.reason == "ContainerStatusUnknown"
+            ]
+            self.exited = max([self.exited, *(run.finished_at for run in started if run not in unknown)])
+            later = [run.started_at for run in started if run.started_at > self.started]
             self.changed = max(self.changed, self.exited, *later)
-            self.is_exit_known = all(c.started_at < self.exited for c in unknown) and len(unknown) < len(started)
+            self.is_exit_known = all(run.started_at < self.exited for run in unknown) and len(unknown) < len(started)
 
     def add_counters(self, counters: dict[str, float], peak: int | None, *, is_exact: bool) -> None:
         """Add a reading. A cgroup's replaces the samples, which cover the same time."""
         if not counters or (self.is_exact and not is_exact):
             return
         if is_exact and not self.is_exact:
-            self.counters, self.is_exact = {}, True
+            self.counters = {}
+            self.is_exact = True
         for key, seconds in counters.items():
             self.counters[key] = max(seconds, self.counters.get(key, 0.0))
-        for key in [key for key in self.counters if key and key not in counters][:-MAX_COUNTERS]:
+        # Each restart adds a counter. Old ones are summed under the key '', so that their number stays limited.
+        ended = [key for key in self.counters if key and key not in counters]
+        for key in ended[:-MAX_COUNTERS]:
             self.counters[""] = self.counters.get("", 0.0) + self.counters.pop(key)
         self.peak = max(self.peak or 0, peak or 0) or None
 
@@ -83,7 +90,8 @@ def store(archive: Archive, pod: PodContainers, usage: Usage) -> bool:
     """Store a pod's usage, and queue a report if one is due. Return whether it is. Blocks."""
     is_finished = pod.stage is not PodStage.ACTIVE
     has_grown = usage.cpu - usage.reported_cpu >= (0.001 if is_finished else CPU_STEP_SECONDS)
-    has_changed = usage.changed > usage.reported_change or is_finished > usage.is_finished
+    has_just_finished = is_finished and not usage.is_finished
+    has_changed = usage.changed > usage.reported_change or has_just_finished
     is_due = usage.started is not None and (has_grown or has_changed)
     after = replace(usage, reported_cpu=usage.cpu, reported_change=usage.changed, is_finished=is_finished)
     stored = orjson.dumps(after if is_due else usage)
@@ -100,7 +108,9 @@ def store(archive: Archive, pod: PodContainers, usage: Usage) -> bool:
             added = db.execute("INSERT OR REPLACE INTO outbox VALUES (NULL, ?, ?)", (pod.uid, orjson.dumps(report)))
             db.execute("DELETE FROM outbox WHERE id <= ? - ?", (added.lastrowid, MAX_UNSENT))
     if is_due:
-        usage.reported_cpu, usage.reported_change, usage.is_finished = usage.cpu, usage.changed, is_finished
+        usage.reported_cpu = usage.cpu
+        usage.reported_change = usage.changed
+        usage.is_finished = is_finished
     return is_due
 
 
@@ -115,7 +125,8 @@ class Reporter:
 
     async def run(self, client: Client) -> None:
         """Report until cancelled."""
-        kept_due, retry = 0.0, 1.0
+        kept_due = 0.0
+        retry = 1.0
         while True:
             self.due.clear()
             try:
@@ -125,9 +136,12 @@ class Reporter:
                     kept_due = self._clock.monotonic() + KEPT_SECONDS
             except (ApiError, OSError) as error:
                 is_unsupported = isinstance(error, ApiError) and error.code in (403, 404)
-                (log.debug if is_unsupported or retry > 1 else log.warning)("usage_not_reported", error=str(error))
+                is_repeated = retry > 1
+                write_log = log.debug if is_unsupported or is_repeated else log.warning
+                write_log("usage_not_reported", error=str(error))
                 await housekeeping(self._clock).sleep(UNSUPPORTED_RETRY_SECONDS if is_unsupported else retry)
-                kept_due, retry = 0.0, min(retry * 2, MAX_RETRY_SECONDS)
+                kept_due = 0.0
+                retry = min(retry * 2, MAX_RETRY_SECONDS)
             else:
                 retry = 1.0
                 await wait_event(self.due, housekeeping(self._clock), kept_due - self._clock.monotonic())
@@ -146,7 +160,10 @@ class Reporter:
             await asyncio.to_thread(self._archive.rows, "DELETE FROM outbox WHERE id BETWEEN ? AND ?", *sent)
 
     async def _send_kept(self, client: Client) -> None:
-        query, kept = "SELECT DISTINCT uid FROM chunks WHERE uid > ? ORDER BY uid LIMIT ?", [""]
-        while kept := [row[0] for row in await asyncio.to_thread(self._archive.rows, query, kept[-1], KEPT_BATCH)]:
+        query = "SELECT DISTINCT uid FROM chunks WHERE uid > ? ORDER BY uid LIMIT ?"
+        last_uid = ""
+        while rows := await asyncio.to_thread(self._archive.rows, query, last_uid, KEPT_BATCH):
+            kept = [row["uid"] for row in rows]
+            last_uid = kept[-1]
             response = await client.raw("POST", MEASUREMENTS, body={"pods": [], "kept": kept})
             await self._erase(orjson.loads(response.body).get("erased") or ())

@@ -22,6 +22,7 @@ class Reader:
     def __init__(self, archive: Archive, uid: str, container: str, options: LogOptions) -> None:
         self._archive = archive
         self._options = options
+        # The upper limit keeps the time within the years that `datetime` can represent.
         self._since = stamp_of(min(max(options.since, 0), 2**37))
         runs = archive.rows("SELECT * FROM runs WHERE uid = ? AND container = ? ORDER BY attempt, id", uid, container)
         self._runs = runs[-2:-1] if options.previous else runs
@@ -29,7 +30,8 @@ class Reader:
         chunks = [chunk for run in self._runs for chunk in archive.rows(query, uid, run["id"])]
         if not (archive.max_bytes and archive.rows("SELECT 1 FROM pods WHERE uid = ?", uid)):
             raise NotFoundError(f"this node has no logs of the pod with uid {uid}")
-        if not chunks and (removed := [run["removed_why"] for run in self._runs if run["removed_why"]]):
+        removed = [run["removed_why"] for run in self._runs if run["removed_why"]]
+        if not chunks and removed:
             raise NotFoundError(f"the logs of container {container} were removed {removed[-1]}")
         self._chunks = [chunk for chunk in chunks if chunk["newest"].encode() >= self._since]
         self._has_whole_tail = options.tail >= 0 and self._keep_tail()
@@ -39,16 +41,17 @@ class Reader:
         lines = 0
         for index in reversed(range(len(self._chunks))):
             entries = self._entries(self._chunks[index])
-            lines += sum(stamp >= self._since and content.endswith(b"\n") for stamp, _, content in entries)
+            lines += sum(1 for stamp, _, content in entries if stamp >= self._since and content.endswith(b"\n"))
             if lines > self._options.tail:  # one more, since the first may have begun in an earlier chunk
                 self._chunks = self._chunks[index:]
                 return True
         return False
 
     def missing(self, current: Collection[str], problem: str) -> list[str]:
-        """Describe what the response lacks. `current` has the containers that exist, and `problem` why a copy failed."""
+        """Describe what the response lacks. `current` has the existing containers, and `problem` a copy's error."""
         chunks = self._chunks[1:] if self._has_whole_tail else self._chunks
-        since, found = self._since.decode(), []
+        since = self._since.decode()
+        found = []
         if not self._has_whole_tail:
             removed = [run for run in self._runs if (run["removed_until"] or "") >= since]
             found += [f"lines up to {run['removed_until']} were removed {run['removed_why']}" for run in removed[-1:]]
@@ -98,15 +101,18 @@ class Reader:
 
     def blocks(self) -> Iterator[bytes]:
         """Yield the response's body."""
-        options, block = self._options, bytearray()
+        options = self._options
+        block = bytearray()
         skipped = max(0, sum(1 for _ in self._lines()) - options.tail) if options.tail >= 0 else 0
         left = options.limit_bytes if options.limit_bytes >= 0 else 2**62
-        open_line = None
+        open_line = None  # the run and the stream of a line that has no newline yet
         try:
             for run, (stamp, stream, content) in islice(self._lines(), skipped, None):
                 if open_line != (run, stream):
-                    block += b"\n" if open_line else b""
-                    block += stamp + b" " if options.timestamps else b""
+                    if open_line:
+                        block += b"\n"
+                    if options.timestamps:
+                        block += stamp + b" "
                 block += content
                 open_line = None if content.endswith(b"\n") else (run, stream)
                 if len(block) >= min(left, BLOCK_BYTES):

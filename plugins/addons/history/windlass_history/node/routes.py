@@ -39,7 +39,8 @@ def _uids(body: bytes) -> list[str]:
 async def _read(collector: Collector, uid: str, container: str, request: WorkerRequest) -> WorkerResponse:
     options = parse_log_options(request.params, collector.node.clock)
     problem = await collector.catch_up(uid)
-    text, current = "text/plain; charset=utf-8", collector.container_ids(uid)
+    text = "text/plain; charset=utf-8"
+    current = collector.container_ids(uid)
     if current == [] and not await asyncio.to_thread(collector.archive.rows, "SELECT 1 FROM runs WHERE uid = ?", uid):
         return WorkerResponse(b"", text)
     reader = await asyncio.to_thread(Reader, collector.archive, uid, container, options)

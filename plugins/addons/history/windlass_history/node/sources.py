@@ -58,13 +58,16 @@ def _identity(file: BinaryIO) -> str:
 
 
 def copy_files(archive: Archive, run: int, log: LogFiles, *, is_running: bool, only_if_rotated: bool = False) -> bool:
-    """Copy a run's new entries. Return False if no file is readable. Blocks, and may overlap with itself. Raises OSError."""
+    """Copy a run's new entries. Return False if no file is readable. Blocks. Raises OSError.
+
+    Calls may overlap. If another one has moved the cursor, this one starts again from there.
+    """
     if not os.access(log.path, os.R_OK) and not os.access(f"{log.path}.1", os.R_OK):
         return False
     while rows := archive.rows("SELECT cursor FROM runs WHERE id = ?", run):
         cursor = rows[0]["cursor"]
         with opened(log) as files:
-            if only_if_rotated and (_identity(files[-1]) in cursor if files and cursor else len(files) < 2):
+            if only_if_rotated and not _has_rotated(files, cursor):
                 break
             for piece in _pieces(log, files, cursor, archive.chunk_bytes, is_running=is_running):
                 if not archive.append(run, cursor, piece):
@@ -75,15 +78,26 @@ def copy_files(archive: Archive, run: int, log: LogFiles, *, is_running: bool, o
     return True
 
 
+def _has_rotated(files: list[BinaryIO], cursor: str) -> bool:
+    if files and cursor:
+        return _identity(files[-1]) not in cursor
+    return len(files) >= 2
+
+
 def _pieces(log: LogFiles, files: list[BinaryIO], cursor: str, size: int, *, is_running: bool) -> Iterator[Piece]:
     """Yield pieces of about `size` bytes. What is written meanwhile is left for the next call."""
     ends = [os.fstat(file.fileno()).st_size for file in files]  # first: a line that ends before this is whole
     identities = [_identity(file) for file in files]
     _, identity, position = cursor.split() if cursor else ("", "", "0")
     if identity in identities:
-        start, offset, is_gap = identities.index(identity), int(position), False
+        start = identities.index(identity)
+        offset = int(position)
+        is_gap = False
     else:
-        start, offset, is_gap = 0, 0, bool(cursor) or len(files) >= max(log.max_files, 2)
+        start = 0
+        offset = 0
+        # Lines may be lost if the cursor's file is deleted, or if rotation has reached its limit before the first copy.
+        is_gap = bool(cursor) or len(files) >= max(log.max_files, 2)
     for index, file in list(enumerate(files))[start:]:
         file.seek(offset)
         while offset < ends[index]:
@@ -99,6 +113,7 @@ def _pieces(log: LogFiles, files: list[BinaryIO], cursor: str, size: int, *, is_
             is_gap = False
         now = os.fstat(file.fileno())
         is_settling = abs(time.time() - now.st_mtime) < SETTLE_SECONDS or now.st_size > ends[index]
+        # The cursor must not move on to the current file while the rotated one may still grow.
         if is_running and index == len(files) - 2 and is_settling:
             return
         offset = 0
@@ -108,19 +123,31 @@ async def streamed_pieces(node: ContainerNode, container_id: str, cursor: str, s
     """Yield pieces in CRI's format. The cursor is `line TIMESTAMP N`: the Nth line with that time."""
     _, last, position = cursor.split() if cursor else ("", "", "0")
     since = parse_rfc3339(last).timestamp() - 1 if last else 0.0
-    data, stamp, count, is_behind, is_gap = bytearray(), "", 0, bool(cursor), bool(cursor)
+    data = bytearray()
+    stamp = ""
+    count = 0
+    is_behind = bool(cursor)
+    is_gap = bool(cursor)
     async for line in node.container_logs(container_id, since):
-        own = normalized(line.timestamp.encode()).decode() if line.timestamp else stamp or stamp_of(0).decode()
-        stamp, count = own, count + 1 if own == stamp else 1
+        previous = stamp
+        if line.timestamp:
+            stamp = normalized(line.timestamp.encode()).decode()
+        elif not stamp:
+            stamp = stamp_of(0).decode()
+        count = count + 1 if stamp == previous else 1
         is_behind = is_behind and (stamp, count) <= (last, int(position))
-        if is_behind:
+        if is_behind:  # it was copied before, so the runtime still has everything after the cursor
             is_gap = False
             continue
         head = f"{stamp} {'stderr' if line.stream == 'stderr' else 'stdout'} ".encode()
-        *whole, rest = line.content.split(b"\n")
-        data += b"".join(b"%bF %b\n" % (head, one) for one in whole) + (b"%bP %b\n" % (head, rest) if rest else b"")
+        *full_lines, rest = line.content.split(b"\n")
+        for content in full_lines:
+            data += b"%bF %b\n" % (head, content)
+        if rest:
+            data += b"%bP %b\n" % (head, rest)
         if len(data) >= size:
             yield Piece("cri", bytes(data), f"line {stamp} {count}", is_gap)
-            data, is_gap = bytearray(), False
+            data = bytearray()
+            is_gap = False
     if data:
         yield Piece("cri", bytes(data), f"line {stamp} {count}", is_gap)

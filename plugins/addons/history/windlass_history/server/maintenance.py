@@ -8,7 +8,8 @@ from windlass_history.server.recorder import Recorder
 from windlass_history.server.replication import Replication
 from windlass_history.server.tables import Kind, Tables
 
-HOUR, DAY = 3600, 86400
+HOUR = 3600
+DAY = 86400
 MAX_EXPIRED_SECONDS = 6 * HOUR
 """How much of the history one hourly sweep removes at most, so that a clock that jumps ahead cannot erase it."""
 
@@ -34,7 +35,8 @@ class Maintenance:
     async def sweep(self) -> None:
         """Remove old records, and the origins that no object has needed since the last sweep."""
         database = self._recorder.database
-        if (oldest := await database.run(Tables.oldest_time)) is not None:
+        oldest = await database.run(Tables.oldest_time)
+        if oldest is not None:
             limit = self._server.clock.now().timestamp() - self._server.config["max_record_days"] * DAY
             while await database.run(Tables.expire, min(limit, oldest + MAX_EXPIRED_SECONDS)):
                 pass

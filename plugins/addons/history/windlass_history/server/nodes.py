@@ -18,7 +18,8 @@ from windlass_history.server.records import format_time
 from windlass_history.server.tables import ERASED, Entry, Kind, Tables
 
 MISSING_HEADER = "windlass-missing"
-MAX_MEASUREMENTS, MAX_KEPT = 1000, 10_000
+MAX_MEASUREMENTS = 1000
+MAX_KEPT = 10_000
 YEAR_3000 = 32_503_680_000
 ERASE_SECONDS = 5.0
 
@@ -29,7 +30,8 @@ def _amount(maximum: float) -> fields.Float:
 
 class _Measurement(Schema):
     uid = fields.String(required=True, validate=validate.Length(1, 64))
-    started, finished = _amount(YEAR_3000), _amount(YEAR_3000)
+    started = _amount(YEAR_3000)
+    finished = _amount(YEAR_3000)
     cpuSeconds = _amount(FINAL - 1)  # noqa: N815 - as in the API
     peakMemoryBytes = fields.Integer(allow_none=True, validate=validate.Range(0, 2**62))  # noqa: N815
 
@@ -48,6 +50,7 @@ def _accept(tables: Tables, node: str, report: Obj, namespaces: Mapping[str, str
         stored = (entry.namespace for entry in tables.get(Kind.POD, uid) if entry.data["node"] == node)
         # What belongs to no known pod counts as the node's own, so that it cannot push out a namespace's records.
         namespace = namespaces.get(uid) or next(stored, f"node/{node}")
+        # CPU time only grows, so it orders a pod's measurements. That of a finished pod wins over all others.
         version = (FINAL if measurement.get("finished") else 0) + (measurement.get("cpuSeconds") or 0)
         entries.append(Entry(Kind.MEASUREMENT, uid, node, version, namespace, now, measurement))
     tables.put(entries)
@@ -85,12 +88,15 @@ async def read_log(
     server: ServerContext, record: Obj, container: str, params: Mapping[str, str]
 ) -> AsyncGenerator[bytes]:
     """Yield the node's header about missing parts, and then a container's log. Raises ApiError before the header."""
-    node, details = record["node"], ErrorDetails(name=record["name"], kind=PODS.plural)
+    node = record["node"]
+    details = ErrorDetails(name=record["name"], kind=PODS.plural)
     if not node:
         yield b""
         return
-    start, end = (format_time(time) for time in (record["started"] or record["created"], record["finished"]))
-    subject = f"the log of pod {record['name']} from {str(start)[:19]}Z to {f'{end[:19]}Z' if end else 'now'}"
+    start = format_time(record["started"] or record["created"])
+    end = format_time(record["finished"])
+    until = f"{end[:19]}Z" if end else "now"  # in whole seconds
+    subject = f"the log of pod {record['name']} from {str(start)[:19]}Z to {until}"
     if server.reader.get(NODES.qualified, "", node) is None:
         raise NotFoundError(f"{subject} was on node {node}, which has been removed", details=details)
     if _is_off(server, node):

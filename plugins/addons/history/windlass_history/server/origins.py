@@ -1,8 +1,8 @@
 """Who submitted a pod.
 
 The server stores an origin when a user creates a pod or a workload, or changes a workload's containers. For what a
-controller creates, the origin is a link to the owner. A pod's submitter is found by following these links. They are not in
-the objects, so no client can write them, and they outlast a deleted owner.
+controller creates, the origin is a link to the owner. A pod's submitter is found by following these links. They are not
+in the objects, so no client can write them, and they outlast a deleted owner.
 """
 
 from collections.abc import Iterable, Sequence
@@ -44,17 +44,23 @@ def _pod_spec(workload: ObjView) -> object:
 
 def origin_of(write: Write, now: float) -> Entry | None:
     """Return what a write changes about who submits an object's pods. Pure."""
-    new, old, is_pod = write.new, write.old, write.kind.resource == PODS
+    new = write.new
+    old = write.old
+    is_pod = write.kind.resource == PODS
     if new is None:
         return None
     if old is None and not (_is_controller(write.user) and owner_of(new)):
-        part, origin = "", {"user": write.user.name, "owner": owner_of(new)}
+        part = ""
+        origin = {"user": write.user.name, "owner": owner_of(new)}
     elif old is None and not is_pod:
-        part, origin = "", {"owner": owner_of(new)}
+        part = ""
+        origin = {"owner": owner_of(new)}
     elif old is not None and is_pod and owner_of(new) != owner_of(old):
-        part, origin = "", {"owner": owner_of(old)}  # anyone who may edit a pod can change its owner
+        part = ""
+        origin = {"owner": owner_of(old)}  # anyone who may edit a pod can change its owner
     elif old is not None and not (is_pod or _is_controller(write.user)) and _pod_spec(new) != _pod_spec(old):
-        part, origin = f"{now:020.6f}", {"user": write.user.name}
+        part = f"{now:020.6f}"  # each change is kept, and the padding makes them sort by time
+        origin = {"user": write.user.name}
     else:
         return None
     data = {"resource": write.kind.resource.qualified, "name": new["metadata"]["name"], **origin}
@@ -64,16 +70,20 @@ def origin_of(write: Write, now: float) -> Entry | None:
 
 def attribute(tables: Tables, record: Obj) -> Obj:
     """Return a record with its `user`, and with the `owners` of its owner."""
-    user, owners, uid = "", list[Obj](), record["uid"]
+    user = ""
+    owners = list[Obj]()
+    uid = record["uid"]
     owner = next(iter(record["owners"]), None)
     for _ in range(MAX_LINKS):
-        for origin in (origins := tables.get(Kind.ORIGIN, uid))[:1]:
-            owner = origin.data.get("owner", owner)
+        origins = tables.get(Kind.ORIGIN, uid)
+        if origins:
+            owner = origins[0].data.get("owner", owner)
         user = user or _user_at(origins, record["created"])
         if owner is None:
             break
         owners.append(owner)
-        uid, owner = owner["uid"], None
+        uid = owner["uid"]
+        owner = None
     return record | {"user": user, "owners": owners if len(owners) >= len(record["owners"]) else record["owners"]}
 
 
@@ -91,7 +101,8 @@ def unused(origins: Iterable[Entry], reader: ObjectReader) -> set[str]:
     owners = (owner_of(pod) for namespace in namespaces for pod in reader.list(PODS.qualified, namespace))
     used = (links.keys() - missing) | {owner["uid"] for owner in owners if owner}
     for _ in range(MAX_LINKS):
-        used |= {owner["uid"] for uid in used & links.keys() if (owner := links[uid].data.get("owner"))}
+        linked_owners = [links[uid].data.get("owner") for uid in used & links.keys()]
+        used |= {owner["uid"] for owner in linked_owners if owner}
     return missing - used
 
 

@@ -1,4 +1,4 @@
-"""Finds records, and sums them. Stored ones are read page by page, so that a long history does not delay other requests."""
+"""Finds and sums records. Stored ones are read page by page, so that a long history delays no other request."""
 
 import math
 from collections import defaultdict
@@ -36,8 +36,8 @@ class Selection:
     @property
     def indexed_terms(self) -> list[str]:
         """The terms that every selected record has."""
-        exact = (one for one in self.labels.requirements if one.operator == "in" and len(one.values) == 1)
-        return [*self.terms, *(f"{one.key}={value}" for one in exact for value in one.values)]
+        exact = (rule for rule in self.labels.requirements if rule.operator == "in" and len(rule.values) == 1)
+        return [*self.terms, *(f"{rule.key}={value}" for rule in exact for value in rule.values)]
 
     def matches(self, record: Obj) -> bool:
         """Return whether a record is selected."""
@@ -56,7 +56,7 @@ Order = tuple[float, float, str]
 
 
 def order_of(record: Obj) -> Order:
-    """Return a record's place in a list. A deleted pod has the time with which it is indexed, and one that runs is last."""
+    """Return a record's sort key. A deleted pod has the time with which it is indexed, and a running one is last."""
     return record.get("time") or record["finished"] or math.inf, record["created"], record["uid"]
 
 
@@ -74,16 +74,18 @@ def _stored(tables: Tables, uid: str) -> Obj | None:
 def _page(tables: Tables, selection: Selection, before: Position) -> tuple[list[Obj], Position | None]:
     rows = tables.records(selection.namespace, selection.indexed_terms, selection.since - SLACK_SECONDS, before)
     found = [_measured(tables, row.entry.data) | {"time": row.entry.time} for row in rows if row.entry.version < ERASED]
-    return found, (rows[-1].entry.time, rows[-1].seq) if len(rows) == PAGE else None
+    if len(rows) < PAGE:
+        return found, None
+    return found, (rows[-1].entry.time, rows[-1].seq)
 
 
 def _completed(tables: Tables, described: Sequence[Obj]) -> list[Obj]:
     """Complete the records of existing pods. A finished one's stored record is better: its claims may be released."""
-    return [
-        (record["finished"] is not None and _stored(tables, record["uid"]))
-        or _measured(tables, origins.attribute(tables, record))
-        for record in described
-    ]
+    completed = []
+    for record in described:
+        stored = None if record["finished"] is None else _stored(tables, record["uid"])
+        completed.append(stored or _measured(tables, origins.attribute(tables, record)))
+    return completed
 
 
 class Queries:
@@ -95,7 +97,7 @@ class Queries:
         self._database = self._recorder.database
 
     async def catch_up(self) -> None:
-        """Fetch what other servers have recorded, so that the response does not depend on which one a client reaches."""
+        """Fetch what other servers have recorded, so that every server gives the same response."""
         with suppress(UnavailableError):  # a full disk can still be read
             await self._recorder.flush()
         await self._server.shared(Replication).fetch()
@@ -114,7 +116,8 @@ class Queries:
                 yield record
 
     async def _describe(self, pods: Sequence[ObjView]) -> list[Obj]:
-        reader, now = self._server.reader, self._server.clock.now().timestamp()
+        reader = self._server.reader
+        now = self._server.clock.now().timestamp()
         described = [records.describe(pod, reader, ended=now if records.has_finished(pod) else None) for pod in pods]
         return [record | {"deleted": False} for record in await self._database.run(_completed, described)]
 
@@ -124,7 +127,8 @@ class Queries:
         while before is not None:
             page, before = await self._database.run(_page, selection, before)
             for stored in page:
-                if selection.matches(record := stored | {"deleted": True}) and not self._pod_of(record):
+                record = stored | {"deleted": True}
+                if selection.matches(record) and not self._pod_of(record):
                     yield record
 
     async def every(self, selection: Selection) -> AsyncIterator[Obj]:
@@ -161,7 +165,8 @@ class Queries:
     async def find(self, uid: str, namespace: str, name: str) -> Obj | None:
         """Return the record of a pod in any namespace. The other arguments only help to find an existing one."""
         pod = self._pod_of({"uid": uid, "namespace": namespace, "name": name})
-        if pod is None and (stored := await self._database.run(_stored, uid)):
+        stored = await self._database.run(_stored, uid) if pod is None else None
+        if stored:
             return stored | {"deleted": self._pod_of(stored) is None}
         if pod is None and not name:
             pods = self._server.reader.list(PODS.qualified, namespace)
@@ -186,7 +191,8 @@ async def total_usage(found: AsyncIterator[Obj], by: str, since: float, until: f
         if record["started"] is None or record["started"] > until:
             continue
         end = record["finished"] or now
-        seconds, life = records.overlap_seconds(record, since, min(until, end)), records.overlap_seconds(record, 0, end)
+        seconds = records.overlap_seconds(record, since, min(until, end))
+        life = records.overlap_seconds(record, 0, end)
         total = groups[record[by]]
         total["pods"] += 1
         total["seconds"] += seconds

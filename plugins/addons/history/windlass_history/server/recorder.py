@@ -18,14 +18,16 @@ FILE = "history/records.db"
 FINAL = 1e12
 """The version of a finished pod's record. One that is removed while it runs has the time, since that write may fail."""
 MAX_QUEUED = 10_000
-BATCH_SECONDS, RETRY_SECONDS = 0.2, 10.0
+BATCH_SECONDS = 0.2
+RETRY_SECONDS = 10.0
 MAX_WAIT_SECONDS = 2.0
 log = get_logger(__name__)
 
 
 def _store(tables: Tables, entries: Sequence[Entry]) -> None:
-    tables.add_origins([one for one in entries if one.kind == Kind.ORIGIN])  # first, because records need them
-    tables.put(one._replace(data=origins.attribute(tables, one.data)) for one in entries if one.kind == Kind.POD)
+    tables.add_origins([entry for entry in entries if entry.kind == Kind.ORIGIN])  # first, because records need them
+    pods = (entry for entry in entries if entry.kind == Kind.POD)
+    tables.put(entry._replace(data=origins.attribute(tables, entry.data)) for entry in pods)
 
 
 class _AfterCommit:
@@ -104,7 +106,8 @@ class Recorder:
     async def flush(self) -> None:
         """Store what is queued. Callers that wait meanwhile share the next transaction. Raises UnavailableError."""
         async with self._flushing:
-            if not (batch := list(self._queue)):
+            batch = list(self._queue)
+            if not batch:
                 return
             try:
                 await self.database.run(_store, batch)

@@ -14,7 +14,8 @@ from windlass_history.server.origins import owner_of
 from windlass_kinds.objects.devices import WHOLE_DEVICE, device_share
 from windlass_kinds.objects.pods import pod_requests
 
-QUEUES, QUEUE_LABEL = "queues.scheduling.windlass.dev", "windlass.dev/queue"
+QUEUES = "queues.scheduling.windlass.dev"
+QUEUE_LABEL = "windlass.dev/queue"
 DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 MAX_ANNOTATION_BYTES = 1024
 MAX_POD_BYTES = 64 * 1024
@@ -36,13 +37,14 @@ def has_finished(pod: ObjView) -> bool:
 
 def with_last_states(pod: ObjView, old: ObjView) -> Obj:
     """Return a finished pod with each container's earlier exit from its `old` version. A final status omits them."""
-    earlier, status = {}, dict(pod["status"])
-    for one in _statuses(old):
-        has_failed = one.get("state", {}).get("terminated", {}).get("exitCode")  # before the others were stopped
-        earlier[one["name"]] = one["state"] if has_failed else one.get("lastState", {})
+    earlier = {}
+    status = dict(pod["status"])
+    for entry in _statuses(old):
+        has_failed = entry.get("state", {}).get("terminated", {}).get("exitCode")  # before the others were stopped
+        earlier[entry["name"]] = entry["state"] if has_failed else entry.get("lastState", {})
     for key in status.keys() & {"containerStatuses", "initContainerStatuses"}:
         status[key] = [
-            {**one, "lastState": one.get("lastState") or earlier.get(one["name"], {})} for one in status[key]
+            {**entry, "lastState": entry.get("lastState") or earlier.get(entry["name"], {})} for entry in status[key]
         ]
     return {**pod, "status": status}
 
@@ -54,8 +56,9 @@ def namespace_uid(reader: ObjectReader, name: str) -> str:
 
 
 def describe(pod: ObjView, reader: ObjectReader, *, ended: float | None) -> Obj:
-    """Return a pod's record, without its user. `ended` is the time at which it has finished or is removed, if it has."""
-    meta, spec = pod["metadata"], pod["spec"]
+    """Return a pod's record, without its user. `ended` is when it has finished or is removed, or None."""
+    meta = pod["metadata"]
+    spec = pod["spec"]
     record = {
         "namespace": meta["namespace"],
         "namespaceUid": namespace_uid(reader, meta["namespace"]),
@@ -72,20 +75,22 @@ def describe(pod: ObjView, reader: ObjectReader, *, ended: float | None) -> Obj:
         **_times(pod, ended),
         **_outcome(pod, has_ended=ended is not None),
     }
-    if record["reason"] == "Deleted" and (reason := _reason_of_job(record, reader)):
+    reason = _reason_of_job(record, reader) if record["reason"] == "Deleted" else ""
+    if reason:
         record |= {"reason": reason, "state": "Failed" if reason == "DeadlineExceeded" else "Stopped"}
     if record["crashed"]:
         kept = {"apiVersion": "v1", "kind": "Pod", **pod, "metadata": {**meta, "managedFields": []}}
-        record |= {"pod": kept} if len(orjson.dumps(kept)) <= MAX_POD_BYTES else {}
+        if len(orjson.dumps(kept)) <= MAX_POD_BYTES:
+            record["pod"] = kept
     return record
 
 
 def _annotations(pod: ObjView) -> dict[str, str]:
-    """Return the annotations that commands need to choose a container. If an init container failed, it is the default."""
+    """Return the annotations that commands need to choose a container. A failed init container is the default."""
     status = pod.get("status") or {}
     inits = status.get("initContainerStatuses") or ()
-    failed = [one["name"] for one in inits if one.get("state", {}).get("terminated", {}).get("exitCode")]
-    has_run = any(one.get("containerID") for one in status.get("containerStatuses") or ())
+    failed = [entry["name"] for entry in inits if entry.get("state", {}).get("terminated", {}).get("exitCode")]
+    has_run = any(entry.get("containerID") for entry in status.get("containerStatuses") or ())
     kept = {
         key: value
         for key, value in annotations_of(pod).items()
@@ -97,27 +102,34 @@ def _annotations(pod: ObjView) -> dict[str, str]:
 
 def _reason_of_job(record: Obj, reader: ObjectReader) -> str:
     """Return why a pod's Job has stopped its pods, or ''. The pod itself only shows a deletion."""
-    for owner in record["owners"][:1]:
-        job = reader.get(JOBS.qualified, record["namespace"], owner["name"])
-        conditions = job.get("status", {}).get("conditions") if job and job["metadata"]["uid"] == owner["uid"] else None
-        for condition in conditions or ():
-            if condition["type"] in ("FailureTarget", "Failed", "Suspended") and condition["status"] == "True":
-                return str(condition.get("reason", ""))
+    if not record["owners"]:
+        return ""
+    owner = record["owners"][0]
+    job = reader.get(JOBS.qualified, record["namespace"], owner["name"])
+    if not job or job["metadata"]["uid"] != owner["uid"]:
+        return ""
+    for condition in job.get("status", {}).get("conditions") or ():
+        if condition["type"] in ("FailureTarget", "Failed", "Suspended") and condition["status"] == "True":
+            return str(condition.get("reason", ""))
     return ""
 
 
 def _owners(pod: ObjView, reader: ObjectReader) -> Iterator[Obj]:
-    if (owner := owner_of(pod)) is None:
+    owner = owner_of(pod)
+    if owner is None:
         return
     yield owner
     resource = OWNED.get(owner["kind"])
     found = resource and reader.get(resource.qualified, pod["metadata"]["namespace"], owner["name"])
-    if found and found["metadata"]["uid"] == owner["uid"] and (top := owner_of(found)):
-        yield top
+    if found and found["metadata"]["uid"] == owner["uid"]:
+        top = owner_of(found)
+        if top:
+            yield top
 
 
 def _default_queue(reader: ObjectReader, namespace: str) -> str:
-    if not (queues := reader.list(QUEUES)):
+    queues = reader.list(QUEUES)
+    if not queues:
         return ""
     from windlass_queues.names import default_queue  # noqa: PLC0415 - an optional add-on, which has stored these
 
@@ -125,9 +137,10 @@ def _default_queue(reader: ObjectReader, namespace: str) -> str:
 
 
 def _devices(pod: ObjView, reader: ObjectReader) -> dict[str, float]:
-    """Return the devices by resource, and those of ResourceClaims by driver. Pods that share one each get their part."""
+    """Return the devices by resource, and those of ResourceClaims by driver. A shared one is split among its pods."""
     devices: dict[str, float] = {name: count for name, count in pod_requests(pod["spec"]).items() if is_extended(name)}
-    if share := device_share(pod):
+    share = device_share(pod)
+    if share:
         devices[share.resource] = share.thousandths / WHOLE_DEVICE
     entries = *(pod["spec"].get("resourceClaims") or ()), *(pod.get("status", {}).get("resourceClaimStatuses") or ())
     for name in {entry.get("resourceClaimName", "") for entry in entries} - {""}:
@@ -145,7 +158,8 @@ def _statuses(pod: ObjView) -> list[Obj]:
 
 def _seconds(times: Sequence[str | None]) -> list[float]:
     """Parse the times that are set. A container that never started has the epoch."""
-    return [seconds for time in times if time and (seconds := parse_rfc3339(time).timestamp()) > 0]
+    parsed = [parse_rfc3339(time).timestamp() for time in times if time]
+    return [seconds for seconds in parsed if seconds > 0]
 
 
 def _times(pod: ObjView, ended: float | None) -> Obj:
@@ -164,17 +178,18 @@ def _times(pod: ObjView, ended: float | None) -> Obj:
 
 
 def _outcome(pod: ObjView, *, has_ended: bool) -> Obj:
-    status, statuses = pod.get("status") or {}, _statuses(pod)
-    exits = [one["state"]["terminated"] for one in statuses if "terminated" in one.get("state", {})]
-    earlier = [one["lastState"]["terminated"] for one in statuses if "terminated" in one.get("lastState", {})]
+    status = pod.get("status") or {}
+    statuses = _statuses(pod)
+    exits = [entry["state"]["terminated"] for entry in statuses if "terminated" in entry.get("state", {})]
+    earlier = [entry["lastState"]["terminated"] for entry in statuses if "terminated" in entry.get("lastState", {})]
     disruption = find_condition(status.get("conditions"), "DisruptionTarget") or {}
     disturbed_by = disruption.get("reason", "") if disruption.get("status") == "True" else ""
     state = status.get("phase", "Pending")
     if has_ended and (is_being_deleted(pod) or not has_finished(pod) or (disturbed_by and state == "Succeeded")):
         state = "Stopped"
     elif state == "Succeeded":
-        exits = [one for one in exits if not one.get("exitCode")]  # sidecars are killed
-    last: Obj = next((one for one in exits if one.get("exitCode")), exits[0] if exits else {})
+        exits = [run for run in exits if not run.get("exitCode")]  # sidecars are killed
+    last: Obj = next((run for run in exits if run.get("exitCode")), exits[0] if exits else {})
     cause = status.get("reason") or DISRUPTIONS.get(disturbed_by, disturbed_by)
     own_reason = "Deleted" if state == "Stopped" else last.get("reason", "")
     has_failed = state == "Failed" and not cause and bool(last.get("exitCode"))
@@ -182,8 +197,8 @@ def _outcome(pod: ObjView, *, has_ended: bool) -> Obj:
         "state": state,
         "reason": (cause or own_reason) if has_ended else "",
         "exitCode": last.get("exitCode") if has_ended and last.get("reason") != "ContainerStatusUnknown" else None,
-        "restarts": sum(one.get("restartCount", 0) for one in statuses),
-        "crashed": has_failed or (state != "Succeeded" and any(one.get("exitCode") for one in earlier)),
+        "restarts": sum(entry.get("restartCount", 0) for entry in statuses),
+        "crashed": has_failed or (state != "Succeeded" and any(run.get("exitCode") for run in earlier)),
     }
 
 

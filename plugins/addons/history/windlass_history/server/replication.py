@@ -21,7 +21,8 @@ from windlass_history.server.tables import ERASED, PAGE, Entry, Tables
 if TYPE_CHECKING:
     from windlass.client import Transport
 
-PERIOD_SECONDS, PAUSE_SECONDS = 60.0, 0.5
+PERIOD_SECONDS = 60.0
+PAUSE_SECONDS = 0.5
 REQUEST_SECONDS = 2.0
 log = get_logger(__name__)
 
@@ -36,7 +37,8 @@ class Replication:
 
     async def run(self) -> None:
         """Fetch and notify until cancelled."""
-        changed, clock = self._recorder.changed, self._server.clock
+        changed = self._recorder.changed
+        clock = self._server.clock
         while True:
             has_changed = changed.is_set()
             changed.clear()
@@ -63,13 +65,15 @@ class Replication:
     async def _fetch_from(self, url: str, peer: "Transport", *, notifies: bool) -> None:
         from windlass.client import Client  # noqa: PLC0415 - see `fetch`
 
-        database, count = self._recorder.database, PAGE
+        database = self._recorder.database
+        count = PAGE
         try:
             while count == PAGE:
                 request = {"cursors": await database.run(Tables.cursors), "notifies": notifies}
                 async with asyncio.timeout(REQUEST_SECONDS):
                     changes = orjson.loads((await Client(peer).raw("POST", ENTRIES, body=request)).body)
-                if count := len(changes["entries"]):
+                count = len(changes["entries"])
+                if count:
                     await database.run(Tables.merge, changes)
                 if any(Entry._make(entry).version == ERASED for entry in changes["entries"]):
                     await database.purge_journal()

@@ -3,6 +3,7 @@
 import asyncio
 import re
 from collections import defaultdict
+from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
 
@@ -20,9 +21,13 @@ from windlass_history.server.replication import Replication
 from windlass_history.server.tables import CRASHED, ERASED, PAGE, Entry, Kind, Tables
 from windlass_history.server.timeline import MAX_STEPS, Timeline
 
-GROUP, RECORDS = "history.windlass.dev", "podrecords"
-NODE_GROUP, NODE_PREFIX, ADMIN_GROUP = "system:nodes", "system:node:", "system:masters"
-DEFAULT_LIMIT, MAX_LIMIT = 100, 10_000
+GROUP = "history.windlass.dev"
+RECORDS = "podrecords"
+NODE_GROUP = "system:nodes"
+NODE_PREFIX = "system:node:"
+ADMIN_GROUP = "system:masters"
+DEFAULT_LIMIT = 100
+MAX_LIMIT = 10_000
 FORMAT_MICROSECONDS = 20
 GROUPINGS = ("user", "queue", "namespace")
 LOG_PARAMETERS = ("sinceSeconds", "sinceTime", "tailLines", "previous", "limitBytes", "timestamps")
@@ -36,8 +41,15 @@ def _name(req: Any, parameter: str) -> str:
     return name
 
 
+def _given(req: Any, parameters: Iterable[str]) -> dict[str, Any]:
+    """Return those of some parameters that are not empty."""
+    values = {parameter: req.get_param(parameter) for parameter in parameters}
+    return {parameter: value for parameter, value in values.items() if value}
+
+
 def _time(req: Any, parameter: str, default: float) -> float:
-    if not (text := req.get_param(parameter)):
+    text = req.get_param(parameter)
+    if not text:
         return default
     try:
         return max(parse_rfc3339(text).timestamp(), 0)
@@ -46,7 +58,8 @@ def _time(req: Any, parameter: str, default: float) -> float:
 
 
 def _position(req: Any) -> Order | None:
-    if not (text := req.get_param("continue")):
+    text = req.get_param("continue")
+    if not text:
         return None
     try:
         end, created, uid = text.split(" ")
@@ -79,7 +92,8 @@ class Routes:
         namespace = _name(req, "namespace")
         uid = namespace_uid(self._server.reader, namespace)
         # A deleted namespace has no roles of its own, so its records need the permission for all namespaces.
-        self._authorize(Attributes(req.context.user, "get", "", "v1", "pods", subresource, uid and namespace, name))
+        scope = namespace if uid else ""
+        self._authorize(Attributes(req.context.user, "get", "", "v1", "pods", subresource, scope, name))
         return Selection(namespace, uid)
 
     def _authorize(self, attributes: Attributes) -> None:
@@ -89,20 +103,25 @@ class Routes:
             raise ForbiddenError(error.message, details=ErrorDetails(name=attributes.name or RECORDS)) from None
 
     async def _select(self, req: Any) -> Selection:
-        name, workload = _name(req, "name"), req.get_param("workload") or ""
+        name = _name(req, "name")
+        workload = req.get_param("workload") or ""
         allowed = self._authorize_reading(req, name)
         kind, slash, workload_name = workload.partition("/")
         terms = [f"pod/{name}"] if name else []
-        terms += [f"{kind.lower()}/{workload_name}"] if workload else []
-        if workload and not (slash and NAME.fullmatch(workload_name)):
-            raise BadRequestError(f"the parameter workload must be KIND/NAME, not {workload[:80]!r}")
-        fields = {key: value for key in ("user", "queue", "node", "state") if (value := req.get_param(key))}
-        fields |= {"deleted": True} if req.get_param_as_bool("deleted", blank_as_true=False) else {}
-        terms += [CRASHED] if req.get_param_as_bool("crashed", blank_as_true=False) else []
+        if workload:
+            if not (slash and NAME.fullmatch(workload_name)):
+                raise BadRequestError(f"the parameter workload must be KIND/NAME, not {workload[:80]!r}")
+            terms.append(f"{kind.lower()}/{workload_name}")
+        fields = _given(req, ("user", "queue", "node", "state"))
+        if req.get_param_as_bool("deleted", blank_as_true=False):
+            fields["deleted"] = True
+        if req.get_param_as_bool("crashed", blank_as_true=False):
+            terms.append(CRASHED)
         since = _time(req, "since", 0)
         if req.get_param("sinceSeconds"):
             since = max(self._now() - req.get_param_as_int("sinceSeconds", min_value=1, max_value=2**62), 0)
-        if since > (until := _time(req, "until", float("inf"))):
+        until = _time(req, "until", float("inf"))
+        if since > until:
             raise BadRequestError("the period ends before it begins")
         labels = parse_label_selector(req.get_param("labelSelector") or "")
         await self._queries.catch_up()
@@ -126,8 +145,10 @@ class Routes:
 
     async def get_usage(self, req: Any, resp: Any) -> None:
         """Sum records over a period, and with `steps` also over its parts."""
-        selection, now = await self._select(req), self._now()
-        if (by := req.get_param("by") or GROUPINGS[0]) not in GROUPINGS:
+        selection = await self._select(req)
+        now = self._now()
+        by = req.get_param("by") or GROUPINGS[0]
+        if by not in GROUPINGS:
             raise BadRequestError(f"the parameter by must be one of {', '.join(GROUPINGS)}")
         found = self._queries.every(selection)
         timeline = _timeline(req, by, selection.since, min(selection.until, now))
@@ -140,9 +161,11 @@ class Routes:
             resp.media["series"] = timeline.series
 
     async def _record(self, req: Any, uid: str) -> Obj:
-        namespace, name = _name(req, "namespace"), _name(req, "name")
+        namespace = _name(req, "namespace")
+        name = _name(req, "name")
         allowed = self._authorize_reading(req, name)
-        if (record := await self._queries.find(uid, namespace, name)) is None:
+        record = await self._queries.find(uid, namespace, name)
+        if record is None:
             await self._queries.catch_up()
             record = await self._queries.find(uid, namespace, name)
         if record is None or not allowed.matches(record) or name not in ("", record["name"]):
@@ -155,41 +178,48 @@ class Routes:
         resp.media = for_clients(record, self._now())
         with suppress(ForbiddenError):
             self._authorize_reading(req, record["name"], subresource="")
-            resp.media |= {"pod": record["pod"]} if "pod" in record else {}
+            if "pod" in record:
+                resp.media |= {"pod": record["pod"]}
 
     async def get_log(self, req: Any, resp: Any, uid: str) -> None:
         """Stream a container's log from its node."""
         record = await self._record(req, uid)
-        default, names = record["annotations"].get(DEFAULT_CONTAINER), record["containers"] + record["initContainers"]
+        default = record["annotations"].get(DEFAULT_CONTAINER)
+        names = record["containers"] + record["initContainers"]
         container = _name(req, "container") or (default if default in names else names[0])
-        params = {key: value for key in LOG_PARAMETERS if (value := req.get_param(key))}
+        params = _given(req, LOG_PARAMETERS)
         chunks = nodes.read_log(self._server, record, container, params)
-        if missing := await anext(chunks):
+        missing = await anext(chunks)
+        if missing:
             resp.set_header(nodes.MISSING_HEADER, missing.decode())
-        resp.content_type, resp.stream = "text/plain", chunks
+        resp.content_type = "text/plain"
+        resp.stream = chunks
 
     async def delete_pods(self, req: Any, resp: Any) -> None:
         """Erase the deleted pods of a namespace, and of earlier ones of its name. With `name`, only those."""
-        namespace, name = _name(req, "namespace"), _name(req, "name")
+        namespace = _name(req, "namespace")
+        name = _name(req, "name")
         # Without the namespace, because its own administrators must not be able to erase what it has used.
         self._authorize(Attributes(req.context.user, "delete", GROUP, "v1", RECORDS))
         if not namespace or req.params.keys() - {"namespace", "name"} or req.params.get("name") == "":
             raise BadRequestError("an erasure takes only the parameter namespace, and optionally a pod's name")
         await self._queries.catch_up()
-        selection, now = Selection(namespace, terms=[f"pod/{name}"] if name else []), self._now()
-        existing, by_node = 0, defaultdict(list)
+        selection = Selection(namespace, terms=[f"pod/{name}"] if name else [])
+        now = self._now()
+        existing = 0
+        by_node = defaultdict(list)
         async for record in self._queries.every(selection):
             if record["deleted"]:
                 by_node[record["node"]].append(record["uid"])
             else:
                 existing += 1
-        await self._bury(namespace, by_node, now)
+        await self._store_tombstones(namespace, by_node, now)
         reachable = [node for node in by_node if node]
         done = await asyncio.gather(*(nodes.erase_logs(self._server, node, by_node[node]) for node in reachable))
         pending = sorted(node for node, is_done in zip(reachable, done, strict=True) if not is_done)
         resp.media = {"erased": sum(map(len, by_node.values())), "existing": existing, "pendingNodes": pending}
 
-    async def _bury(self, namespace: str, by_node: dict[str, list[str]], now: float) -> None:
+    async def _store_tombstones(self, namespace: str, by_node: dict[str, list[str]], now: float) -> None:
         recorder = self._server.shared(Recorder)
         for node, uids in by_node.items():
             for start in range(0, len(uids), PAGE):

@@ -30,7 +30,8 @@ ERASED = 1e13
 CRASHED = "crashed"
 """The only term that is also indexed across namespaces, because every diagnosis looks for it."""
 COLUMNS = "seq, kind, uid, part, version, namespace, entries.time, data"
-ROW, ROWS_AT_ONCE = "(NULL, ?, ?, ?, ?, ?, ?, ?)", 128
+ROW = "(NULL, ?, ?, ?, ?, ?, ?, ?)"
+ROWS_AT_ONCE = 128
 """Before version 3.32, SQLite takes at most 999 values in a statement."""
 
 
@@ -71,7 +72,10 @@ def terms_of(record: Obj) -> set[str]:
     """Return what finds a record in its namespace without a scan: its name, owners and labels, and a crash."""
     owners = (f"{owner['kind'].lower()}/{owner['name']}" for owner in record["owners"])
     labels = (f"{key}={value}" for key, value in record["labels"].items())
-    return {f"pod/{record['name']}", *owners, *labels, *([CRASHED] if record["crashed"] else [])}
+    terms = {f"pod/{record['name']}", *owners, *labels}
+    if record["crashed"]:
+        terms.add(CRASHED)
+    return terms
 
 
 def _hashed(namespace: str, term: str) -> int:
@@ -80,7 +84,9 @@ def _hashed(namespace: str, term: str) -> int:
 
 def _index_rows(seq: int, entry: Entry) -> list[tuple[int, float, int]]:
     terms = terms_of(entry.data) if entry.kind == Kind.POD and entry.version < ERASED else ()
-    scoped = [*((entry.namespace, term) for term in terms), *([("", CRASHED)] if CRASHED in terms else [])]
+    scoped = [(entry.namespace, term) for term in terms]
+    if CRASHED in terms:
+        scoped.append(("", CRASHED))
     return [(_hashed(*term), entry.time, seq) for term in scoped]
 
 
@@ -107,12 +113,18 @@ class Tables:
 
     def records(self, namespace: str, terms: Sequence[str], since: float, before: Position) -> list[Row]:
         """Return a page of records, newest first. It may have some that lack a term, and tombstones."""
-        table, source, values = "entries", "WHERE kind = ?", list[object]([Kind.POD])
-        if terms := [term for term in terms if namespace or term == CRASHED]:
+        table = "entries"
+        source = "WHERE kind = ?"
+        values = list[object]([Kind.POD])
+        terms = [term for term in terms if namespace or term == CRASHED]
+        if terms:
             rarest = min((_hashed(namespace, term) for term in terms), key=self._frequency)
-            table, source, values = "terms", "JOIN terms USING (seq) WHERE term = ?", [rarest]
+            table = "terms"
+            source = "JOIN terms USING (seq) WHERE term = ?"
+            values = [rarest]
         elif namespace:
-            source, values = "WHERE kind = ? AND namespace = ?", [Kind.POD, namespace]
+            source = "WHERE kind = ? AND namespace = ?"
+            values = [Kind.POD, namespace]
         page = f"AND {table}.time >= ? AND ({table}.time, {table}.seq) < (?, ?)"
         order = f"ORDER BY {table}.time DESC, {table}.seq DESC LIMIT {PAGE}"
         return self._rows(f"{source} {page} {order}", *values, since, *before)
@@ -137,19 +149,20 @@ class Tables:
         # Every new pod has one, and this thread competes with the server for the GIL after each statement.
         for start in range(0, len(origins), ROWS_AT_ONCE):
             rows = [(*entry[:-1], orjson.dumps(entry.data)) for entry in origins[start : start + ROWS_AT_ONCE]]
-            places = ", ".join([ROW] * len(rows))
-            self._execute(f"INSERT OR IGNORE INTO entries VALUES {places}", [*chain(*rows)])  # noqa: S608 - placeholders
+            placeholders = ", ".join([ROW] * len(rows))
+            self._execute(f"INSERT OR IGNORE INTO entries VALUES {placeholders}", [*chain(*rows)])  # noqa: S608
 
     def _insert(self, entry: Entry) -> None:
         by_key = "SELECT seq, version FROM entries WHERE kind = ? AND uid = ? AND part = ?"
-        # Version 0 replaces nothing.
-        for seq, version in self._execute(by_key, entry[:3]).fetchall() if entry.version else ():
-            if version >= entry.version:
-                return
-            self._delete(self._rows("WHERE seq = ?", seq))
+        if entry.version:  # version 0 replaces nothing
+            for seq, version in self._execute(by_key, (entry.kind, entry.uid, entry.part)).fetchall():
+                if version >= entry.version:
+                    return
+                self._delete(self._rows("WHERE seq = ?", seq))
         values = (*entry[:-1], orjson.dumps(entry.data))
         added = self._execute(f"INSERT OR IGNORE INTO entries VALUES {ROW}", values)  # noqa: S608 - a constant
-        if added.rowcount and (terms := _index_rows(added.lastrowid or 0, entry)):
+        terms = _index_rows(added.lastrowid or 0, entry) if added.rowcount else []
+        if terms:
             self._connection.executemany("INSERT OR IGNORE INTO terms VALUES (?, ?, ?)", terms)
 
     def _delete(self, rows: Iterable[Row]) -> None:
@@ -167,7 +180,8 @@ class Tables:
         (namespace,) = self._execute("SELECT namespace FROM sizes ORDER BY bytes DESC LIMIT 1").fetchone() or ("",)
         for kind in (Kind.POD, Kind.MEASUREMENT, Kind.ORIGIN):
             oldest = "WHERE kind = ? AND namespace = ? ORDER BY time LIMIT ?"
-            if rows := self._rows(oldest, kind, namespace, EVICTED_AT_ONCE):
+            rows = self._rows(oldest, kind, namespace, EVICTED_AT_ONCE)
+            if rows:
                 self._delete(rows)
                 if kind == Kind.POD:
                     self.remove(Kind.MEASUREMENT, [row.entry.uid for row in rows])

@@ -40,7 +40,8 @@ async def change_status(client: Client, name: str, change: Change) -> None:
             target = await client.get(TARGETS, name)
             old = _compact(target.get("status", {}))
             with suppress(ConflictError):
-                if (new := _compact(change(old))) != old:
+                new = _compact(change(old))
+                if new != old:
                     await client.update(TARGETS, target | {"status": new}, subresource="status")
                 return
 

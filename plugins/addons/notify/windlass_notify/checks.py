@@ -12,8 +12,10 @@ from windlass_notify.names import JOB_ANNOTATION, ON_END, ON_FAILURE, TARGETS
 
 def examine_target(target: Obj, _cluster: object) -> Iterator[Problem]:
     """Yield a warning if the last attempt failed."""
-    status, name = target.get("status", {}), target["metadata"]["name"]
-    if error := status.get("error"):
+    status = target.get("status", {})
+    name = target["metadata"]["name"]
+    error = status.get("error")
+    if error:
         fix = f"Repair the service and run `windlass notify test {name}`, or `windlass notify add {name} --replace`."
         evidence = [f"unsent messages: {count_of(status.get('outbox', ()))}"]
         yield Problem("NotificationFailed", f"Sending to it fails: {error}.", fix, evidence, severity="warning")

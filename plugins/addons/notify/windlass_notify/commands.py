@@ -17,7 +17,8 @@ from windlass.commands import align_rows, echo_styled, is_interactive, plugin_op
 from windlass_notify.messages import count_of
 from windlass_notify.names import PLUGIN, SECRET_NAMESPACE, TARGETS, namespaces_of, secret_name
 
-POLL_SECONDS, TEST_SECONDS = 0.2, 75.0
+POLL_SECONDS = 0.2
+TEST_SECONDS = 75.0
 """The manager may first have to wait for an attempt that hangs."""
 
 
@@ -122,7 +123,8 @@ async def _test(client: Client, name: str) -> None:
                 target = await client.get(TARGETS, name)
     except TimeoutError:
         raise WindlassError(f"no manager has tested target {name}; check `windlass status`") from None
-    if error := target["status"].get("error"):
+    error = target["status"].get("error")
+    if error:
         raise WindlassError(
             f"the test of target {name} failed: {error}. The target is kept; to correct its URL, use `add --replace`"
         )
@@ -135,7 +137,8 @@ async def list_targets(client: Client) -> None:
     """List the targets with their open incidents and unsent messages. URLs are not shown."""
     rows = [("NAME", "TYPE", "INCIDENTS", "UNSENT", "STATUS")]
     for target in (await client.list(TARGETS))["items"]:
-        status, kind = target.get("status", {}), "heartbeat" if target.get("spec", {}).get("heartbeat") else "messages"
+        status = target.get("status", {})
+        kind = "heartbeat" if target.get("spec", {}).get("heartbeat") else "messages"
         if namespaces_of(target):
             kind = f"jobs:{','.join(namespaces_of(target))}"
         counts = str(len(status.get("incidents", ()))), str(count_of(status.get("outbox", ())))

@@ -1,4 +1,4 @@
-"""Tells the problems that only follow from another, such as a lost node, so that one fault is one message."""
+"""Identifies the problems that only follow from another, such as a lost node, so that one fault is one message."""
 
 from windlass import Obj, ObjView
 from windlass.client import Informer
@@ -12,9 +12,12 @@ def workload_of(pod: ObjView) -> Obj:
     owner = get_controller_of(pod) or {}
     if owner.get("apiVersion") not in ("v1", "apps/v1", "batch/v1") or owner["kind"] == "Node":
         owner = {"apiVersion": "v1", "kind": "Pod", "name": pod["metadata"]["name"]}
-    kind, name = owner["kind"], owner["name"]
-    if kind == "ReplicaSet" and (template_hash := labels_of(pod).get("pod-template-hash")):
-        kind, name = "Deployment", name.removesuffix(f"-{template_hash}")
+    kind = owner["kind"]
+    name = owner["name"]
+    template_hash = labels_of(pod).get("pod-template-hash")
+    if kind == "ReplicaSet" and template_hash:
+        kind = "Deployment"
+        name = name.removesuffix(f"-{template_hash}")
     return {"apiVersion": owner["apiVersion"], "kind": kind, "namespace": pod["metadata"]["namespace"], "name": name}
 
 
@@ -34,18 +37,21 @@ class Consequences:
         self._is_repository_down = any(_is_unusable_repository(problem) for problem in diagnosis["problems"])
         # An evicted pod stays bound to its lost node, so this also covers the time in which its replacement is pending.
         self._stranded: set[tuple[str, str, str]] = set()
-        for pod in pods.list() if self._lost else ():
+        if not self._lost:
+            return
+        for pod in pods.list():
             if pod["spec"].get("nodeName") in self._lost:
                 workload = workload_of(pod)
                 self._stranded.add((workload["kind"], workload["namespace"], workload["name"]))
                 self._stranded |= {("PersistentVolumeClaim", workload["namespace"], name) for name, _ in claims_of(pod)}
         for problem in diagnosis["problems"]:
-            if self._lost and problem["reason"] == "VolumeNodeLost":
+            if problem["reason"] == "VolumeNodeLost":
                 self._stranded.add(_object_of(problem))
 
     def include(self, problem: ObjView) -> bool:
         """Return whether a problem follows from one of these faults."""
-        key, reason = key_of(problem), problem["reason"]
+        key = key_of(problem)
+        reason = problem["reason"]
         pod = self._pods.get(key.namespace, problem.get("pod", ""))
         node = pod["spec"].get("nodeName") if pod else None
         if _object_of(problem) in self._stranded and (not node or node in self._lost):

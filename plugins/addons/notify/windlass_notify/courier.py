@@ -13,7 +13,8 @@ from windlass_notify.api import Change, change_status
 from windlass_notify.messages import MAX_QUEUED, folded, message
 from windlass_notify.names import SECRET_NAMESPACE, TARGETS, namespaces_of, secret_name
 
-FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS = 5.0, 60.0
+FIRST_RETRY_SECONDS = 5.0
+MAX_RETRY_SECONDS = 60.0
 HEARTBEAT_SECONDS = 60.0
 TOKEN_SECONDS = 60.0
 """After a burst of `MAX_QUEUED` messages, a target gets one in this time, which summarizes the others."""
@@ -23,14 +24,23 @@ log = get_logger(__name__)
 
 
 class Courier:
-    """Sends in order, and removes a message from the outbox afterwards. A crash in between repeats that message."""
+    """Sends one target's outbox in order. `is_blind` returns whether the monitor's last poll has failed.
+
+    A message is removed from the outbox after it is sent, so a crash in between repeats it. A token bucket limits the
+    rate: it holds MAX_QUEUED tokens, and gains one every TOKEN_SECONDS.
+    """
 
     def __init__(self, context: ControllerContext, name: str, is_blind: Callable[[], bool]) -> None:
         self.changed = asyncio.Event()
-        self._client, self._clock, self._name, self._is_blind = context.client, context.clock, name, is_blind
+        self._client = context.client
+        self._clock = context.clock
+        self._name = name
+        self._is_blind = is_blind
         self._sender = delivery.Sender()
-        self._unrecorded: Change | None = None
-        self._next_attempt = self._rested_at = self._clock.monotonic()
+        self._unrecorded: Change | None = None  # the result of the last step, which is not in the status yet
+        now = self._clock.monotonic()
+        self._next_attempt = now
+        self._bucket_full_at = now
         self._retry_seconds = FIRST_RETRY_SECONDS
 
     async def run(self) -> None:
@@ -54,9 +64,13 @@ class Courier:
             await change_status(self._client, self._name, self._unrecorded)
             self._unrecorded = None
         target = await self._client.get(TARGETS, self._name)
-        spec, status, now = target.get("spec", {}), target.get("status", {}), self._clock.monotonic()
-        outbox, tokens = status.get("outbox", []), MAX_QUEUED - max(self._rested_at - now, 0) / TOKEN_SECONDS
-        if (test := spec.get("test")) and test != status.get("tested"):
+        spec = target.get("spec", {})
+        status = target.get("status", {})
+        now = self._clock.monotonic()
+        outbox = status.get("outbox", [])
+        tokens = MAX_QUEUED - max(self._bucket_full_at - now, 0) / TOKEN_SECONDS
+        test = spec.get("test")
+        if test and test != status.get("tested"):
             text = MEMBERS_TEST if namespaces_of(target) else TEST
             error = await self._attempt(None if spec.get("heartbeat") else message("info", "Test message", [text]))
             self._unrecorded = lambda current: current | {"tested": test, "error": error}
@@ -81,26 +95,30 @@ class Courier:
         error = await self._attempt(head)
         sent = head["id"] if error in delivery.DELIVERED else ""
         if sent:
-            self._rested_at = max(self._rested_at, self._clock.monotonic()) + TOKEN_SECONDS
+            self._bucket_full_at = max(self._bucket_full_at, self._clock.monotonic()) + TOKEN_SECONDS
 
         def record(status: Obj) -> Obj:
-            return status | {"error": error, "outbox": [one for one in status.get("outbox", ()) if one["id"] != sent]}
+            unsent = [queued for queued in status.get("outbox", ()) if queued["id"] != sent]
+            return status | {"error": error, "outbox": unsent}
 
         self._unrecorded = record
 
     async def _attempt(self, content: Obj | None) -> str:
         """Send a message, or for None a heartbeat, and schedule the next attempt. Return why it failed, or ''."""
-        if not (url := await self._url()):
+        url = await self._url()
+        if not url:
             error = f"the Secret {SECRET_NAMESPACE}/{secret_name(self._name)} or its key url is missing"
         elif content is None:
             error = await delivery.ping(url)
         else:
             error = await self._sender.send(url, content | {"title": f"[{self._name}] {content['title']}"})
         if error in delivery.DELIVERED:
-            pause, self._retry_seconds = 0.0 if content else HEARTBEAT_SECONDS, FIRST_RETRY_SECONDS
+            pause = 0.0 if content else HEARTBEAT_SECONDS
+            self._retry_seconds = FIRST_RETRY_SECONDS
         else:
             log.warning("notification_failed", target=self._name, error=error)
-            pause, self._retry_seconds = self._retry_seconds, min(2 * self._retry_seconds, MAX_RETRY_SECONDS)
+            pause = self._retry_seconds
+            self._retry_seconds = min(2 * self._retry_seconds, MAX_RETRY_SECONDS)
         self._next_attempt = self._clock.monotonic() + pause
         return error
 

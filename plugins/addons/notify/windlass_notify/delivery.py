@@ -32,14 +32,15 @@ CAUSES = {
 
 def cause_in(errors: str) -> str:
     """Return the cause in a library's error messages."""
-    causes = (
-        cause.format(*found.groups()) for pattern, cause in CAUSES.items() if (found := re.search(pattern, errors))
-    )
-    return next(causes, "it rejected the request, or closed the connection")
+    for pattern, cause in CAUSES.items():
+        found = re.search(pattern, errors)
+        if found:
+            return cause.format(*found.groups())
+    return "it rejected the request, or closed the connection"
 
 
 class Sender:
-    """Sends messages through a child process. Apprise blocks and logs URLs, and unlike a thread, a process can be killed."""
+    """Sends messages through a child process. Apprise blocks and logs URLs, and a thread could not be killed."""
 
     def __init__(self) -> None:
         self._child: asyncio.subprocess.Process | None = None
@@ -48,11 +49,14 @@ class Sender:
         """Send a message. The process takes a second to start, so it stays for further messages until `close`."""
         try:
             async with asyncio.timeout(TIMEOUT_SECONDS):
-                child = self._child = self._child or await _start()
+                if self._child is None:
+                    self._child = await _start()
+                child = self._child
                 assert child.stdin
                 assert child.stdout
                 child.stdin.write(json.dumps([url, message]).encode() + b"\n")
-                if result := await child.stdout.readline():
+                result = await child.stdout.readline()
+                if result:
                     return result.decode().strip()
                 error = f"the process that sends exited with code {await child.wait()}"
         except TimeoutError:
@@ -64,7 +68,8 @@ class Sender:
 
     async def close(self) -> None:
         """End the process, if one runs."""
-        child, self._child = self._child, None
+        child = self._child
+        self._child = None
         if child:
             with suppress(ProcessLookupError):
                 child.kill()

@@ -1,7 +1,7 @@
 """Groups the problems of a diagnosis into incidents, and decides what a target is told about them. Pure.
 
-An incident is an object and a topic. Neither the reason nor the wording identifies it, because both change while one fault
-lasts: a missing image becomes a crash loop, and then a rollout past its deadline.
+An incident is an object and a topic. Neither the reason nor the wording identifies it, because both change while one
+fault lasts: a missing image becomes a crash loop, and then a rollout past its deadline.
 """
 
 from collections import Counter, defaultdict
@@ -47,14 +47,15 @@ class Key(NamedTuple):
 
 def key_of(entry: ObjView) -> Key:
     """Return the incident of a problem, or of an object that is pending."""
-    about, reason = entry["object"], entry.get("reason", "")
+    about = entry["object"]
+    reason = entry.get("reason", "")
     kind = f"{about['kind']}.{about['apiVersion'].rpartition('/')[0]}".removesuffix(".")
     # A node's conditions are independent. Its loss must not pass as a part of its memory pressure.
     return Key(kind, about["namespace"], about["name"], TOPICS.get(reason, reason if kind == "Node" else ""))
 
 
 def open_keys(status: ObjView) -> set[Key]:
-    """Return the incidents that a target has been told of."""
+    """Return the incidents that a target has been notified of."""
     return {Key(*text.split("/", 3)) for text in status.get("incidents", ())}
 
 
@@ -87,15 +88,18 @@ def ongoing(diagnosis: ObjView) -> set[Key]:
 
 def announce(status: ObjView, confirmed: Mapping[Key, Sequence[Obj]], over: Mapping[Key, str], now: str) -> Obj:
     """Return a target's status with the incidents that are new to it, and without those that are `over`."""
-    incidents, messages = dict(status.get("incidents", {})), []
+    incidents = dict(status.get("incidents", {}))
+    messages = []
     for key, outcome in over.items():
-        if reason := incidents.pop(str(key), ""):
+        reason = incidents.pop(str(key), "")
+        if reason:
             messages.append(message("success", f"Resolved: {key.label}: {reason}", [outcome, f"Time: {now}"]))
     counts = Counter(key.namespace for key in open_keys({"incidents": incidents}))
     for key, problems in confirmed.items():
         # The limit keeps one tenant from filling the object.
         if str(key) not in incidents and (not key.namespace or counts[key.namespace] < MAX_PER_NAMESPACE):
             counts[key.namespace] += 1
-            incidents[str(key)] = reason = next(filter(is_alarming, problems))["reason"] or "Problem"
+            reason = next(filter(is_alarming, problems))["reason"] or "Problem"
+            incidents[str(key)] = reason
             messages.append(message("failure", f"{key.label}: {reason}", [*explanation(problems), f"Time: {now}"]))
     return enqueue(status, messages) | {"incidents": incidents} if messages else dict(status)

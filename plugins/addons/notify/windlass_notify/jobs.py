@@ -18,23 +18,22 @@ from windlass_notify.runs import is_cancelled, results_of
 PAUSE_SECONDS = 1.0
 """Between two writes, so that many Jobs share one."""
 UID_CHARACTERS = 12
+REPORTED_CONDITIONS = {ON_END: ("Complete", "Failed"), ON_FAILURE: ("Failed",)}
 log = get_logger(__name__)
 
 
 def requested_end(job: ObjView) -> Obj | None:
     """Return the condition with which a Job has ended, if it asks for a message about that."""
-    wanted = {ON_END: ("Complete", "Failed"), ON_FAILURE: ("Failed",)}.get(
-        annotations_of(job).get(JOB_ANNOTATION, ""), ()
-    )
+    wanted = REPORTED_CONDITIONS.get(annotations_of(job).get(JOB_ANNOTATION, ""), ())
     conditions = job.get("status", {}).get("conditions") or ()
-    return next((one for one in conditions if one["type"] in wanted and one["status"] == "True"), None)
+    return next((entry for entry in conditions if entry["type"] in wanted and entry["status"] == "True"), None)
 
 
 def announce_ends(status: Obj, ended: Mapping[str, Obj | None]) -> Obj:
     """Return a target's status with the messages that are new to it. A new target is not told of earlier Jobs."""
     known = set(status.get("jobs", ())) if status.get("followsJobs") else ended.keys()
-    news = [text for uid, text in ended.items() if text and uid not in known]
-    return enqueue(status, news) | {"jobs": sorted(ended), "followsJobs": True}
+    unreported = [text for uid, text in ended.items() if text and uid not in known]
+    return enqueue(status, unreported) | {"jobs": sorted(ended), "followsJobs": True}
 
 
 def _followed_by(target: Obj, targets: Sequence[Obj], jobs: Mapping[str, Obj]) -> dict[str, bool]:
@@ -53,7 +52,9 @@ class JobEnds:
     """Keeps the Jobs of all targets current."""
 
     def __init__(self, context: ControllerContext, targets: Informer) -> None:
-        self._client, self._clock, self._targets = context.client, context.clock, targets
+        self._client = context.client
+        self._clock = context.clock
+        self._targets = targets
         self._jobs = context.informers.informer(JOBS)
         self._ended: dict[str, Obj] = {}
         self._deleted: set[str] = set()
@@ -96,15 +97,17 @@ class JobEnds:
             self._changed.set()
 
     async def _sync(self) -> None:
-        jobs, deleted, targets = dict(self._ended), set(self._deleted), recipients(self._targets)
+        jobs = dict(self._ended)
+        deleted = set(self._deleted)
+        targets = recipients(self._targets)
         followed = {target["metadata"]["name"]: _followed_by(target, targets, jobs) for target in targets}
-        news: set[str] = set()
+        unreported: set[str] = set()
         for target in targets:
             status = target.get("status", {})
             if status.get("followsJobs"):
-                news |= followed[target["metadata"]["name"]].keys() - set(status.get("jobs", ()))
+                unreported |= followed[target["metadata"]["name"]].keys() - set(status.get("jobs", ()))
         messages = {}
-        for index, uid in enumerate(uid for uid in jobs if uid in news):
+        for index, uid in enumerate(uid for uid in jobs if uid in unreported):
             messages[uid] = await self._message(jobs[uid], may_diagnose=index < MAX_QUEUED)
         for name, its_jobs in followed.items():
             ended = {uid: messages.get(uid) if is_sent else None for uid, is_sent in its_jobs.items()}
@@ -114,7 +117,9 @@ class JobEnds:
         self._deleted -= deleted
 
     async def _message(self, job: Obj, *, may_diagnose: bool) -> Obj:
-        namespace, name, end = job["metadata"]["namespace"], job["metadata"]["name"], requested_end(job) or {}
+        namespace = job["metadata"]["namespace"]
+        name = job["metadata"]["name"]
+        end = requested_end(job) or {}
         title = label("Job", namespace, name)
         footer = [*results_of(job), f"Time: {end.get('lastTransitionTime')}"]
         if is_cancelled(job):
@@ -124,7 +129,7 @@ class JobEnds:
         diagnosis = None
         with suppress(ApiError):
             diagnosis = await diagnose_object(self._client, "Job.batch", namespace, name) if may_diagnose else None
-        problems = [one for one in (diagnosis or {}).get("problems", ()) if one["severity"] == "error"]
+        problems = [problem for problem in (diagnosis or {}).get("problems", ()) if problem["severity"] == "error"]
         fallback = [
             f"Cause: The Job failed ({end.get('reason')}): {end.get('message')}",
             f"Fix: Read `windlass logs job/{name} -n {namespace}`.",

@@ -51,7 +51,10 @@ def folded(outbox: Sequence[Obj], limit: int) -> list[Obj]:
     if len(outbox) <= limit:
         return list(outbox)
     rest = outbox[limit - 1 :]
-    titles = [title for one in rest for title in (one["lines"] if one.get("count") else [one["title"]])]
+    titles: list[str] = []
+    for queued in rest:
+        is_summary = queued.get("count")
+        titles += queued["lines"] if is_summary else [queued["title"]]
     # Tenants can cause any number of messages. Those must not push out one about a node.
     titles.sort(key=lambda title: ("job/" in title, " in " in title and " in kube-system" not in title))
     title = f"{count_of(rest)} notifications, of which up to {MAX_SUMMARY_LINES} are listed"
@@ -60,4 +63,4 @@ def folded(outbox: Sequence[Obj], limit: int) -> list[Obj]:
 
 def count_of(outbox: Iterable[ObjView]) -> int:
     """Return the number of messages, including those in summaries."""
-    return sum(one.get("count", 1) for one in outbox)
+    return sum(queued.get("count", 1) for queued in outbox)

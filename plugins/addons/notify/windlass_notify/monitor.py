@@ -17,7 +17,8 @@ from windlass_notify.consequences import Consequences, attributed
 from windlass_notify.incidents import Key, announce, is_alarming, lost_nodes, ongoing, open_keys, problems_by_key
 from windlass_notify.names import namespaces_of
 
-POLL_SECONDS, POLL_TIMEOUT_SECONDS = 15.0, 120.0
+POLL_SECONDS = 15.0
+POLL_TIMEOUT_SECONDS = 120.0
 SIGHTINGS = 3
 """An incident begins with the third poll that shows it. A container may crash until its database has started."""
 FORGET_SECONDS = 120.0
@@ -36,7 +37,9 @@ class Monitor:
     def __init__(self, context: ControllerContext, targets: Informer) -> None:
         self.is_blind = False
         """Whether the last poll failed."""
-        self._client, self._clock, self._targets = context.client, context.clock, targets
+        self._client = context.client
+        self._clock = context.clock
+        self._targets = targets
         self._pods = context.informers.informer(PODS)
         self._resolve_seconds = context.config["resolve_seconds"]
         self._has_lost_node = False
@@ -65,9 +68,8 @@ class Monitor:
         if not targets:
             return
         diagnosis = await diagnose(self._client, all="true")
-        diagnosis |= {
-            part: [attributed(one, self._pods) for one in diagnosis[part]] for part in ("problems", "pending")
-        }
+        for part in ("problems", "pending"):
+            diagnosis[part] = [attributed(entry, self._pods) for entry in diagnosis[part]]
         self._has_lost_node = bool(lost_nodes(diagnosis))
         confirmed = self._confirmed(diagnosis)
         announced = {key for target in targets for key in open_keys(target.get("status", {}))}
@@ -81,9 +83,11 @@ class Monitor:
 
     def _confirmed(self, diagnosis: Obj) -> dict[Key, list[Obj]]:
         """Count a poll, and return the problems of the incidents that have lasted."""
-        now, consequences = self._clock.monotonic(), Consequences(diagnosis, self._pods)
+        now = self._clock.monotonic()
+        consequences = Consequences(diagnosis, self._pods)
         own = [problem for problem in diagnosis["problems"] if not consequences.include(problem)]
-        found = {key: some for key, some in problems_by_key({"problems": own}).items() if any(map(is_alarming, some))}
+        by_key = problems_by_key({"problems": own})
+        found = {key: problems for key, problems in by_key.items() if any(map(is_alarming, problems))}
         recent = {key: at for key, at in self._alarmed_at.items() if now - at < FORGET_SECONDS}
         self._sightings = Counter({key: self._sightings[key] for key in recent}) + Counter(found.keys())
         self._alarmed_at = recent | dict.fromkeys(found, now)
@@ -91,14 +95,16 @@ class Monitor:
 
     async def _over(self, announced: set[Key], current: set[Key]) -> dict[Key, str]:
         """Return how each incident has ended that has been gone for long enough."""
-        now, over = self._clock.monotonic(), {}
+        now = self._clock.monotonic()
+        over = {}
         self._ongoing_at = {key: now if key in current else self._ongoing_at.get(key, now) for key in announced}
         self._resolved_at = {
             key: at for key, at in self._resolved_at.items() if key in announced or now - at < RELAPSE_SECONDS
         }
         due = [key for key in sorted(announced - current) if now - self._ongoing_at[key] >= self._hold_seconds(key)]
         for key in sorted(due, key=self._ongoing_at.__getitem__)[:MAX_VERIFIED]:
-            if outcome := await self._outcome(key):
+            outcome = await self._outcome(key)
+            if outcome:
                 over[key] = outcome
             else:
                 self._ongoing_at[key] = now

@@ -6,7 +6,8 @@ PLUGIN = "windlass-notify"
 TARGETS = Resource("notify.windlass.dev", "v1", "notificationtargets", namespaced=False)
 SECRET_NAMESPACE = "kube-system"  # noqa: S105
 JOB_ANNOTATION = "windlass.dev/notify"
-ON_END, ON_FAILURE = "true", "failure"
+ON_END = "true"
+ON_FAILURE = "failure"
 
 
 def secret_name(target: str) -> str:

@@ -6,7 +6,7 @@ from windlass_notify.names import SECRET_NAMESPACE, TARGETS, secret_name
 
 
 def keep(restore: Restore) -> None:
-    """Keep the present targets with their URLs and with what they have been told. A removed one gets no messages again."""
+    """Keep the present targets with their URLs and their status. A removed one gets no messages again."""
     present = restore.present
     if present is None:
         for target in restore.objects.of(TARGETS):

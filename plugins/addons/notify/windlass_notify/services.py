@@ -30,9 +30,11 @@ _ACTIVE = re.compile(r"@|<|\](?=\()")
 
 def load(url: str) -> Apprise:
     """Return Apprise with one service. Raises WindlassError, without the URL in it."""
-    if found := LOCAL_SCHEMES.match(url):
+    found = LOCAL_SCHEMES.match(url)
+    if found:
         raise WindlassError(f"{found[1]}:// would use the manager's own machine; choose a service on the network")
-    if found := FORBIDDEN_OPTIONS.search(unquote(url)):
+    found = FORBIDDEN_OPTIONS.search(unquote(url))
+    if found:
         raise WindlassError(f"the option {found[1]} is not supported; remove it from the URL")
     logging.getLogger("apprise").propagate = False  # its errors quote the URL
     asset = AppriseAsset(app_id="Windlass", app_desc="Windlass", async_mode=False, interpret_emojis=False)
@@ -57,7 +59,8 @@ def body_for(module: str, lines: list[str]) -> str:
 
 def send(url: str, message: Obj) -> str:
     """Send a message, and return why that failed, or ''. Blocks."""
-    handler, logger = BufferingHandler(sys.maxsize), logging.getLogger("apprise")
+    handler = BufferingHandler(sys.maxsize)
+    logger = logging.getLogger("apprise")
     logger.addHandler(handler)
     logger.setLevel(logging.DEBUG)  # only its log has the cause
     try:

@@ -24,7 +24,8 @@ from windlass.objects import apply_json_patch, apply_merge_patch, parse_field_se
 HISTORY = 1000
 """How many changes of a resource are kept for a watch that starts after its list."""
 SUCCESS = {"kind": "Status", "apiVersion": "v1", "status": "Success"}
-JSON_PATCH, APPLY_PATCH = "application/json-patch+json", "application/apply-patch+yaml"
+JSON_PATCH = "application/json-patch+json"
+APPLY_PATCH = "application/apply-patch+yaml"
 WATCH_PARAMS = {
     "label_selector": "labelSelector",
     "field_selector": "fieldSelector",
@@ -78,7 +79,7 @@ def _selector(target: _Target, params: Mapping[str, str]) -> Callable[[Obj], boo
     labels = parse_label_selector(params.get("labelSelector", ""))
     fields = parse_field_selector(params.get("fieldSelector", ""))
     if not (target.namespace or params.get("labelSelector") or params.get("fieldSelector")):
-        return bool
+        return bool  # selects every object, since none is empty
 
     def is_selected(obj: Obj) -> bool:
         metadata = obj["metadata"]
@@ -114,7 +115,8 @@ class MemoryApi:
     def remove(self, obj: Obj) -> None:
         """Delete an object, if it exists."""
         target = _target_of(obj)
-        if old := self._find(target):
+        old = self._find(target)
+        if old:
             self._commit(target, old, None)
 
     def observe(self, resource: Resource, observer: Observer) -> None:
@@ -156,8 +158,11 @@ class MemoryApi:
 
         collection = self._collections[target.resource]
         seen = int(params.get("resourceVersion") or 0)
-        missed = [(old, new) for version, old, new in collection.history if version > seen]
-        for old, new in missed if seen else [(None, obj) for obj in collection.objects.values()]:
+        if seen:
+            missed = [(old, new) for version, old, new in collection.history if version > seen]
+        else:
+            missed = [(None, obj) for obj in collection.objects.values()]
+        for old, new in missed:
             send(old, new)
         collection.observers.append(send)
         try:
@@ -208,7 +213,8 @@ class MemoryApi:
 
     def _bind_pod(self, target: _Target, binding: Obj) -> None:
         pod = self._get(target, binding["metadata"])
-        if node_name := pod["spec"].get("nodeName"):
+        node_name = pod["spec"].get("nodeName")
+        if node_name:
             raise ConflictError(f"pod {target.name} is already assigned to node {node_name!r}")
         annotations = {**pod["metadata"].get("annotations", {}), **binding["metadata"].get("annotations", {})}
         bound = {
@@ -260,14 +266,16 @@ class MemoryApi:
     def _commit(self, target: _Target, old: Obj | None, new: Obj | None) -> Obj:
         """Store or delete an object, notify the observers, and return its last state."""
         self._version += 1
-        collection, key = self._collections[target.resource], (target.namespace, target.name)
+        collection = self._collections[target.resource]
+        key = (target.namespace, target.name)
         last = dict(new or old or {})
         last["metadata"] = {**last["metadata"], "resourceVersion": str(self._version)}
         if new is None:
             old = last
             del collection.objects[key]
         else:
-            new = collection.objects[key] = last
+            new = last
+            collection.objects[key] = last
         collection.history.append((self._version, old, new))
         for observer in collection.observers:
             observer(old, new)

@@ -48,7 +48,9 @@ class _Free(NamedTuple):
 
     def after(self, task: TraceTask, devices: list[int], sign: int) -> "_Free":
         """Return what is free after a pod is added (1) or removed (-1)."""
-        gpus = [free - sign * task.gpu_thousandths * (number in devices) for number, free in enumerate(self.gpus)]
+        gpus = list(self.gpus)
+        for number in devices:
+            gpus[number] -= sign * task.gpu_thousandths
         return _Free(
             self.cpu_millis - sign * task.cpu_millis, self.memory_bytes - sign * task.memory_bytes, gpus, self.model
         )
@@ -63,16 +65,26 @@ class _Reservation(NamedTuple):
     surplus: int
 
 
+class _Exit(NamedTuple):
+    """When the running task with a number frees its slots."""
+
+    time: float
+    number: int
+    slots: list[_Slot]
+
+
 def _place(task: TraceTask, nodes: list[_Free], reservation: _Reservation | None = None) -> list[_Slot] | None:
     """Return the first slots that fit a task now, and that the reservation can do without."""
     slots: list[_Slot] = []
     lost = 0
     for number, node in enumerate(nodes):
-        now, later = node, reservation.nodes[number] if reservation else node
+        now = node
+        later = reservation.nodes[number] if reservation else node
         for _ in range(node.pods(task)):
             devices = now.devices(task)
             if reservation:
-                before, later = later, later.after(task, devices, 1)
+                before = later
+                later = later.after(task, devices, 1)
                 loss = before.pods(reservation.task) - later.pods(reservation.task)
                 if lost + loss > reservation.surplus:
                     break
@@ -91,7 +103,9 @@ class Baseline:
         self, arrivals: Sequence[TraceTask], nodes: Sequence[TraceNode], usage: Usage, *, backfills: bool
     ) -> None:
         self.submitted = [Submission(task, task.name, task.arrival_seconds or 0) for task in arrivals]
-        self._tasks, self._usage, self._backfills = arrivals, usage, backfills
+        self._tasks = arrivals
+        self._usage = usage
+        self._backfills = backfills
         self._names = [node.name for node in nodes]
         self._free = [
             _Free(
@@ -99,27 +113,33 @@ class Baseline:
             )
             for node in nodes
         ]
+        # One column for each task. The rows are a pod's CPU, memory and GPU requests, and the number of pods.
         self._sizes = np.array(
             [[task.cpu_millis, task.memory_bytes, gpu_request(task), task.pods] for task in arrivals], float
         ).T.copy()
+        # Tasks that accept the same GPU models get the same number.
         self._models = np.unique(["|".join(task.gpu_models) for task in arrivals], return_inverse=True)[1]
         self._estimates = np.array([task.estimate_seconds or math.inf for task in arrivals])
         # A task that is larger than the cluster would block the others forever.
         self._is_pending = np.array([_place(task, self._free) is not None for task in arrivals])
-        self._exits: list[tuple[float, int, list[_Slot]]] = []
-        self._expected_exits: list[tuple[float, int, list[_Slot]]] = []
+        self._exits: list[_Exit] = []  # a heap, by the real run times
+        self._expected_exits: list[_Exit] = []  # sorted, by the estimates
         self._now = 0.0
-        self._first = self._arrived = self._started = 0
+        self._first = 0  # the number of the first task that waits
+        self._arrived = 0
+        self._started = 0
 
     def play(self, progress: Callable[[float], None]) -> list[Obj]:
         """Let the tasks arrive, wait, run and leave. Return the state after each change, by time."""
         states: list[Obj] = []
         times = [*(submission.arrived_at for submission in self.submitted), math.inf]
         while self._now < math.inf:
-            untried, started = self._arrived, self._started
-            while self._exits and self._exits[0][0] <= self._now:
-                self._end(*heapq.heappop(self._exits)[1:])
-                untried = 0
+            untried = self._arrived
+            started = self._started
+            while self._exits and self._exits[0].time <= self._now:
+                due = heapq.heappop(self._exits)
+                self._end(due.number, due.slots)
+                untried = 0  # with more free capacity, every waiting task may fit
             while times[self._arrived] <= self._now:
                 self._arrived += 1
             self._start_in_order()
@@ -128,15 +148,17 @@ class Baseline:
             states.append({"x": self._now, **self._usage.percentages(), "waitingTasks": self._arrived - self._started})
             if 100 * started // len(self._tasks) < 100 * self._started // len(self._tasks):
                 progress(self._started / len(self._tasks))
-            self._now = min(times[self._arrived], self._exits[0][0] if self._exits else math.inf)
+            self._now = min(times[self._arrived], self._exits[0].time if self._exits else math.inf)
         return states
 
     def _start_in_order(self) -> None:
-        while self._first < self._arrived and (not self._is_pending[self._first] or self._start(self._first)):
+        while self._first < self._arrived:
+            if self._is_pending[self._first] and not self._start(self._first):
+                break
             self._first += 1
 
     def _backfill(self, untried: int) -> None:
-        """Start what the reservation allows. Tasks are ruled out in bulk, since trying each would take quadratic time."""
+        """Start what the reservation allows. Tasks are ruled out in bulk, since trying each takes quadratic time."""
         candidates = self._within_totals(untried + np.flatnonzero(self._is_pending[untried : self._arrived]))
         reservation = None
         while candidates.size:
@@ -146,13 +168,16 @@ class Baseline:
                 reservation = reservation or self._reserve(self._tasks[self._first])
                 is_long = (self._now + self._estimates[candidates] > reservation.time) | (reservation.time == math.inf)
                 if self._start(number, reservation if is_long[0] else None):
-                    candidates, reservation = self._within_totals(candidates[1:]), None
+                    candidates = self._within_totals(candidates[1:])
+                    reservation = None
                     continue
                 is_alike &= is_long
+            # The first candidate cannot start, so neither can a similar one that is at least as large.
             sizes = self._sizes.take(candidates, axis=1)
             candidates = candidates[~(is_alike & (sizes >= sizes[:, :1]).all(axis=0))]
 
     def _within_totals(self, candidates: Counts) -> Counts:
+        """Return the candidates that request no more than is free in the whole cluster."""
         if not candidates.size:
             return candidates
         free = np.array([(node.cpu_millis, node.memory_bytes, sum(node.gpus)) for node in self._free], float)
@@ -177,16 +202,17 @@ class Baseline:
         slots = _place(submission.task, self._free, reservation)
         if slots is None:
             return False
-        submission.started_at, submission.node_names = self._now, [self._names[index] for index, _ in slots]
+        submission.started_at = self._now
+        submission.node_names = [self._names[index] for index, _ in slots]
         self._is_pending[number] = False
         self._started += 1
-        heapq.heappush(self._exits, (self._now + submission.run_seconds, number, slots))
-        insort(self._expected_exits, (self._now + float(self._estimates[number]), number, slots))
+        heapq.heappush(self._exits, _Exit(self._now + submission.run_seconds, number, slots))
+        insort(self._expected_exits, _Exit(self._now + float(self._estimates[number]), number, slots))
         self._allocate(submission.task, slots, 1)
         return True
 
     def _end(self, number: int, slots: list[_Slot]) -> None:
-        self._expected_exits = [entry for entry in self._expected_exits if entry[1] != number]
+        self._expected_exits = [entry for entry in self._expected_exits if entry.number != number]
         self._allocate(self._tasks[number], slots, -1)
 
     def _allocate(self, task: TraceTask, slots: list[_Slot], sign: int) -> None:

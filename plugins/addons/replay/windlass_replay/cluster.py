@@ -65,7 +65,8 @@ def _seldom_collecting() -> Iterator[None]:
 def _describe(event: MutableMapping[str, Any]) -> str:
     """Return a log message with its values and its traceback."""
     structlog.processors.format_exc_info(None, "", event)
-    message, traceback = event.pop("event"), event.pop("exception", "")
+    message = event.pop("event")
+    traceback = event.pop("exception", "")
     values = "".join(f", {key}: {value}" for key, value in event.items())
     return f"{message}{values}\n{traceback}".strip()
 

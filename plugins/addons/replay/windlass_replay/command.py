@@ -105,12 +105,14 @@ def as_text(result: Obj) -> list[str]:
     """Return the output lines: a summary, a table of the metrics that apply, and one of what was refused."""
     from windlass_replay.metrics import REFUSED, TITLES  # noqa: PLC0415 - as above
 
-    policies, seeds = result["policies"], len(result["seeds"])
+    policies = result["policies"]
+    seeds = len(result["seeds"])
     shown = [name for name in TITLES if any(policy[name] is not None for policy in policies.values())]
     rows = [["POLICY", *(TITLES[name] for name in shown)]]
     rows += [[title, *(_cell(policy, name, seeds) for name in shown)] for title, policy in policies.items()]
     table = _aligned(rows)
-    if loads := next(iter(policies.values()))[REFUSED]:
+    loads = next(iter(policies.values()))[REFUSED]
+    if loads:
         rows = [["POLICY", *(f"{load}%" for load in loads)]]
         rows += [[title, *(f"{policy[REFUSED][load]:.2f}" for load in loads)] for title, policy in policies.items()]
         table += ["", "Refused requests in % of the capacity, up to each load:", "", *_aligned(rows)]
@@ -129,6 +131,8 @@ def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:
 def _cell(policy: Obj, name: str, seeds: int) -> str:
     if policy[name] is None:
         return "-"
-    digits = 2 if name.endswith(("Percent", "Slowdown")) else int(seeds > 1)
+    digits = 1 if seeds > 1 else 0
+    if name.endswith(("Percent", "Slowdown")):
+        digits = 2
     spread = f" ± {policy['standardDeviation'][name]:.{digits}f}" if seeds > 1 else ""
     return f"{policy[name]:.{digits}f}{spread}"

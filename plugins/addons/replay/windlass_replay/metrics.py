@@ -34,7 +34,8 @@ def of_packing(curve: Sequence[Obj], refusals: Sequence[tuple[float, float]]) ->
 
     `refusals` has, for each dropped task, the load with that task and all that was refused until then.
     """
-    loads = range(LOAD_STEP_PERCENT, min(100, math.ceil(curve[-1]["x"]) + LOAD_STEP_PERCENT - 1) + 1, LOAD_STEP_PERCENT)
+    last_load = min(100, math.ceil(curve[-1]["x"]) + LOAD_STEP_PERCENT - 1)  # includes a step that has only begun
+    loads = range(LOAD_STEP_PERCENT, last_load + 1, LOAD_STEP_PERCENT)
     refused = {str(load): max((total for x, total in refusals if x <= load), default=0.0) for load in loads}
     return {**{name: curve[-1].get(name) for name in TITLES}, REFUSED: refused, "curve": curve}
 
@@ -63,9 +64,8 @@ def of_time(states: Sequence[Obj], submitted: Sequence[Submission]) -> Obj:
 def _mean_over_time(states: Sequence[Obj], name: str) -> float:
     if not states[-1]["x"]:
         return float(states[-1][name])
-    return math.fsum(state[name] * (later["x"] - state["x"]) for state, later in pairwise(states)) / float(
-        states[-1]["x"]
-    )
+    integral = math.fsum(state[name] * (later["x"] - state["x"]) for state, later in pairwise(states))
+    return integral / float(states[-1]["x"])
 
 
 def placement(submission: Submission) -> Obj:
@@ -84,7 +84,8 @@ def summary(runs: Sequence[Obj]) -> Obj:
     means: Obj = dict.fromkeys(TITLES)
     deviations: Obj = dict.fromkeys(TITLES)
     for name in TITLES:
-        if values := [run[name] for run in runs if run[name] is not None]:
+        values = [run[name] for run in runs if run[name] is not None]
+        if values:
             means[name] = statistics.fmean(values)
             deviations[name] = statistics.stdev(values) if len(values) > 1 else 0.0
     loads = min((run.get(REFUSED, {}) for run in runs), key=len)

@@ -24,7 +24,8 @@ from windlass_replay.usage import Demand, Usage
 from windlass_replay.virtual_time import VirtualLoop
 from windlass_scheduler.offline import PERMIT_TIMEOUT_SECONDS
 
-PACKING, TIME = "packing", "time"
+PACKING = "packing"
+TIME = "time"
 MAX_LOAD_PODS = 500_000
 """How many pods a load may need in packing mode. These take about half an hour."""
 STALL_SECONDS = 86_400.0
@@ -55,21 +56,21 @@ class Experiment:
                 raise ConfigError(
                     f"the policy {name!r} decides when tasks start; use --mode time, and tasks with times"
                 )
-            if any(task.manifest for task in self.workload.tasks) or any(
-                obj["kind"] == "Pod" for obj in self.workload.objects
-            ):
+            has_recorded_tasks = any(task.manifest for task in self.workload.tasks)
+            if has_recorded_tasks or any(obj["kind"] == "Pod" for obj in self.workload.objects):
                 raise ConfigError(f"the policy {name!r} knows no placement rules, so it cannot replay recorded pods")
 
 
 def run(experiment: Experiment, policy: Policy, seed: int, progress: Progress) -> Obj:
     """Replay the workload, and return the run's metrics. Raises PluginError if a plugin fails."""
     if policy.is_baseline:
-        usage, nodes = Usage(experiment.workload), experiment.workload.nodes
+        usage = Usage(experiment.workload)
+        nodes = experiment.workload.nodes
         arrivals = timetable(experiment.workload.tasks, usage.demand, experiment.load)
         baseline = Baseline(arrivals, nodes, usage, backfills=policy.name == EASY)
-        return _completed(
-            metrics.of_time(baseline.play(progress), baseline.submitted), baseline.submitted, experiment, seed
-        )
+        states = baseline.play(progress)
+        result = metrics.of_time(states, baseline.submitted)
+        return _completed(result, baseline.submitted, experiment, seed)
     with _seeded(seed), asyncio.Runner(loop_factory=VirtualLoop) as runner:
         return runner.run(_run(experiment, policy, seed, progress))
 
@@ -90,7 +91,8 @@ def _seeded(seed: int) -> Iterator[None]:
 
 async def _run(experiment: Experiment, policy: Policy, seed: int, progress: Progress) -> Obj:
     workload = experiment.workload
-    cluster, usage = Cluster(policy, seed), Usage(workload)
+    cluster = Cluster(policy, seed)
+    usage = Usage(workload)
     for obj in _initial_objects(workload):
         cluster.api.add(obj)
     tasks = Tasks(cluster, usage)
@@ -106,7 +108,7 @@ async def _run(experiment: Experiment, policy: Policy, seed: int, progress: Prog
 
 
 def _completed(result: Obj, submitted: Sequence[Submission], experiment: Experiment, seed: int) -> Obj:
-    result["unplacedTasks"] = sum(submission.started_at is None for submission in submitted)
+    result["unplacedTasks"] = sum(1 for submission in submitted if submission.started_at is None)
     if experiment.has_placements:
         result["placements"] = [metrics.placement(submission) for submission in submitted]
     return {"seed": seed, **result}
@@ -145,10 +147,12 @@ def packing_order(tasks: Sequence[TraceTask], demand: Demand, load: float | None
         while total > target:
             total -= demand.request(order.pop())
         return order
-    while total + demand.request(copy := generator.choice(tasks)) <= target:
+    while True:
+        copy = generator.choice(tasks)
         total += demand.request(copy)
+        if total > target:
+            return order
         order.append(copy)
-    return order
 
 
 async def _pack(arrivals: Sequence[TraceTask], cluster: Cluster, tasks: Tasks, usage: Usage, progress: Progress) -> Obj:
@@ -219,7 +223,8 @@ async def _play(
         state = {"x": now - origin, **usage.percentages(), "waitingTasks": tasks.waiting}
         if not states or state != {**states[-1], "x": state["x"]}:
             states.append(state)
-        if (percent := 100 * (len(tasks.submitted) - tasks.waiting) // len(arrivals)) > reported:
+        percent = 100 * (len(tasks.submitted) - tasks.waiting) // len(arrivals)
+        if percent > reported:
             reported = percent
             progress(percent / 100)
         next_event = min(coming[0][0] if coming else math.inf, tasks.next_exit())

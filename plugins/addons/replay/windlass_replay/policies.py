@@ -14,7 +14,8 @@ if TYPE_CHECKING:
     from windlass.commands import PluginManager
 
 DEFAULT = "default"
-FCFS, EASY = "fcfs", "easy"
+FCFS = "fcfs"
+EASY = "easy"
 
 
 @dataclass(frozen=True, slots=True)

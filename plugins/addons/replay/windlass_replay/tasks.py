@@ -79,7 +79,8 @@ class Tasks:
 
     def end(self, submission: Submission) -> None:
         """Delete a task's objects."""
-        self.waiting -= submission.started_at is None
+        if submission.started_at is None:
+            self.waiting -= 1
         for pod in submission.bound.values():
             self._usage.change(submission.task, pod, -1)
         for uid, pod in submission.pods.items():
@@ -87,7 +88,9 @@ class Tasks:
             self._cluster.api.remove(pod)
         if submission.job is not None:
             self._cluster.api.remove(submission.job)
-        submission.job, submission.pods, submission.bound = None, {}, {}
+        submission.job = None
+        submission.pods = {}
+        submission.bound = {}
 
     def next_exit(self) -> float:
         """Return when the next running task may finish, or infinity."""
@@ -131,10 +134,12 @@ class Tasks:
 
     def _replace_pod(self, submission: Submission, uid: str) -> None:
         del self._owners[uid], submission.pods[uid]
-        if pod := submission.bound.pop(uid, None):
+        pod = submission.bound.pop(uid, None)
+        if pod:
             self._usage.change(submission.task, pod, -1)
         if submission.started_at is not None:
-            submission.started_at, submission.node_names = None, []
+            submission.started_at = None
+            submission.node_names = []
             submission.preemptions += 1
             self.waiting += 1
         if submission.created_pods > MAX_RESTARTS * submission.task.pods:

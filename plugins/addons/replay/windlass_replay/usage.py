@@ -64,6 +64,8 @@ class Demand:
         if not self.is_gpu:
             return float(self._frequencies[~fits].sum()) * node.cpu_millis
         free = np.array(node.free_shares())
+        # A row for each distinct GPU request, and a column for each device. Multiplying by a mask zeroes what a request
+        # cannot use: devices with too little free, and all of them if they are too few.
         is_usable = free >= self._thousandths[:, np.newaxis]
         usable = (is_usable * free).sum(axis=1) * (is_usable.sum(axis=1) >= self._gpus)
         unusable = free.sum() - (fits & self._accepts[node.gpu_model]) * usable[self._gpu_request]
@@ -95,7 +97,8 @@ class Usage:
     def change(self, task: TraceTask, pod: Obj, sign: int) -> None:
         """Add (1) or remove (-1) a bound pod of a task."""
         node_name = pod["spec"]["nodeName"]
-        node = self._changed[node_name] = self._nodes[node_name]
+        node = self._nodes[node_name]
+        self._changed[node_name] = node
         node.cpu_millis -= sign * task.cpu_millis
         node.memory_bytes -= sign * task.memory_bytes
         device = device_number(pod)
@@ -110,7 +113,8 @@ class Usage:
     def percentages(self) -> dict[str, float]:
         """Return the current metrics. Those of a resource that the nodes lack are left out."""
         for node in self._changed.values():
-            before, node.fragmented = node.fragmented, self.demand.fragmented(node)
+            before = node.fragmented
+            node.fragmented = self.demand.fragmented(node)
             self._fragmented += node.fragmented - before
         self._changed.clear()
         metrics = {

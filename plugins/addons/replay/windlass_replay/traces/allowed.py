@@ -8,54 +8,54 @@ from windlass_kinds.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION
 from windlass_kinds.objects.volumes import BIND_COMPLETED, claims_of
 
 
-def _whole(*names: str) -> dict[str, Any]:
+def _unpruned(*names: str) -> dict[str, Any]:
     return dict.fromkeys(names)
 
 
-_IDENTITY = _whole("name", "namespace", "uid")
+_IDENTITY = _unpruned("name", "namespace", "uid")
 _CONTAINER = {
-    **_whole("name", "restartPolicy"),
-    "resources": _whole("requests", "limits"),
-    "ports": _whole("containerPort", "hostPort", "hostIP", "protocol"),
+    **_unpruned("name", "restartPolicy"),
+    "resources": _unpruned("requests", "limits"),
+    "ports": _unpruned("containerPort", "hostPort", "hostIP", "protocol"),
 }
 _POD = {
     "metadata": {
         **_IDENTITY,
-        **_whole("labels", "creationTimestamp"),
-        "annotations": _whole(SHARE_ANNOTATION, NUMBER_ANNOTATION),
-        "ownerReferences": _whole("apiVersion", "kind", "name", "uid", "controller"),
+        **_unpruned("labels", "creationTimestamp"),
+        "annotations": _unpruned(SHARE_ANNOTATION, NUMBER_ANNOTATION),
+        "ownerReferences": _unpruned("apiVersion", "kind", "name", "uid", "controller"),
     },
     "spec": {
-        **_whole("nodeName", "nodeSelector", "affinity", "tolerations", "topologySpreadConstraints", "hostNetwork"),
-        **_whole("priority", "preemptionPolicy", "activeDeadlineSeconds", "overhead", "resources"),
+        **_unpruned("nodeName", "nodeSelector", "affinity", "tolerations", "topologySpreadConstraints", "hostNetwork"),
+        **_unpruned("priority", "preemptionPolicy", "activeDeadlineSeconds", "overhead", "resources"),
         "containers": _CONTAINER,
         "initContainers": _CONTAINER,
-        "resourceClaims": _whole("name"),
+        "resourceClaims": _unpruned("name"),
     },
 }
 FIELDS: Mapping[str, Mapping[str, Any]] = {
     "Pod": _POD,
-    "Namespace": {"metadata": {**_IDENTITY, **_whole("labels")}},
+    "Namespace": {"metadata": {**_IDENTITY, **_unpruned("labels")}},
     "Node": {
-        "metadata": {**_IDENTITY, **_whole("labels")},
-        "spec": {**_whole("unschedulable"), "taints": _whole("key", "value", "effect")},
-        "status": {**_whole("capacity", "allocatable"), "conditions": _whole("type", "status")},
+        "metadata": {**_IDENTITY, **_unpruned("labels")},
+        "spec": {**_unpruned("unschedulable"), "taints": _unpruned("key", "value", "effect")},
+        "status": {**_unpruned("capacity", "allocatable"), "conditions": _unpruned("type", "status")},
     },
     "PersistentVolumeClaim": {
-        "metadata": {**_IDENTITY, "annotations": _whole(BIND_COMPLETED)},
-        "spec": _whole("accessModes", "resources", "storageClassName", "volumeName"),
-        "status": _whole("phase"),
+        "metadata": {**_IDENTITY, "annotations": _unpruned(BIND_COMPLETED)},
+        "spec": _unpruned("accessModes", "resources", "storageClassName", "volumeName"),
+        "status": _unpruned("phase"),
     },
     "PersistentVolume": {
-        "metadata": {**_IDENTITY, **_whole("labels")},
+        "metadata": {**_IDENTITY, **_unpruned("labels")},
         "spec": {
-            **_whole("accessModes", "capacity", "nodeAffinity", "storageClassName"),
+            **_unpruned("accessModes", "capacity", "nodeAffinity", "storageClassName"),
             "claimRef": _IDENTITY,
-            "csi": _whole("driver"),
+            "csi": _unpruned("driver"),
         },
-        "status": _whole("phase"),
+        "status": _unpruned("phase"),
     },
-    "CSINode": {"metadata": _IDENTITY, "spec": {"drivers": _whole("name", "allocatable")}},
+    "CSINode": {"metadata": _IDENTITY, "spec": {"drivers": _unpruned("name", "allocatable")}},
 }
 """By kind, a tree of field names. None keeps a field's whole value, and a list's tree applies to each item."""
 
@@ -63,7 +63,8 @@ FIELDS: Mapping[str, Mapping[str, Any]] = {
 def allowed_part(obj: ObjView) -> Obj:
     """Return what may be recorded of an object."""
     part: Obj = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **_pruned(obj, FIELDS[obj["kind"]])}
-    if obj["kind"] == "Pod" and (claims := claims_of(obj)):
+    claims = claims_of(obj) if obj["kind"] == "Pod" else ()
+    if claims:
         # An ephemeral volume's claim is named after its pod, which has another name in a replay.
         part["spec"]["volumes"] = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name, _ in claims]
     return part

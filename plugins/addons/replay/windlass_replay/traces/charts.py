@@ -39,11 +39,13 @@ class Axis:
 def _axis(low: float, high: float, start: float, end: float, *, extends: bool = True) -> Axis:
     """Return an axis with round ticks. If it `extends`, it starts and ends at a tick."""
     if high - low < 1e-6:
-        low, high = max(0, low - 1), high + 1
+        low = max(0, low - 1)
+        high = high + 1
     power = 10 ** math.floor(math.log10((high - low) / 6))
     step = next(power * factor for factor in (1, 2, 5, 10) if (high - low) / (power * factor) <= 7)
     if extends:
-        low, high = math.floor(low / step) * step, math.ceil(high / step) * step
+        low = math.floor(low / step) * step
+        high = math.ceil(high / step) * step
     steps = range(math.ceil(low / step - 1e-9), math.floor(high / step + 1e-9) + 1)
     return Axis([number * step for number in steps], low, high, start, end)
 

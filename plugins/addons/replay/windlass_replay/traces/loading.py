@@ -69,7 +69,10 @@ def _read(path: str, formats: Mapping[str, TraceFormat]) -> Workload:
 def _read_to_limit(file: io.BufferedIOBase) -> bytearray:
     """Read in chunks, because `read(size)` allocates `size` bytes first."""
     content = bytearray()
-    while len(content) <= MAX_FILE_BYTES and (chunk := file.read(CHUNK_BYTES)):
+    while len(content) <= MAX_FILE_BYTES:
+        chunk = file.read(CHUNK_BYTES)
+        if not chunk:
+            break
         content += chunk
     return content
 

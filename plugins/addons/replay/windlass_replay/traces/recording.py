@@ -74,7 +74,8 @@ def _histories(name: str, text: str, skipped: Counter[str]) -> list[History]:
                 continue
             obj = record["object"]
             history = histories.setdefault(obj["metadata"]["uid"], History(obj, number, seconds))
-            history.obj, history.line = obj, number
+            history.obj = obj
+            history.line = number
             if obj["kind"] == "Pod" and obj["spec"].get("nodeName") and history.bound_seconds is None:
                 history.bound_seconds = seconds
         except MALFORMED as error:

@@ -146,7 +146,8 @@ def _cell(policies: Result, policy: Result, metric: Metric) -> str:
     text = metric.show(policy[metric.key])
     differs = len(set(map(metric.show, values))) > 1
     is_best = differs and metric.best is not None and text == metric.show(metric.best(values))
-    if deviation := policy["standardDeviation"].get(metric.key):
+    deviation = policy["standardDeviation"].get(metric.key)
+    if deviation:
         text += f"<small>± {metric.show(deviation).removesuffix('%')}</small>"
     return f'<td class="best">{text}</td>' if is_best else f"<td>{text}</td>"
 
@@ -155,7 +156,8 @@ def _curves(policies: Result, allocation: Metric, *, is_packing: bool) -> Iterat
     runs = [run for policy in policies.values() for run in policy["runs"]]
     last_x = max((point["x"] for run in runs for point in run["curve"]), default=0)
     unit, _, size = _time_unit(last_x)
-    x_label, scale = ("Requests that have arrived (% of capacity)", 1) if is_packing else (f"Time ({unit})", size)
+    x_label = "Requests that have arrived (% of capacity)" if is_packing else f"Time ({unit})"
+    scale = 1 if is_packing else size
     charts = [(allocation.key, f"{allocation.title} (%)", 0.0)]
     if is_packing:
         charts.append((allocation.key, f"{allocation.title} (%), magnified", last_x * ZOOM_FROM))
@@ -176,7 +178,8 @@ def _curve(run: Result, key: str, scale: float) -> Curve:
 
 
 def _spread(policies: Result, metric: Metric) -> str:
-    unit, scale = "Percent" if metric.show is _percent else "Ratio", 1
+    unit = "Percent" if metric.show is _percent else "Ratio"
+    scale = 1
     if metric.show is _duration:
         unit, _, scale = _time_unit(max(policy[metric.key] for policy in policies.values()))
     values = {

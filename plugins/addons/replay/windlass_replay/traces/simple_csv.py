@@ -13,8 +13,18 @@ from windlass_replay.traces.tables import MAX_NUMBER, NUMBER, Row, find_header, 
 
 NODE_COLUMNS = ("node", "cpu", "memory", "gpus", "model", "count")
 TASK_COLUMNS = (
-    "task", "cpu", "memory", "gpus", "model", "arrival", "duration", "estimate", "priority", "pods", "queue",
-)  # fmt: skip
+    "task",
+    "cpu",
+    "memory",
+    "gpus",
+    "model",
+    "arrival",
+    "duration",
+    "estimate",
+    "priority",
+    "pods",
+    "queue",
+)
 MARKERS = ("node", "task")
 MAX_COPIES = 10_000
 MAX_PRIORITY = 10**9
@@ -102,7 +112,8 @@ def _memory_bytes(row: Row) -> int:
     if text in {"", "0"}:
         return 0
     size = 0
-    if found := MEMORY.fullmatch(text):
+    found = MEMORY.fullmatch(text)
+    if found:
         size = round(float(found[1].replace(",", ".")) * int_value(_unit(found[2])))
     elif text.isdecimal():
         size = int(text[:20])
@@ -145,7 +156,8 @@ def _arrival_seconds(row: Row) -> float | None:
 
 def _seconds(row: Row, column: str) -> float | None:
     text = row.text(column)
-    if found := CLOCK_TIME.fullmatch(text):
+    found = CLOCK_TIME.fullmatch(text)
+    if found:
         return int(found[1]) * 3600 + int(found[2]) * 60 + int(found[3])
     if not re.search(r"[:/]|[a-z]$", text, re.IGNORECASE):
         return row.number(column)

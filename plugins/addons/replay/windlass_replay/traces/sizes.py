@@ -18,7 +18,8 @@ def check_sizes(workload: Workload, source: str) -> None:
     for kind, items in (("node", workload.nodes or workload.default_nodes), ("task", workload.tasks)):
         for item in items:
             for field, limit in MAX_FIELDS.items():
-                if not 0 <= (value := getattr(item, field, None) or 0) <= limit:
+                value = getattr(item, field, None) or 0
+                if not 0 <= value <= limit:
                     raise ConfigError(f"{source}, {kind} {item.name!r}: {field} must be 0 to {limit:,}, not {value:,}")
     check_total("nodes", len(workload.nodes), source)
     check_total("GPUs", sum(node.gpus for node in workload.nodes), source)

@@ -1,4 +1,4 @@
-"""The Standard Workload Format 2.2 of the Parallel Workloads Archive: `;` comments, and a job of 18 numbers per line."""
+"""The Standard Workload Format 2.2 of the Parallel Workloads Archive: `;` comments, and 18 numbers for each job."""
 
 import re
 from collections import Counter
@@ -10,10 +10,25 @@ from windlass.plugin.traces import TraceNode, TraceTask, Workload
 from windlass_replay.traces.tables import Row
 
 FIELDS = (
-    "job number", "submit time", "wait time", "run time", "allocated processors", "CPU time", "used memory",
-    "requested processors", "requested time", "requested memory", "status", "user", "group", "executable", "queue",
-    "partition", "preceding job", "think time",
-)  # fmt: skip
+    "job number",
+    "submit time",
+    "wait time",
+    "run time",
+    "allocated processors",
+    "CPU time",
+    "used memory",
+    "requested processors",
+    "requested time",
+    "requested memory",
+    "status",
+    "user",
+    "group",
+    "executable",
+    "queue",
+    "partition",
+    "preceding job",
+    "think time",
+)
 UNKNOWN = -1
 PARTIAL_STATUSES = frozenset({2, 3, 4})
 CANCELLED = 5
@@ -36,7 +51,8 @@ def read(name: str, text: str) -> Workload:
     parts: dict[str, list[TraceTask]] = {}
     skipped = Counter[str]()
     for row in _rows(name, text):
-        if reason := _reason_to_skip(row):
+        reason = _reason_to_skip(row)
+        if reason:
             skipped[reason] += 1
         elif _value(row, "status") in PARTIAL_STATUSES:
             parts.setdefault(row.text("job number"), []).append(_task(row))

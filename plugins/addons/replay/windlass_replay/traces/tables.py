@@ -83,7 +83,8 @@ def find_header(text: str, wanted: Collection[str]) -> Header | None:
         delimiter = max(DELIMITERS, key=line.count)
         cells = next(csv.reader([line], delimiter=delimiter, skipinitialspace=True))
         columns = [re.sub(r"[\s-]+", "_", cell.strip().lower()) for cell in cells]
-        if sum(map(bool, columns)) > 1 and any(column in wanted for column in columns):
+        named = [column for column in columns if column]
+        if len(named) > 1 and any(column in wanted for column in columns):
             return Header(number, delimiter, columns)
     return None
 

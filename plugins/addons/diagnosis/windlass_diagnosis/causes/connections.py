@@ -59,7 +59,8 @@ async def _follow(address: Address, error: Error, settings: Settings, known: lis
         return None if is_own else await _localhost(address, error, settings)
     if address.is_ip:
         return await _by_ip(address, settings, known)
-    if address.host in str(settings.pod["spec"].get("hostAliases", "")):
+    aliases = settings.pod["spec"].get("hostAliases") or ()
+    if any(address.host in (alias.get("hostnames") or ()) for alias in aliases):  # it resolves without DNS
         return None
     if error is Error.UNRESOLVED:
         cause = await _dns_blocked(settings)

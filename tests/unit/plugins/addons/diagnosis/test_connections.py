@@ -141,3 +141,9 @@ async def test_anti_affinity_is_named_as_the_cause():
     pod = core("Pod", "web", metadata, spec={}, status={"conditions": [condition]})
     (problem,) = await scheduling.unscheduled(pod, [], RunningCluster(""))
     assert "anti-affinity rule" in problem.cause
+
+
+@pytest.mark.parametrize(("alias", "is_explained"), [("app", False), ("webapp.example", True)])
+def test_only_a_host_alias_of_the_same_name_replaces_a_service(crash, alias, is_explained):
+    problem = crash(UNRESOLVED, pod_spec={"hostAliases": [{"ip": "192.0.2.1", "hostnames": [alias]}]})
+    assert ('there is no Service "app"' in problem.cause) == is_explained

@@ -15,6 +15,9 @@ from windlass_hostagent.pods.probes.spec import ProbeError, ProbeSpec, resolve_p
 from windlass_hostagent.pods.probes.timeout import Countdown
 
 NO_ADDRESS = Outcome(Result.UNKNOWN, "the pod has no IP address")
+TOO_BUSY = Outcome(Result.UNKNOWN, "the host agent was too busy to wait for the command")
+BUSY_EXTRA_SECONDS = 30.0
+"""Added to the timeout of a second run, so that the delays of a busy agent are small beside it."""
 MAX_OUTPUT_BYTES = 10 * 1024
 RUNTIME_SLACK_SECONDS = 10.0
 """How long to wait for the runtime after the command's timeout has expired."""
@@ -23,7 +26,17 @@ RUNTIME_SLACK_SECONDS = 10.0
 async def probe_exec(
     runtime: RuntimeDriver, container_id: str, command: Sequence[str], timeout_seconds: float
 ) -> Outcome:
-    """Run a command in the container once. A runtime that fails leaves the outcome unknown."""
+    """Run a command in the container. A runtime that fails leaves the outcome unknown."""
+    outcome = await _run_command(runtime, container_id, command, timeout_seconds)
+    if outcome is TOO_BUSY:
+        # Otherwise a hung container would stay ready, and never restart, for as long as its node is overloaded.
+        return await _run_command(runtime, container_id, command, timeout_seconds + BUSY_EXTRA_SECONDS)
+    return outcome
+
+
+async def _run_command(
+    runtime: RuntimeDriver, container_id: str, command: Sequence[str], timeout_seconds: float
+) -> Outcome:
     countdown = Countdown(timeout_seconds)
     try:
         async with asyncio.timeout(timeout_seconds + RUNTIME_SLACK_SECONDS):
@@ -32,7 +45,7 @@ async def probe_exec(
             )
     except ExecTimeoutError:
         if countdown.lag_seconds > timeout_seconds / 2:
-            return Outcome(Result.UNKNOWN, "the host agent was too busy to wait for the command")
+            return TOO_BUSY
         line = shlex.join(command)[:200]
         return Outcome(Result.FAILURE, f'command timed out: "{line}" timed out after {timeout_seconds:g}s')
     except TimeoutError:

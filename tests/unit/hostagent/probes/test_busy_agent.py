@@ -4,6 +4,8 @@ import asyncio
 import socket
 from unittest.mock import Mock
 
+import pytest
+
 from windlass.plugin.interfaces.runtime import ExecTimeoutError
 from windlass_hostagent.pods.probes.dial import probe_tcp
 from windlass_hostagent.pods.probes.probe import probe_exec
@@ -25,10 +27,18 @@ async def test_a_network_probe_passes(monkeypatch):
         assert await after_a_stall(monkeypatch, probe_tcp(*server.getsockname(), 30)) is Result.SUCCESS
 
 
-async def test_the_timeout_of_a_command_is_not_counted(monkeypatch):
+@pytest.mark.parametrize(("hangs", "result"), [(False, Result.SUCCESS), (True, Result.FAILURE)])
+async def test_a_command_that_timed_out_runs_again_with_more_time(monkeypatch, hangs, result):
+    timeouts = []
+
     async def exec_sync(*_arguments, timeout_seconds, **_options):
-        await asyncio.sleep(timeout_seconds)
+        timeouts.append(timeout_seconds)
+        if len(timeouts) == 1:
+            await asyncio.sleep(timeout_seconds)
+        elif not hangs:
+            return Mock(exit_code=0, output=b"")
         raise ExecTimeoutError("timed out")
 
     probe = probe_exec(Mock(exec_sync=exec_sync), "id", ["true"], 59)
-    assert await after_a_stall(monkeypatch, probe) is Result.UNKNOWN
+    assert await after_a_stall(monkeypatch, probe) is result
+    assert timeouts == [59, 89]

@@ -13,17 +13,22 @@ import { startAges } from "./widgets/parts.js";
 
 function showMessage(title, ...paragraphs) {
   document.body.replaceChildren(
-    h("main", { class: "gate" },
+    h(
+      "main",
+      { class: "gate" },
       h("img", { src: "/static/icon.svg", alt: "" }),
       h("h1", title),
-      paragraphs.map((content) => h("p", content))),
+      paragraphs.map((content) => h("p", content)),
+    ),
   );
 }
 
 function showLogin(error) {
   addEventListener("storage", () => location.reload()); // the user has logged in with another tab
   showMessage("Log in to Windlass", `${error.message[0].toUpperCase()}${error.message.slice(1)}.`, [
-    "Run ", h("code", "windlass dashboard"), ", or press Enter where it is running, and open the new link.",
+    "Run ",
+    h("code", "windlass dashboard"),
+    ", or press Enter where it is running, and open the new link.",
   ]);
 }
 

@@ -1,7 +1,18 @@
 // The buttons. They create the same objects as `windlass volumes backup` and `windlass volumes restore --backup`.
 
 import { bytes, callout, confirmAction, h, request } from "/static/sdk.js";
-import { BACKUPS, CLAIMS, GROUP, MOVES, REPOSITORIES, isFinished, isGood, isTemporary, otherWriter, timeOf } from "./model.js";
+import {
+  BACKUPS,
+  CLAIMS,
+  GROUP,
+  MOVES,
+  REPOSITORIES,
+  isFinished,
+  isGood,
+  isTemporary,
+  otherWriter,
+  timeOf,
+} from "./model.js";
 
 const API_VERSION = `${GROUP}/v1`;
 
@@ -24,10 +35,13 @@ function button(scope, { metadata: { namespace } }, { label, resource, obstacle,
 
 const isGone = ({ error }) => error?.code === 404;
 
-/** Return why no claim can be backed up, or nothing. A tenant cannot list repositories, and gets the API server's error. */
+/**
+ * Return why no claim can be backed up, or nothing. A tenant cannot list repositories, and gets the API server's error.
+ */
 export function clusterObstacle(scope, backups) {
   const repositories = scope.watch(REPOSITORIES);
-  if (isGone(backups)) return "This cluster does not serve backups. The page Plugins shows whether windlass-backups is blocked.";
+  if (isGone(backups))
+    return "This cluster does not serve backups. The page Plugins shows whether windlass-backups is blocked.";
   if (!repositories.isLoaded || repositories.items.length > 0) return undefined;
   return "Backups need a repository. An administrator can add one with “windlass volumes repository add”.";
 }
@@ -47,13 +61,22 @@ export function restoreButtons(scope, history, backup) {
   if (!isGood(backup)) return null;
   return [
     button(scope, history, { label: "Restore", resource: CLAIMS, describe: () => restore(history, backup) }),
-    button(scope, history, { label: "Roll back", resource: MOVES, obstacle: claimObstacle(history), describe: () => rollBack(history, backup) }),
+    button(scope, history, {
+      label: "Roll back",
+      resource: MOVES,
+      obstacle: claimObstacle(history),
+      describe: () => rollBack(history, backup),
+    }),
   ];
 }
 
 function backUp({ key, metadata, backups }, repositories) {
   const names = repositories.map((one) => one.metadata.name).sort();
-  const select = h("select", h("option", { value: "" }, "The oldest that this namespace may use"), names.map((name) => h("option", name)));
+  const select = h(
+    "select",
+    h("option", { value: "" }, "The oldest that this namespace may use"),
+    names.map((name) => h("option", name)),
+  );
   return {
     title: `Back up claim ${key}?`,
     body: [
@@ -68,13 +91,20 @@ function backUp({ key, metadata, backups }, repositories) {
 /** Return which backup is used, and why it may not be the one that the user expects. */
 function summary({ claim }, backup) {
   const { sizeBytes, claim: former } = backup.status;
-  const isReplacement = claim && (claim.spec.dataSourceRef?.apiGroup === GROUP || claim.metadata.annotations?.[`${GROUP}/moved-from`]);
+  const isReplacement =
+    claim && (claim.spec.dataSourceRef?.apiGroup === GROUP || claim.metadata.annotations?.[`${GROUP}/moved-from`]);
   return [
-    h("p", `Backup ${backup.metadata.name} was taken on ${new Date(timeOf(backup)).toLocaleString()}, and has ${bytes(sizeBytes ?? 0)}.`),
+    h(
+      "p",
+      `Backup ${backup.metadata.name} was taken on ${new Date(timeOf(backup)).toLocaleString()}, ` +
+        `and has ${bytes(sizeBytes ?? 0)}.`,
+    ),
     !sizeBytes && callout("bad", "This backup is empty."),
     otherWriter(backup) && callout("busy", `Another cluster, ${otherWriter(backup)}, wrote this backup.`),
-    claim && claim.metadata.uid !== former?.uid && !isReplacement
-      && callout("busy", "The claim was deleted and created again. This backup is of the deleted claim."),
+    claim &&
+      claim.metadata.uid !== former?.uid &&
+      !isReplacement &&
+      callout("busy", "The claim was deleted and created again. This backup is of the deleted claim."),
   ];
 }
 
@@ -84,16 +114,23 @@ function restore(history, backup) {
   const run = () => {
     const target = input.value.trim();
     return create("/api/v1", CLAIMS, newClaim(backup, target)).catch((error) => {
-      throw error.reason === "AlreadyExists" ? new Error(`Claim ${target} exists, and was not changed. Enter another name.`) : error;
+      throw error.reason === "AlreadyExists"
+        ? new Error(`Claim ${target} exists, and was not changed. Enter another name.`)
+        : error;
     });
   };
   return {
     title: `Restore claim ${history.key} into a new claim?`,
     body: [
       summary(history, backup),
-      h("p", history.claim
-        ? `Claim ${name} and its workloads are not changed. To use the restored data, mount the new claim in a workload.`
-        : `No existing claim is changed. If you keep the name ${name}, the workloads that mount it start with the restored data.`),
+      h(
+        "p",
+        history.claim
+          ? `Claim ${name} and its workloads are not changed. ` +
+              "To use the restored data, mount the new claim in a workload."
+          : "No existing claim is changed. " +
+              `If you keep the name ${name}, the workloads that mount it start with the restored data.`,
+      ),
       h("label", { class: "field" }, "Name of the new claim", input),
     ],
     run,
@@ -130,9 +167,17 @@ function rollBack(history, backup) {
   };
   const body = affectedPods(history.metadata).then((pods) => [
     summary(history, backup),
-    callout("bad", `Claim ${name} gets a new volume with the data of this backup. Its workloads no longer see what they wrote since.`),
+    callout(
+      "bad",
+      `Claim ${name} gets a new volume with the data of this backup. ` +
+        "Its workloads no longer see what they wrote since.",
+    ),
     pods,
-    h("p", "The present volume is kept until you run “windlass volumes discard”. If you may want to undo the rollback, back up the claim first."),
+    h(
+      "p",
+      "The present volume is kept until you run “windlass volumes discard”. " +
+        "If you may want to undo the rollback, back up the claim first.",
+    ),
     h("label", { class: "field" }, "To confirm, enter the claim's name", input),
   ]);
   return { title: `Roll back claim ${history.key}?`, isDestructive: true, body, run };
@@ -147,12 +192,20 @@ async function affectedPods({ namespace, name }) {
   } catch (error) {
     return callout("busy", `The pods that use the claim cannot be listed (${error.message}). ${effect}.`);
   }
-  const pods = all.filter((pod) => !isFinished(pod) && !isTemporary(pod)
-    && pod.spec.volumes?.some((volume) => volume.persistentVolumeClaim?.claimName === name));
+  const pods = all.filter(
+    (pod) =>
+      !isFinished(pod) &&
+      !isTemporary(pod) &&
+      pod.spec.volumes?.some((volume) => volume.persistentVolumeClaim?.claimName === name),
+  );
   const bare = pods.filter(({ metadata }) => !metadata.ownerReferences?.some(({ controller }) => controller));
   const namesOf = (some) => some.map(({ metadata }) => metadata.name).join(", ");
   return [
     h("p", pods.length > 0 ? `${effect}: ${namesOf(pods)}.` : "No pod uses the claim now."),
-    bare.length > 0 && callout("bad", `The rollback fails while these pods exist, because no controller would replace them: ${namesOf(bare)}.`),
+    bare.length > 0 &&
+      callout(
+        "bad",
+        `The rollback fails while these pods exist, because no controller would replace them: ${namesOf(bare)}.`,
+      ),
   ];
 }

@@ -21,7 +21,9 @@ export const timeOf = (backup) =>
 /** Return a backup's place in its claim's history. The sequence number is right even if a clock was wrong. */
 export const orderOf = (backup) => backup.status?.sequence || Date.parse(timeOf(backup)) / 1000;
 
-/** Return a history for each claim name: `metadata`, the `claim` unless it is deleted, and its `backups`, newest first. */
+/**
+ * Return a history for each claim name: `metadata`, the `claim` unless it is deleted, and its `backups`, newest first.
+ */
 export function histories(claims, backups) {
   const found = new Map();
   const historyOf = (namespace, name) => {
@@ -39,23 +41,32 @@ export function histories(claims, backups) {
   return [...found.values()];
 }
 
-export const lastGood = ({ backups }) => backups.find((one) => isGood(one) && !otherWriter(one)) ?? backups.find(isGood);
+export const lastGood = ({ backups }) =>
+  backups.find((one) => isGood(one) && !otherWriter(one)) ?? backups.find(isGood);
 
-/** Return the `level` and `label` of a backup, a restore or a move, and its `detail`: the progress, or why it waits or failed. */
+/**
+ * Return the `level` and `label` of a backup, a restore or a move, and its `detail`: the progress, or why it waits or
+ * failed.
+ */
 export function stateOf(task) {
   const { node, progress, message } = task.status ?? {};
   const label = phaseOf(task);
   const done = progress?.totalBytes && `${bytes(progress.bytesDone ?? 0)} of ${bytes(progress.totalBytes)}`;
   const waiting = label === "Pending" && !message && "waiting for the manager";
   const details = isFinished(task) ? [message] : [done, node && `on node ${node}`, message, waiting];
-  return { level: { Succeeded: "ok", Failed: "bad" }[label] ?? "busy", label, detail: details.filter(Boolean).join(", ") };
+  return {
+    level: { Succeeded: "ok", Failed: "bad" }[label] ?? "busy",
+    label,
+    detail: details.filter(Boolean).join(", "),
+  };
 }
 
 /** Return the state of a claim that is created from a backup. It has its data only once it is bound. */
 export function restoreState(claim, restores) {
   if (claim.status?.phase === "Bound") return { level: "ok", label: "Restored", detail: "" };
   // A task with another owner belongs to an earlier claim of this name.
-  const task = restores.find(({ metadata }) => metadata.ownerReferences?.some(({ uid }) => uid === claim.metadata.uid)) ?? {};
+  const task =
+    restores.find(({ metadata }) => metadata.ownerReferences?.some(({ uid }) => uid === claim.metadata.uid)) ?? {};
   if (isGood(task)) return { level: "busy", label: "Binding", detail: "" };
   const state = stateOf(task);
   if (state.level !== "bad") return state;
@@ -65,5 +76,9 @@ export function restoreState(claim, restores) {
 export function moveState(move) {
   if (!isGood(move)) return stateOf(move);
   const kept = move.status.volumes.map(({ oldVolume }) => oldVolume).join(" ");
-  return { level: "ok", label: "Rolled back", detail: `The old copy is kept until you run “windlass volumes discard ${kept}”.` };
+  return {
+    level: "ok",
+    label: "Rolled back",
+    detail: `The old copy is kept until you run “windlass volumes discard ${kept}”.`,
+  };
 }

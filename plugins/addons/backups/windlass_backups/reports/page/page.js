@@ -3,8 +3,22 @@
 import { age, badge, bytes, callout, card, grid, h, heading, objectHref, table } from "/static/sdk.js";
 import { backUpButton, clusterObstacle, restoreButtons } from "./actions.js";
 import {
-  BACKUPS, CLAIMS, GROUP, MOVES, REPOSITORIES, RESTORES,
-  histories, isFinished, isGood, isTemporary, lastGood, moveState, orderOf, restoreState, stateOf, timeOf,
+  BACKUPS,
+  CLAIMS,
+  GROUP,
+  MOVES,
+  REPOSITORIES,
+  RESTORES,
+  histories,
+  isFinished,
+  isGood,
+  isTemporary,
+  lastGood,
+  moveState,
+  orderOf,
+  restoreState,
+  stateOf,
+  timeOf,
 } from "./model.js";
 
 const link = (resource, { metadata }) => h("a", { href: objectHref(resource, metadata) }, metadata.name);
@@ -45,7 +59,8 @@ export default function backupsPage(scope) {
       title: "Actions",
       width: 290,
       value: () => "",
-      cell: (row) => actions(h("a", { href: pageHref(scope, row.key) }, "History and restore"), backUpButton(scope, row, backups)),
+      cell: (row) =>
+        actions(h("a", { href: pageHref(scope, row.key) }, "History and restore"), backUpButton(scope, row, backups)),
     },
   ];
   const rows = () => histories(claims.items, backups.items);
@@ -63,10 +78,19 @@ function repositoriesTable(scope) {
     { title: "Name", value: (row) => row.metadata.name, cell: (row) => link(REPOSITORIES, row) },
     { title: "URL", value: (row) => row.spec.url },
     { title: "Schedule", value: (row) => row.spec.schedule ?? "none" },
-    { title: "Checked", value: (row) => row.status?.lastCheckTime ?? "", cell: (row) => age(row.status?.lastCheckTime) || "never" },
+    {
+      title: "Checked",
+      value: (row) => row.status?.lastCheckTime ?? "",
+      cell: (row) => age(row.status?.lastCheckTime) || "never",
+    },
     { title: "Status", value: repositoryState },
   ];
-  return table(scope, { sources: [scope.watch(REPOSITORIES)], columns, wraps: true, empty: "No BackupRepository exists." });
+  return table(scope, {
+    sources: [scope.watch(REPOSITORIES)],
+    columns,
+    wraps: true,
+    empty: "No BackupRepository exists.",
+  });
 }
 
 function repositoryState({ status }) {
@@ -83,23 +107,53 @@ function historyPage(scope, key) {
   scope.onChange(() => (history = histories(claims.items, backups.items).find((one) => one.key === key)));
   const columns = [
     { title: "Backup", width: 180, value: (row) => row.metadata.name, cell: (row) => link(BACKUPS, row) },
-    { title: "Taken", width: 210, value: timeOf, order: orderOf, cell: (row) => new Date(timeOf(row)).toLocaleString() },
-    { title: "Size", width: 100, value: (row) => row.status?.sizeBytes ?? 0, cell: (row) => isGood(row) && bytes(row.status.sizeBytes ?? 0) },
+    {
+      title: "Taken",
+      width: 210,
+      value: timeOf,
+      order: orderOf,
+      cell: (row) => new Date(timeOf(row)).toLocaleString(),
+    },
+    {
+      title: "Size",
+      width: 100,
+      value: (row) => row.status?.sizeBytes ?? 0,
+      cell: (row) => isGood(row) && bytes(row.status.sizeBytes ?? 0),
+    },
     { title: "Repository", width: 120, value: (row) => row.status?.repository },
     { title: "Status", value: (row) => stateOf(row).label, cell: (row) => stateCell(stateOf(row)) },
     // The dialogs say what happens to the claim, so they need to know whether it exists.
-    { title: "Actions", width: 210, value: () => "", cell: (row) => claims.isLoaded && !backups.error && actions(restoreButtons(scope, history, row)) },
+    {
+      title: "Actions",
+      width: 210,
+      value: () => "",
+      cell: (row) => claims.isLoaded && !backups.error && actions(restoreButtons(scope, history, row)),
+    },
   ];
   const rows = () => history?.backups ?? [];
   return [
-    scope.live(() => heading(`Backups of claim ${key}`,
-      actions(h("a", { href: pageHref(scope) }, "All claims"), history && claims.isLoaded && backUpButton(scope, history, backups)))),
+    scope.live(() =>
+      heading(
+        `Backups of claim ${key}`,
+        actions(
+          h("a", { href: pageHref(scope) }, "All claims"),
+          history && claims.isLoaded && backUpButton(scope, history, backups),
+        ),
+      ),
+    ),
     obstacleNotice(scope, backups),
-    scope.live(() => history && claims.isLoaded && [
-      !history.claim && callout("busy", "This claim is deleted. Its backups remain, and Restore creates it again."),
-      restoresCard(history, claims.items, restores.items, moves.items),
-    ]),
-    card("Backups", table(scope, { sources, rows, columns, sort: "-Taken", wraps: true, empty: "This claim has no backups." })),
+    scope.live(
+      () =>
+        history &&
+        claims.isLoaded && [
+          !history.claim && callout("busy", "This claim is deleted. Its backups remain, and Restore creates it again."),
+          restoresCard(history, claims.items, restores.items, moves.items),
+        ],
+    ),
+    card(
+      "Backups",
+      table(scope, { sources, rows, columns, sort: "-Taken", wraps: true, empty: "This claim has no backups." }),
+    ),
   ];
 }
 
@@ -109,10 +163,17 @@ function restoresCard({ metadata, backups }, claims, restores, moves) {
   const isRestored = (claim) =>
     claim.spec.dataSourceRef?.apiGroup === GROUP && names.has(claim.spec.dataSourceRef.name) && !isTemporary(claim);
   const entries = [
-    ...claims.filter(isRestored).map((claim) =>
-      [claim, ["New claim ", link(CLAIMS, claim)], claim.spec.dataSourceRef.name, restoreState(claim, restores)]),
-    ...moves.filter(({ spec }) => spec.claimName === metadata.name && spec.backupName).map((move) =>
-      [move, ["Rollback ", link(MOVES, move)], move.spec.backupName, moveState(move)]),
+    ...claims
+      .filter(isRestored)
+      .map((claim) => [
+        claim,
+        ["New claim ", link(CLAIMS, claim)],
+        claim.spec.dataSourceRef.name,
+        restoreState(claim, restores),
+      ]),
+    ...moves
+      .filter(({ spec }) => spec.claimName === metadata.name && spec.backupName)
+      .map((move) => [move, ["Rollback ", link(MOVES, move)], move.spec.backupName, moveState(move)]),
   ];
   const rows = entries
     .sort(([a], [b]) => b.metadata.creationTimestamp.localeCompare(a.metadata.creationTimestamp))

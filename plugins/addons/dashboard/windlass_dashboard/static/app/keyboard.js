@@ -18,7 +18,9 @@ export function showShortcuts(shell) {
       [keys("↓", "↑"), "Move from the search through the rows"],
       [keys("Ctrl+Enter"), "Preview the text of an editor"],
       [keys("Shift+Tab"), "Leave the terminal"],
-      ...permittedSections(shell).filter(({ key }) => key).map(({ key, title }) => [keys("g", key), title]),
+      ...permittedSections(shell)
+        .filter(({ key }) => key)
+        .map(({ key, title }) => [keys("g", key), title]),
     ]),
     h("footer", h("button", { onclick: close }, "Close")),
   ]);

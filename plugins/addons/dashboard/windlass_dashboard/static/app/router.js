@@ -13,7 +13,10 @@ function decode(segment) {
 
 export function currentRoute() {
   const [, path, query] = /^#?([^?]*)\??(.*)$/.exec(location.hash);
-  return { segments: path.split("/").filter(Boolean).map(decode), query: Object.fromEntries(new URLSearchParams(query)) };
+  return {
+    segments: path.split("/").filter(Boolean).map(decode),
+    query: Object.fromEntries(new URLSearchParams(query)),
+  };
 }
 
 /** Return a link to a page. It keeps the namespace filter. */

@@ -26,8 +26,14 @@ const PAGES = new Map([
 const mayList = (...ids) => ids.map((id) => ["list", id]);
 
 /** Return the entry for the list of a resource, whose tabs are the `others`. */
-const listSection = (group, title, key, id, ...others) =>
-  ({ group, title, key, segments: ["r", id], covers: [id, ...others], requires: mayList(id) });
+const listSection = (group, title, key, id, ...others) => ({
+  group,
+  title,
+  key,
+  segments: ["r", id],
+  covers: [id, ...others],
+  requires: mayList(id),
+});
 
 /**
  * Return the navigation's entries. `key` follows `g` as a shortcut; `covers` lists the resources that it stands for.
@@ -46,12 +52,30 @@ export const sections = () => [
   },
   listSection("Applications", "Pods", "p", "pods"),
   listSection("Applications", "Services", "s", "services", "ingresses.networking.k8s.io"),
-  listSection("Storage", "Volumes", "v", "persistentvolumeclaims", "persistentvolumes", "storageclasses.storage.k8s.io"),
+  listSection(
+    "Storage",
+    "Volumes",
+    "v",
+    "persistentvolumeclaims",
+    "persistentvolumes",
+    "storageclasses.storage.k8s.io",
+  ),
   listSection("Cluster", "Nodes", "n", "nodes"),
   listSection("Cluster", "Events", "e", "events"),
   { group: "Cluster", title: "All resources", key: "r", segments: ["resources"] },
-  { group: "Cluster", title: "Plugins", key: "l", segments: ["plugins"], requires: mayList("pluginreports.windlass.dev") },
-  ...session.pages.map(({ name, title, group = "More", requires }) => ({ group, title, segments: ["x", name], requires: requires && [requires] })),
+  {
+    group: "Cluster",
+    title: "Plugins",
+    key: "l",
+    segments: ["plugins"],
+    requires: mayList("pluginreports.windlass.dev"),
+  },
+  ...session.pages.map(({ name, title, group = "More", requires }) => ({
+    group,
+    title,
+    segments: ["x", name],
+    requires: requires && [requires],
+  })),
   {
     group: "Applications",
     title: "Submit",
@@ -82,5 +106,6 @@ export async function pageOf([first = "", id, ...rest]) {
   const served = resource(id);
   if (!served) return () => emptyState(`This cluster does not serve ${id}.`);
   if (rest.length === 0) return (scope) => listPage(scope, served, sectionOf(["r", id]));
-  return (scope) => objectPage(scope, served, { name: rest.at(-1), namespace: served.namespaced ? rest[0] : undefined });
+  return (scope) =>
+    objectPage(scope, served, { name: rest.at(-1), namespace: served.namespaced ? rest[0] : undefined });
 }

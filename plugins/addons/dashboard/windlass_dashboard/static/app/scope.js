@@ -50,7 +50,8 @@ export class Scope {
         try {
           result.isAllowed = await isAllowed(verb, id, { namespace, name });
         } catch (error) {
-          if (error.isTransient) return sleep(RECHECK_MILLISECONDS, this.signal).then(() => this.signal.aborted || check());
+          if (error.isTransient)
+            return sleep(RECHECK_MILLISECONDS, this.signal).then(() => this.signal.aborted || check());
           result.isAllowed = true; // the review itself is rejected, so let the action show the API server's decision
         }
         this.refresh();

@@ -24,12 +24,23 @@ export async function startShell() {
     shell.redraw(); // at once, because its links depend on the URL
   };
   document.body.replaceChildren(
-    h("div", { class: "shell" },
+    h(
+      "div",
+      { class: "shell" },
       shell.live(brand),
-      h("header", shell.live(() => namespaceFilter(shell)), userMenu(shell)),
-      h("nav", { "aria-label": "Sections" }, shell.live(() => navigation(shell))),
+      h(
+        "header",
+        shell.live(() => namespaceFilter(shell)),
+        userMenu(shell),
+      ),
+      h(
+        "nav",
+        { "aria-label": "Sections" },
+        shell.live(() => navigation(shell)),
+      ),
       h("div", { class: "outage", role: "status" }, shell.live(outageNotice)),
-      main),
+      main,
+    ),
   );
   let marked;
   shell.onChange(() => {
@@ -72,13 +83,20 @@ function showPage(main) {
 }
 
 function brand() {
-  return h("a", { class: "brand", href: href([]), "aria-label": "Windlass" },
-    h("img", { src: "/static/icon.svg", alt: "" }), h("span", "Windlass"));
+  return h(
+    "a",
+    { class: "brand", href: href([]), "aria-label": "Windlass" },
+    h("img", { src: "/static/icon.svg", alt: "" }),
+    h("span", "Windlass"),
+  );
 }
 
 function namespaceFilter(shell) {
   const namespaces = shell.watch("namespaces");
-  const { segments, query: { namespace = "" } } = currentRoute();
+  const {
+    segments,
+    query: { namespace = "" },
+  } = currentRoute();
   const onchange = ({ target }) => {
     const changes = { namespace: target.value.trim() };
     const isObject = (segments[0] === "r" && segments.length > 3) || (segments[0] === "runs" && segments.length > 2);
@@ -94,12 +112,19 @@ function namespaceFilter(shell) {
 }
 
 function userMenu(shell) {
-  return h("div", { class: "user" },
+  return h(
+    "div",
+    { class: "user" },
     h("span", { title: `Every request is sent as ${session.user}` }, session.user),
-    h("select", { "aria-label": "Theme", onchange: ({ target }) => applyTheme(target.value) },
+    h(
+      "select",
+      { "aria-label": "Theme", onchange: ({ target }) => applyTheme(target.value) },
       THEMES.map((theme) =>
-        h("option", { value: theme, selected: theme === currentTheme() }, theme[0].toUpperCase() + theme.slice(1)))),
-    h("button", { class: "wide-only", onclick: () => showShortcuts(shell), "aria-label": "Keyboard shortcuts" }, "?"));
+        h("option", { value: theme, selected: theme === currentTheme() }, theme[0].toUpperCase() + theme.slice(1)),
+      ),
+    ),
+    h("button", { class: "wide-only", onclick: () => showShortcuts(shell), "aria-label": "Keyboard shortcuts" }, "?"),
+  );
 }
 
 function outageNotice() {

@@ -45,7 +45,9 @@ function ownAddresses(service, nodes) {
   if (hasAllPorts(service)) return internal.map((text) => ({ text, note: `${INTERNAL}, on every port` }));
   const hostAddress = service.metadata?.annotations?.["windlass.dev/host-address"];
   const on = (hosts, note, field) =>
-    hosts.flatMap((host) => ports.filter((port) => port[field]).map((port) => portAddress(host, port[field], port, note)));
+    hosts.flatMap((host) =>
+      ports.filter((port) => port[field]).map((port) => portAddress(host, port[field], port, note)),
+    );
   if (externalName && ports.length === 0) {
     return [{ text: externalName, url: webUrl({ host: externalName }), note: "external name" }];
   }
@@ -61,7 +63,9 @@ function ownAddresses(service, nodes) {
 
 function portAddress(host, number, { name = "", port, protocol = "TCP", appProtocol }, note) {
   const isWeb = protocol === "TCP" && (!appProtocol || WEB_PROTOCOLS.includes(appProtocol));
-  const isSecure = appProtocol ? /^https$|wss$/.test(appProtocol) : name.startsWith("https") || HTTPS_PORTS.includes(port);
+  const isSecure = appProtocol
+    ? /^https$|wss$/.test(appProtocol)
+    : name.startsWith("https") || HTTPS_PORTS.includes(port);
   const url = isWeb ? webUrl({ isSecure, host, port: number }) : undefined;
   return { text: url ?? `${authority(host, number)}/${protocol}`, url, note };
 }

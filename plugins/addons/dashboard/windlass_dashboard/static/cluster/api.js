@@ -11,7 +11,10 @@ export function withQuery(path, query = {}) {
 }
 
 /** Send a request and return its JSON. A body that is not a string is sent as JSON. Throws ApiError. */
-export function request(path, { method = "GET", query, body, type = "application/json", accept, signal, onHeaders } = {}) {
+export function request(
+  path,
+  { method = "GET", query, body, type = "application/json", accept, signal, onHeaders } = {},
+) {
   return call(`/cluster${withQuery(path, query)}`, {
     method,
     signal,

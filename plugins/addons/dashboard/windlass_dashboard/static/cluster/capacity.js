@@ -15,8 +15,8 @@ const offered = (allocatable = {}) =>
   Object.keys(allocatable).filter((name) => !isDevice(name) || (name.includes("/") && quantity(allocatable[name]) > 0));
 
 /**
- * Return a function that returns the nodes like a collection. Each has `name`, `level`, `label` and `amounts`: by resource,
- * the `total`, and where they are known `requested` and `used`.
+ * Return a function that returns the nodes like a collection. Each has `name`, `level`, `label` and `amounts`: by
+ * resource, the `total`, and where they are known `requested` and `used`.
  */
 export function watchCapacity(scope) {
   const nodes = scope.watch("nodes");
@@ -30,7 +30,12 @@ export function watchCapacity(scope) {
     if (nodes.error?.code !== 403) return nodes;
     summary ??= poll(scope, SUMMARY, { query: { namespace: scope.namespace }, intervalMilliseconds: 10_000 });
     const error = summary.error?.code === 404 ? nodes.error : summary.error;
-    return { isSummary: true, isLoaded: Boolean(summary.latest), error, items: summary.latest?.nodes.map(summarized) ?? [] };
+    return {
+      isSummary: true,
+      isLoaded: Boolean(summary.latest),
+      error,
+      items: summary.latest?.nodes.map(summarized) ?? [],
+    };
   };
 }
 
@@ -53,7 +58,8 @@ function detailed(scope, nodes, usage) {
 }
 
 function requestOrShare(pod, resource) {
-  const [, shared, thousandths] = /^(.+\/.+)=(\d{1,3})$/.exec(pod.metadata.annotations?.["windlass.dev/device-share"]) ?? [];
+  const [, shared, thousandths] =
+    /^(.+\/.+)=(\d{1,3})$/.exec(pod.metadata.annotations?.["windlass.dev/device-share"]) ?? [];
   return shared === resource ? thousandths / 1000 : podRequest(pod, resource);
 }
 
@@ -61,7 +67,9 @@ function claimedAmounts(scope, slices) {
   const claims = scope.watch("resourceclaims.resource.k8s.io");
   const byDriver = Map.groupBy(sliceDevices(slices, claims.items), ({ resource }) => resource);
   const held = (devices) => (claims.isLoaded ? devices.filter(({ holders }) => holders.length > 0).length : undefined);
-  return Object.fromEntries([...byDriver].map(([driver, devices]) => [driver, { total: devices.length, requested: held(devices) }]));
+  return Object.fromEntries(
+    [...byDriver].map(([driver, devices]) => [driver, { total: devices.length, requested: held(devices) }]),
+  );
 }
 
 function summarized({ name, state, allocatable, free }) {
@@ -69,7 +77,12 @@ function summarized({ name, state, allocatable, free }) {
     const total = quantity(allocatable[resource]);
     return [resource, { total, requested: total - quantity(free[resource]) }];
   };
-  return { name, level: SUMMARY_LEVELS[state] ?? "bad", label: state, amounts: Object.fromEntries(offered(allocatable).map(amount)) };
+  return {
+    name,
+    level: SUMMARY_LEVELS[state] ?? "bad",
+    label: state,
+    amounts: Object.fromEntries(offered(allocatable).map(amount)),
+  };
 }
 
 /** Return the sums of a resource. Nodes that accept no pods count as `unavailable`. An unknown sum is NaN. */

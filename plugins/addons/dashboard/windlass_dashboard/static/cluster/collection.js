@@ -49,7 +49,8 @@ class Collection {
 
   /** The objects. The array is replaced, never changed. */
   get items() {
-    return (this.#items ??= [...this.#objects.values()]);
+    this.#items ??= [...this.#objects.values()];
+    return this.#items;
   }
 
   listen(listener, signal) {
@@ -61,7 +62,8 @@ class Collection {
       if (this.error) this.#close();
       else this.#lingering = setTimeout(() => this.#close(), LINGER_MILLISECONDS);
     };
-    if (signal.aborted) leave(); // an asynchronous page may subscribe after the user has left it
+    // An asynchronous page may subscribe after the user has left it.
+    if (signal.aborted) leave();
     else signal.addEventListener("abort", leave);
   }
 
@@ -76,7 +78,12 @@ class Collection {
     if (!served) return this.#setError(new ApiError({ code: 404, message: `this cluster does not serve ${this.id}` }));
     for (let failures = 0; !signal.aborted; await sleep(backoff(failures), signal)) {
       try {
-        const source = { served, path: pathOf(served, { namespace }), selectors, accept: asTable ? TABLE : "application/json" };
+        const source = {
+          served,
+          path: pathOf(served, { namespace }),
+          selectors,
+          accept: asTable ? TABLE : "application/json",
+        };
         if (!this.#version) await this.#list(source, signal);
         if (!served.verbs.includes("watch")) return this.#setError(null);
         await this.#watch(source, signal, () => (failures = 0));

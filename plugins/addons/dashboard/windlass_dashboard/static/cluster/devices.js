@@ -8,16 +8,22 @@ const MODEL_ATTRIBUTES = ["productName", "model"];
 /** Return the devices of extended resources. A malformed annotation counts as none. */
 export function resourceDevices(node, pods) {
   const byUid = new Map(pods.map(({ metadata }) => [metadata.uid, metadata]));
-  const holder = ([uid, thousandths]) => ({ pod: byUid.get(uid), text: uid, note: thousandths === WHOLE ? "" : `${thousandths / WHOLE}` });
+  const holder = ([uid, thousandths]) => ({
+    pod: byUid.get(uid),
+    text: uid,
+    note: thousandths === WHOLE ? "" : `${thousandths / WHOLE}`,
+  });
   try {
-    return JSON.parse(node.metadata.annotations?.[ANNOTATION] ?? "[]").map(({ resource, id, model, healthy, message, holders }) => ({
-      resource: `${resource}`,
-      id: `${id}`,
-      model: `${model ?? ""}`,
-      isHealthy: Boolean(healthy),
-      message: `${message ?? ""}`,
-      holders: Object.entries(holders ?? {}).map(holder),
-    }));
+    return JSON.parse(node.metadata.annotations?.[ANNOTATION] ?? "[]").map(
+      ({ resource, id, model, healthy, message, holders }) => ({
+        resource: `${resource}`,
+        id: `${id}`,
+        model: `${model ?? ""}`,
+        isHealthy: Boolean(healthy),
+        message: `${message ?? ""}`,
+        holders: Object.entries(holders ?? {}).map(holder),
+      }),
+    );
   } catch {
     return [];
   }
@@ -29,19 +35,25 @@ export function sliceDevices(slices, claims) {
   for (const use of claims.flatMap(usesOf)) uses.set(keyOf(use.result), [...(uses.get(keyOf(use.result)) ?? []), use]);
   const specs = slices.map(({ spec }) => spec);
   const isOutdated = ({ driver, pool }) =>
-    specs.some((other) => other.driver === driver && other.pool.name === pool.name && other.pool.generation > pool.generation);
-  return specs.filter((spec) => !isOutdated(spec)).flatMap(({ driver, pool, devices }) => (devices ?? []).map((device) => {
-    const used = uses.get(keyOf({ driver, pool: pool.name, device: device.name })) ?? [];
-    const ready = used.map(readyCondition).find(Boolean);
-    return {
-      resource: driver,
-      id: `${pool.name}/${device.name}`,
-      model: modelOf(device),
-      isHealthy: ready && ready.status === "True",
-      message: ready?.message,
-      holders: used.flatMap(claimHolders),
-    };
-  }));
+    specs.some(
+      (other) => other.driver === driver && other.pool.name === pool.name && other.pool.generation > pool.generation,
+    );
+  return specs
+    .filter((spec) => !isOutdated(spec))
+    .flatMap(({ driver, pool, devices }) =>
+      (devices ?? []).map((device) => {
+        const used = uses.get(keyOf({ driver, pool: pool.name, device: device.name })) ?? [];
+        const ready = used.map(readyCondition).find(Boolean);
+        return {
+          resource: driver,
+          id: `${pool.name}/${device.name}`,
+          model: modelOf(device),
+          isHealthy: ready && ready.status === "True",
+          message: ready?.message,
+          holders: used.flatMap(claimHolders),
+        };
+      }),
+    );
 }
 
 const keyOf = ({ driver, pool, device }) => JSON.stringify([driver, pool, device]);

@@ -10,12 +10,17 @@ import { pathOf, resource } from "./resources.js";
 const RETRY_MILLISECONDS = 5000;
 
 export function setUnschedulable(name, unschedulable) {
-  return request(pathOf(resource("nodes"), { name }), { method: "PATCH", type: MERGE_PATCH, body: { spec: { unschedulable } } });
+  return request(pathOf(resource("nodes"), { name }), {
+    method: "PATCH",
+    type: MERGE_PATCH,
+    body: { spec: { unschedulable } },
+  });
 }
 
 /** Return the pods that a drain evicts, and those among them that lose something. */
 export function evictionPlan(pods) {
-  const stays = (pod) => controllerOf(pod)?.kind === "DaemonSet" || pod.metadata.annotations?.["kubernetes.io/config.mirror"];
+  const stays = (pod) =>
+    controllerOf(pod)?.kind === "DaemonSet" || pod.metadata.annotations?.["kubernetes.io/config.mirror"];
   const evicted = pods.filter((pod) => !stays(pod));
   const running = evicted.filter((pod) => !isFinished(pod));
   return {
@@ -25,10 +30,12 @@ export function evictionPlan(pods) {
   };
 }
 
-/** Evict the pods that the user has confirmed. One that a disruption budget protects is retried until the signal aborts. */
+/**
+ * Evict the pods that the user has confirmed. One that a disruption budget protects is retried until the signal aborts.
+ */
 export async function drain(name, pods, signal, report) {
   await setUnschedulable(name, true);
-  for (let remaining = pods; remaining.length > 0; ) {
+  for (let remaining = pods; remaining.length > 0;) {
     const blocked = [];
     for (const pod of remaining) {
       if (signal.aborted) return;
@@ -44,7 +51,12 @@ export async function drain(name, pods, signal, report) {
 
 /** Return why the pod cannot be evicted yet, or nothing if it is evicted or gone. */
 async function evict({ metadata: { name, namespace, uid } }) {
-  const body = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name, namespace }, deleteOptions: { preconditions: { uid } } };
+  const body = {
+    apiVersion: "policy/v1",
+    kind: "Eviction",
+    metadata: { name, namespace },
+    deleteOptions: { preconditions: { uid } },
+  };
   try {
     await request(pathOf(resource("pods"), { name, namespace }, "eviction"), { method: "POST", body });
   } catch (error) {

@@ -69,7 +69,10 @@ const rejection = (message) => new ApiError({ code: 400, message });
 
 function checkPatch(patch, base) {
   const { apiVersion, kind, metadata } = patch;
-  if ([apiVersion, kind, metadata?.name, metadata?.namespace].some((value) => value !== undefined) || metadata === null) {
+  if (
+    [apiVersion, kind, metadata?.name, metadata?.namespace].some((value) => value !== undefined) ||
+    metadata === null
+  ) {
     throw rejection("The apiVersion, kind, name and namespace cannot change. Use Submit to create an object.");
   }
   for (const [path, value] of leavesOf(patch)) {
@@ -77,7 +80,9 @@ function checkPatch(patch, base) {
       throw rejection(`${path} is a new key, so it has no hidden value to keep. Enter its value under stringData.`);
     }
     if (Number.isInteger(value) && !Number.isSafeInteger(value)) {
-      throw rejection(`${path} is too large for a browser, which would round it. Use \`windlass apply\` for this change.`);
+      throw rejection(
+        `${path} is too large for a browser, which would round it. Use \`windlass apply\` for this change.`,
+      );
     }
   }
 }

@@ -22,7 +22,10 @@ function parseLines(lines, time = "") {
   });
 }
 
-export const byTime = (a, b) => (a.time > b.time) - (a.time < b.time);
+export function byTime(a, b) {
+  if (a.time > b.time) return 1;
+  return a.time < b.time ? -1 : 0;
+}
 
 /** Return all the lines that the node has of a container. Throws ApiError. */
 export async function wholeLog({ pod, container }, previous) {
@@ -33,12 +36,19 @@ export async function wholeLog({ pod, container }, previous) {
 /** Return what identifies the current run of a container, or "" if it has not started. */
 export function runOf({ pod: { status = {} }, container }, previous = false) {
   const statuses = [status.containerStatuses, status.initContainerStatuses, status.ephemeralContainerStatuses].flat();
-  const { containerID, restartCount, state = {}, lastState = {} } = statuses.find((one) => one?.name === container) ?? {};
+  const {
+    containerID,
+    restartCount,
+    state = {},
+    lastState = {},
+  } = statuses.find((one) => one?.name === container) ?? {};
   const hasLog = lastState.terminated || (!previous && (state.running || state.terminated));
   return hasLog ? `${containerID}/${restartCount}/${state.running ? "running" : "exited"}` : "";
 }
 
-/** Follows one container through its restarts. The owner keeps `source`, which has `pod` and `container`, up to date. */
+/**
+ * Follows one container through its restarts. The owner keeps `source`, which has `pod` and `container`, up to date.
+ */
 export class LogReader {
   /** One of waiting, loading, following, ended and failed. */
   state = "waiting";
@@ -67,7 +77,8 @@ export class LogReader {
       try {
         await this.#read(signal);
         failures = 0;
-        // A stream also ends when a server restarts, so a container is read again for as long as its status says running.
+        // A stream also ends when a server restarts, so a container is read again for as long as its status says
+        // running.
         if (previous || !run.endsWith("running")) finishedRun = run;
         this.#setState("ended");
       } catch (error) {
@@ -82,7 +93,14 @@ export class LogReader {
     const { previous, tailLines, onLines } = this.#options;
     const { time, count } = this.#last;
     const sinceTime = time && `${time.slice(0, 19)}Z`; // whole seconds, so some lines arrive again
-    const query = { container: this.source.container, previous, follow: !previous, timestamps: true, tailLines, sinceTime };
+    const query = {
+      container: this.source.container,
+      previous,
+      follow: !previous,
+      timestamps: true,
+      tailLines,
+      sinceTime,
+    };
     let repeated = count;
     const isNew = (line) => line.time > time || (line.time === time && repeated-- <= 0);
     if (this.state === "waiting") this.#setState("loading");

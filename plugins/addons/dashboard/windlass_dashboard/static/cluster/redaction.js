@@ -19,10 +19,14 @@ export function desiredState({ apiVersion, kind, metadata, status, ...content })
 export function redacted(object, previous) {
   if (!isSecret(object)) return object;
   const hide = (values, before, isSensitive) =>
-    values && Object.fromEntries(Object.entries(values).map(([key, value]) => {
-      const isChanged = before?.[key] !== undefined && before[key] !== value;
-      return [key, isSensitive(key, value) ? (isChanged ? "(hidden, changed)" : HIDDEN) : value];
-    }));
+    values &&
+    Object.fromEntries(
+      Object.entries(values).map(([key, value]) => {
+        const isChanged = before?.[key] !== undefined && before[key] !== value;
+        if (!isSensitive(key, value)) return [key, value];
+        return [key, isChanged ? "(hidden, changed)" : HIDDEN];
+      }),
+    );
   const copiesData = (key, value) => key === LAST_APPLIED || /"(data|stringData)"/.test(value);
   const annotations = hide(object.metadata.annotations, previous?.metadata.annotations, copiesData);
   const data = hide(object.data, previous?.data, () => true);

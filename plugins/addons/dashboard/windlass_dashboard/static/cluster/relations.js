@@ -8,7 +8,9 @@ export const isOwnedBy = (object, owner) => controllerOf(object)?.uid === owner.
 
 export const workloadKey = ({ kind, metadata }) => `${kind}/${metadata.namespace}/${metadata.name}`;
 
-/** Return the key of a pod's workload. A Deployment's name is its ReplicaSet's without the hash, which saves a watch. */
+/**
+ * Return the key of a pod's workload. A Deployment's name is its ReplicaSet's without the hash, which saves a watch.
+ */
 function workloadKeyOfPod(pod) {
   const { namespace, labels } = pod.metadata;
   const { kind, name } = controllerOf(pod) ?? { kind: "Pod", name: pod.metadata.name };
@@ -59,7 +61,8 @@ export function selects(service, pod) {
  * A Service that takes its address from another one stands for all that have the same labels.
  */
 export function groupServices(services) {
-  const identity = ({ metadata: { namespace, labels, uid } }) => (labels ? JSON.stringify([namespace, Object.entries(labels).sort()]) : uid);
+  const identity = ({ metadata: { namespace, labels, uid } }) =>
+    labels ? JSON.stringify([namespace, Object.entries(labels).sort()]) : uid;
   return [...Map.groupBy(services, identity).values()].flatMap((group) => {
     const source = ({ metadata }) => metadata.annotations?.["windlass.dev/address-from"];
     const main = group.find((one) => source(one)?.startsWith(`${one.metadata.name}--`)) ?? group.find(source);
@@ -73,7 +76,8 @@ export function servicesOf({ spec = {} }) {
 }
 
 export function claimsOf({ metadata, spec }) {
-  const nameOf = (volume) => (volume.ephemeral ? `${metadata.name}-${volume.name}` : volume.persistentVolumeClaim?.claimName);
+  const nameOf = (volume) =>
+    volume.ephemeral ? `${metadata.name}-${volume.name}` : volume.persistentVolumeClaim?.claimName;
   return (spec.volumes ?? []).map(nameOf).filter(Boolean);
 }
 

@@ -14,7 +14,10 @@ export const REVISION_RESOURCES = {
   DaemonSet: "controllerrevisions.apps",
 };
 
-/** Return a workload's revisions, newest first, each with `number`, `template`, `cause` and the `metadata` of its object. */
+/**
+ * Return a workload's revisions, newest first, each with `number`, `template`, `cause` and the `metadata` of its
+ * object.
+ */
 export function revisionsOf(workload, candidates) {
   const revision = (object) => ({
     number: Number(object.revision ?? object.metadata.annotations?.["deployment.kubernetes.io/revision"] ?? 0),
@@ -22,7 +25,10 @@ export function revisionsOf(workload, candidates) {
     cause: object.metadata.annotations?.[CHANGE_CAUSE],
     metadata: object.metadata,
   });
-  return candidates.filter((one) => isOwnedBy(one, workload)).map(revision).sort((a, b) => b.number - a.number);
+  return candidates
+    .filter((one) => isOwnedBy(one, workload))
+    .map(revision)
+    .sort((a, b) => b.number - a.number);
 }
 
 /** Return a revision's template without what its controller has added. */

@@ -42,7 +42,8 @@ export const runsCommand = (verb, { metadata }) => `windlass runs ${verb} ${meta
 export function runStatus(job, pods = []) {
   if (isCancelled(job)) return { level: "idle", label: "Cancelled", reason: "" };
   const trials = isArray(job) ? `${job.status?.succeeded ?? 0} of ${sizeOf(job)} trials succeeded` : "";
-  if (mayBeUnfinished(job, pods)) return { level: "bad", label: "Failed", reason: "exited with 0 when it was evicted, and may be unfinished" };
+  if (mayBeUnfinished(job, pods))
+    return { level: "bad", label: "Failed", reason: "exited with 0 when it was evicted, and may be unfinished" };
   if (conditionOf(job, "Complete")) return { level: "idle", label: "Succeeded", reason: trials };
   if (conditionOf(job, "Failed")) return { level: "bad", label: "Failed", reason: trials || failureReason(job, pods) };
   const nodes = [...new Set(pods.filter((pod) => stateOf(pod).running).map(({ spec }) => spec.nodeName))].sort();
@@ -54,7 +55,10 @@ export function runStatus(job, pods = []) {
 /** Without the launcher, nothing turns an interrupted program's exit code 0 into a failure. */
 function mayBeUnfinished(job, pods) {
   if (!conditionOf(job, "Complete") || isArray(job) || annotation(job, "windlass.dev/run-launcher")) return false;
-  return pods.some((pod) => pod.status?.phase === "Succeeded" && pod.metadata.deletionTimestamp && conditionOf(pod, "DisruptionTarget"));
+  return pods.some(
+    (pod) =>
+      pod.status?.phase === "Succeeded" && pod.metadata.deletionTimestamp && conditionOf(pod, "DisruptionTarget"),
+  );
 }
 
 function failureReason(job, pods) {
@@ -63,16 +67,22 @@ function failureReason(job, pods) {
   if (reasons.includes("DeadlineExceeded")) return "stopped at its time limit";
   // An evicted attempt was repeated. Among ranks, the first failure causes the others.
   const exits = pods.filter((pod) => !conditionOf(pod, "DisruptionTarget")).map((pod) => stateOf(pod).terminated);
-  const [first] = exits.filter((exit) => exit?.exitCode).sort((a, b) => Date.parse(a.finishedAt) - Date.parse(b.finishedAt));
+  const [first] = exits
+    .filter((exit) => exit?.exitCode)
+    .sort((a, b) => Date.parse(a.finishedAt) - Date.parse(b.finishedAt));
   if (!first) return failure.message ?? failure.reason;
   if (first.reason === "OOMKilled") return "killed for lack of memory";
-  return first.message?.startsWith(LAUNCHER_NOTE) ? first.message.slice(LAUNCHER_NOTE.length) : `exited with ${first.exitCode}`;
+  return first.message?.startsWith(LAUNCHER_NOTE)
+    ? first.message.slice(LAUNCHER_NOTE.length)
+    : `exited with ${first.exitCode}`;
 }
 
 function waitingReason(job, pods) {
   if (job.spec.suspend) return "its Job is suspended";
   const ofPods = pods.flatMap((pod) => [conditionOf(pod, "PodScheduled", "False"), stateOf(pod).waiting]);
-  return [conditionOf(job, "Admitted", "False"), ...ofPods].find((one) => one?.message)?.message.split(" preemption: ")[0];
+  return [conditionOf(job, "Admitted", "False"), ...ofPods]
+    .find((one) => one?.message)
+    ?.message.split(" preemption: ")[0];
 }
 
 /** Return the {count, names} of the files that were fetched, or null. A malformed annotation counts as none. */

@@ -66,7 +66,12 @@ export function nodeStatus(node) {
 /** Return how many pods a workload wants, and how many are up to date, ready, and exist. */
 export function replicasOf({ kind, spec = {}, status = {} }) {
   const [desired = 0, updated = 0, ready = 0, current = 0] = {
-    DaemonSet: [status.desiredNumberScheduled, status.updatedNumberScheduled, status.numberReady, status.currentNumberScheduled],
+    DaemonSet: [
+      status.desiredNumberScheduled,
+      status.updatedNumberScheduled,
+      status.numberReady,
+      status.currentNumberScheduled,
+    ],
     ReplicaSet: [spec.replicas, status.replicas, status.readyReplicas, status.replicas],
     Job: [spec.completions ?? 1, status.succeeded, status.succeeded, status.active],
   }[kind] ?? [spec.replicas, status.updatedReplicas, status.readyReplicas, status.replicas];

@@ -46,4 +46,8 @@ export function podRequest({ spec }, measure) {
 }
 
 /** Return a Map from a node's name to its unfinished pods. */
-export const podsByNode = (pods) => Map.groupBy(pods.filter((pod) => !isFinished(pod)), (pod) => pod.spec.nodeName);
+export const podsByNode = (pods) =>
+  Map.groupBy(
+    pods.filter((pod) => !isFinished(pod)),
+    (pod) => pod.spec.nodeName,
+  );

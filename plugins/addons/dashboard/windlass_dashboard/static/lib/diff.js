@@ -28,7 +28,7 @@ function align(a, b) {
     }
   }
   const result = [];
-  for (let i = 0, j = 0; i < a.length || j < b.length; ) {
+  for (let i = 0, j = 0; i < a.length || j < b.length;) {
     if (a[i] === b[j]) {
       result.push([" ", a[i++]]);
       j++;

@@ -1,4 +1,5 @@
-// JSON merge patches (RFC 7386): maps are merged, null removes a key, and every other value, such as a list, is replaced.
+// JSON merge patches (RFC 7386): maps are merged, null removes a key, and every other value, such as a list, is
+// replaced.
 
 export const isMap = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
 
@@ -6,7 +7,11 @@ export const isMap = (value) => typeof value === "object" && value !== null && !
 export function sortedKeys(value) {
   if (Array.isArray(value)) return value.map(sortedKeys);
   if (!isMap(value)) return value;
-  return Object.fromEntries(Object.keys(value).sort().map((key) => [key, sortedKeys(value[key])]));
+  return Object.fromEntries(
+    Object.keys(value)
+      .sort()
+      .map((key) => [key, sortedKeys(value[key])]),
+  );
 }
 
 export const isEqual = (a, b) => JSON.stringify(sortedKeys(a)) === JSON.stringify(sortedKeys(b));
@@ -18,10 +23,12 @@ const member = (value, key) => (isMap(value) && Object.hasOwn(value, key) ? valu
 export function mergePatch(before, after) {
   const keys = new Set([...Object.keys(before), ...Object.keys(after)]);
   const changed = [...keys].filter((key) => !isEqual(member(before, key), member(after, key)));
-  return Object.fromEntries(changed.map((key) => {
-    const [old, value = null] = [member(before, key), member(after, key)];
-    return [key, isMap(old) && isMap(value) ? mergePatch(old, value) : value];
-  }));
+  return Object.fromEntries(
+    changed.map((key) => {
+      const [old, value = null] = [member(before, key), member(after, key)];
+      return [key, isMap(old) && isMap(value) ? mergePatch(old, value) : value];
+    }),
+  );
 }
 
 /** Return the paths at which a patch of `base` would replace a value that is no longer the same in `latest`. */

@@ -23,7 +23,11 @@ export function bytes(value) {
 
 export function duration(milliseconds) {
   const seconds = Math.max(0, Math.floor(milliseconds / 1000));
-  for (const [unit, size] of [["d", 86400], ["h", 3600], ["m", 60]]) {
+  for (const [unit, size] of [
+    ["d", 86400],
+    ["h", 3600],
+    ["m", 60],
+  ]) {
     if (seconds >= 2 * size) return `${Math.floor(seconds / size)}${unit}`;
   }
   return `${seconds}s`;

@@ -13,13 +13,19 @@ const VIEWS = new Map([
   ["pods", (_scope, options) => ({ columns: podColumns(options) })],
   ["nodes", (scope) => ({ columns: nodeColumns(scope) })],
   ["events", (_scope, options) => ({ columns: eventColumns(options), sort: "Last seen", wraps: true })],
-  ["services", (scope, options, all) => ({ columns: serviceColumns(scope, options), rows: () => groupServices(all.items) })],
+  [
+    "services",
+    (scope, options, all) => ({ columns: serviceColumns(scope, options), rows: () => groupServices(all.items) }),
+  ],
   ["ingresses.networking.k8s.io", (_scope, options) => ({ columns: ingressColumns(options) })],
 ]);
 
 function siblingTabs(scope, siblings, id) {
   const shown = siblings.filter((one) => one.id === id || scope.canList(one));
-  return shown.length > 1 && tabs(shown.map((one) => ({ title: titleOf(one), href: href(["r", one.id]), isCurrent: one.id === id })));
+  return (
+    shown.length > 1 &&
+    tabs(shown.map((one) => ({ title: titleOf(one), href: href(["r", one.id]), isCurrent: one.id === id })))
+  );
 }
 
 /** `section` is the navigation's entry. The other resources that it covers become tabs. */

@@ -21,24 +21,26 @@ import { yamlTab } from "./object/yaml.js";
 import { POD_VIEW } from "./pod/overview.js";
 
 // A view has `overview(scope, current)`, where `current()` returns the latest object.
-// Optional: `status(object)`, `findings(diagnosis)`, and further `tabs`, each with `id`, `title` and `build(scope, current)`.
-// A view with `home` is below that page instead of its resource's list, and always shows its own status.
-const VIEWS = new Map(Object.entries({
-  pods: POD_VIEW,
-  nodes: NODE_VIEW,
-  services: SERVICE_VIEW,
-  "ingresses.networking.k8s.io": INGRESS_VIEW,
-  configmaps: CONFIG_VIEW,
-  secrets: CONFIG_VIEW,
-  persistentvolumeclaims: CLAIM_VIEW,
-  persistentvolumes: VOLUME_VIEW,
-  "deployments.apps": REVISED_WORKLOAD_VIEW,
-  "statefulsets.apps": REVISED_WORKLOAD_VIEW,
-  "daemonsets.apps": REVISED_WORKLOAD_VIEW,
-  "replicasets.apps": WORKLOAD_VIEW,
-  "jobs.batch": WORKLOAD_VIEW,
-  "cronjobs.batch": CRON_JOB_VIEW,
-}));
+// Optional: `status(object)`, `findings(diagnosis)`, and further `tabs`, each with `id`, `title` and `build(scope,
+// current)`. A view with `home` is below that page instead of its resource's list, and always shows its own status.
+const VIEWS = new Map(
+  Object.entries({
+    pods: POD_VIEW,
+    nodes: NODE_VIEW,
+    services: SERVICE_VIEW,
+    "ingresses.networking.k8s.io": INGRESS_VIEW,
+    configmaps: CONFIG_VIEW,
+    secrets: CONFIG_VIEW,
+    persistentvolumeclaims: CLAIM_VIEW,
+    persistentvolumes: VOLUME_VIEW,
+    "deployments.apps": REVISED_WORKLOAD_VIEW,
+    "statefulsets.apps": REVISED_WORKLOAD_VIEW,
+    "daemonsets.apps": REVISED_WORKLOAD_VIEW,
+    "replicasets.apps": WORKLOAD_VIEW,
+    "jobs.batch": WORKLOAD_VIEW,
+    "cronjobs.batch": CRON_JOB_VIEW,
+  }),
+);
 
 export function objectPage(scope, served, { namespace, name }, view = VIEWS.get(served.id) ?? GENERIC_VIEW) {
   const home = view.home ?? { title: titleOf(served), segments: ["r", served.id] };
@@ -58,27 +60,40 @@ export function objectPage(scope, served, { namespace, name }, view = VIEWS.get(
   const diagnosis = () => (started ??= new Diagnosis(scope, { namespace, kind, name })); // once the object exists
   let last;
   const current = () => (last = source.items[0] ?? last); // a deleted object stays on the page
-  const missing = () => !current() && emptyState(`${served.kind} ${name} does not exist${namespace ? ` in the namespace ${namespace}` : ""}.`);
+  const missing = () =>
+    !current() &&
+    emptyState(`${served.kind} ${name} does not exist${namespace ? ` in the namespace ${namespace}` : ""}.`);
   const header = () => {
     const [object] = source.items;
     const problem = object && !view.home && diagnosis().problems[0];
     const status = object && (problem ? problemStatus(problem) : view.status?.(object));
     return [
-      heading(name, status && badge(status), h("div", { class: "actions" }, object && actionButtons(scope, served, object))),
+      heading(
+        name,
+        status && badge(status),
+        h("div", { class: "actions" }, object && actionButtons(scope, served, object)),
+      ),
       !object && current() && callout("busy", `This ${served.kind} was deleted. The page shows its last state.`),
       source.isLoaded && gapsNote([source]),
     ];
   };
   return [
-    h("div", { class: "breadcrumbs" },
+    h(
+      "div",
+      { class: "breadcrumbs" },
       link(href(home.segments), home.title),
-      namespace && [" / ", link(href(home.segments, { namespace }), namespace)]),
+      namespace && [" / ", link(href(home.segments, { namespace }), namespace)],
+    ),
     scope.live(header),
-    scope.once(() => pendingState(source) ?? missing(), () => [
-      tabs(all.map((one) => ({ ...one, href: href(address, { tab: one.id }), isCurrent: one === tab }))),
-      tab === all[0] && scope.live(() => source.items.length > 0 && (view.findings ?? diagnosisFindings)(diagnosis())),
-      tab.build(scope, current),
-    ]),
+    scope.once(
+      () => pendingState(source) ?? missing(),
+      () => [
+        tabs(all.map((one) => ({ ...one, href: href(address, { tab: one.id }), isCurrent: one === tab }))),
+        tab === all[0] &&
+          scope.live(() => source.items.length > 0 && (view.findings ?? diagnosisFindings)(diagnosis())),
+        tab.build(scope, current),
+      ],
+    ),
   ];
 }
 
@@ -86,7 +101,10 @@ export function objectPage(scope, served, { namespace, name }, view = VIEWS.get(
 function fetchOnce(scope, path) {
   const source = { items: [], isLoaded: false, error: null };
   request(path)
-    .then((object) => Object.assign(source, { items: [object], isLoaded: true }), (error) => (source.error = error))
+    .then(
+      (object) => Object.assign(source, { items: [object], isLoaded: true }),
+      (error) => (source.error = error),
+    )
     .then(scope.refresh);
   return source;
 }

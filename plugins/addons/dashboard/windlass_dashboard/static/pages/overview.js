@@ -32,11 +32,15 @@ export function overviewPage(scope) {
   const jobs = scope.watch("jobs.batch", { namespace });
   const workloads = WORKLOADS.map((id) => scope.watch(id, { namespace }));
   const warnings = scope.watch("events", { namespace, fieldSelector: "type=Warning" });
-  const usage = hasHistory() && poll(scope, `${HISTORY}/usage`, { query: { namespace, ...LAST_DAY }, intervalMilliseconds: 120_000 });
+  const usage =
+    hasHistory() &&
+    poll(scope, `${HISTORY}/usage`, { query: { namespace, ...LAST_DAY }, intervalMilliseconds: 120_000 });
   const workloadLevel = (workload) => diagnosis.statusOf(workload) ?? workloadStatus(workload);
   // A failed experiment counts once, as a run.
   const podLevel = (pod) =>
-    (isFinished(pod) && pod.metadata.labels?.[RUN_LABEL] ? { level: "idle" } : (diagnosis.statusOf(pod) ?? podStatus(pod)));
+    isFinished(pod) && pod.metadata.labels?.[RUN_LABEL]
+      ? { level: "idle" }
+      : (diagnosis.statusOf(pod) ?? podStatus(pod));
   return scope.live(() => {
     const nodes = capacity();
     const runs = jobs.items.filter(isRun);
@@ -44,14 +48,34 @@ export function overviewPage(scope) {
     const isOfRun = ({ object }) => runKeys.has(workloadKey({ kind: object.kind, metadata: object }));
     const others = workloads.flatMap(({ items }) => items).filter((workload) => !isRun(workload));
     return [
-      heading("Overview", health(nodes, diagnosis.problems.filter((problem) => !isOfRun(problem)))),
-      nodes.error?.code !== 403 && h("div", { key: "capacity", class: "tiles" },
-        tile("Nodes", nodes.isSummary ? ["x", "queues"] : ["r", "nodes"], [nodes], nodes.items, NODE_LABELS),
-        nodes.isLoaded && capacityTiles(nodes.items)),
-      h("div", { key: "work", class: "tiles" },
-        runs.length > 0 && tile("Runs", ["runs"], [jobs], runs.map((job) => runStatus(job)), RUN_LABELS),
+      heading(
+        "Overview",
+        health(
+          nodes,
+          diagnosis.problems.filter((problem) => !isOfRun(problem)),
+        ),
+      ),
+      nodes.error?.code !== 403 &&
+        h(
+          "div",
+          { key: "capacity", class: "tiles" },
+          tile("Nodes", nodes.isSummary ? ["x", "queues"] : ["r", "nodes"], [nodes], nodes.items, NODE_LABELS),
+          nodes.isLoaded && capacityTiles(nodes.items),
+        ),
+      h(
+        "div",
+        { key: "work", class: "tiles" },
+        runs.length > 0 &&
+          tile(
+            "Runs",
+            ["runs"],
+            [jobs],
+            runs.map((job) => runStatus(job)),
+            RUN_LABELS,
+          ),
         tile("Workloads", ["workloads"], workloads, others.map(workloadLevel)),
-        tile("Pods", ["r", "pods"], [pods], pods.items.map(podLevel))),
+        tile("Pods", ["r", "pods"], [pods], pods.items.map(podLevel)),
+      ),
       h("div", { key: "problems", class: "live" }, diagnosisSummary(diagnosis, namespace, isOfRun)),
       usage && usageCard(usage),
       !nodes.isSummary && card("Node capacity", pendingState(nodes) ?? nodeList(nodes.items)),
@@ -63,9 +87,15 @@ export function overviewPage(scope) {
 
 function health({ items }, problems) {
   const failing = items.filter(({ level }) => level === "bad").length;
-  const ofNodes = failing > 0 ? { level: "bad", label: `${count(failing, "node")} failing` } : { level: "ok", label: "Nodes healthy" };
+  const ofNodes =
+    failing > 0
+      ? { level: "bad", label: `${count(failing, "node")} failing` }
+      : { level: "ok", label: "Nodes healthy" };
   const level = problems.some(({ severity }) => severity === "error") ? "bad" : "busy";
-  return [items.length > 0 && badge(ofNodes), problems.length > 0 && badge({ level, label: count(problems.length, "problem") })];
+  return [
+    items.length > 0 && badge(ofNodes),
+    problems.length > 0 && badge({ level, label: count(problems.length, "problem") }),
+  ];
 }
 
 function tile(title, segments, sources, assessed, labels = LABELS) {
@@ -73,17 +103,24 @@ function tile(title, segments, sources, assessed, labels = LABELS) {
   const byLevel = Map.groupBy(assessed, ({ level }) => level);
   const shares = LEVELS.map((level) => ({ level, label: labels[level], count: byLevel.get(level)?.length }));
   const isKnown = sources.some(({ isLoaded }) => isLoaded);
-  return h("a", { key: title, class: "card tile", href: href(segments, { sort: "Status" }) },
+  return h(
+    "a",
+    { key: title, class: "card tile", href: href(segments, { sort: "Status" }) },
     h("h2", title),
     h("strong", isKnown ? assessed.length.toLocaleString("en") : "–"),
-    isKnown ? shareBar(shares, assessed.length) : muted(sources[0].error ? "Unavailable" : "Loading…"));
+    isKnown ? shareBar(shares, assessed.length) : muted(sources[0].error ? "Unavailable" : "Loading…"),
+  );
 }
 
 function usageCard({ latest, error }) {
   const title = "Usage in the last day";
   if (error) return ![403, 404].includes(error.code) && card(title, errorState(error));
   if (!latest) return card(title, loadingState());
-  return card(title, usagePlots(latest), latest.incompleteBefore && note("Older records were removed for space, and are not counted."));
+  return card(
+    title,
+    usagePlots(latest),
+    latest.incompleteBefore && note("Older records were removed for space, and are not counted."),
+  );
 }
 
 function warningList(events) {

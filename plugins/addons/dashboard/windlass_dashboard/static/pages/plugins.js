@@ -23,7 +23,10 @@ export function pluginsPage(scope) {
   const machines = scope.watch("machinereports.cluster.windlass.dev");
   const [inventory, findings] = [{}, {}];
   const load = async (target, promise) => {
-    const result = await promise.then((value) => ({ value, error: null }), (error) => ({ value: null, error }));
+    const result = await promise.then(
+      (value) => ({ value, error: null }),
+      (error) => ({ value: null, error }),
+    );
     Object.assign(target, result);
     scope.refresh();
     if (result.error?.isTransient) sleep(RETRY_MILLISECONDS, scope.signal).then(reload);
@@ -35,8 +38,14 @@ export function pluginsPage(scope) {
   }, 2000);
   let seen;
   scope.onChange(() => {
-    const silent = nodes.items.filter((node) => condition(node, "Ready")?.status === "Unknown").map(({ metadata }) => metadata.name);
-    const content = JSON.stringify([silent, reports.isLoaded, reports.items.map(({ spec }) => ({ ...spec, renewTime: null }))]);
+    const silent = nodes.items
+      .filter((node) => condition(node, "Ready")?.status === "Unknown")
+      .map(({ metadata }) => metadata.name);
+    const content = JSON.stringify([
+      silent,
+      reports.isLoaded,
+      reports.items.map(({ spec }) => ({ ...spec, renewTime: null })),
+    ]);
     if (content !== seen) reload();
     seen = content;
   });
@@ -54,51 +63,97 @@ export function pluginsPage(scope) {
     heading("Plugins"),
     session.errors.map((error) => callout("bad", `A plugin's dashboard page is missing: ${error}`)),
     scope.live(() => clusterPluginsCard(rollouts, machines, nodes)),
-    scope.live(() => card("Across the cluster", pendingState(reports) ?? pending(findings) ?? findingList(findings.value, reports.items))),
-    h("div", { class: "toolbar" }, h("input", { type: "search", placeholder: "Search plugins and drivers", "aria-label": "Search", oninput })),
-    scope.live(() => card("On the API server", notServed(inventory) ?? pending(inventory) ?? pluginList(inventory.value.items, { search, opened, toggle }))),
+    scope.live(() =>
+      card(
+        "Across the cluster",
+        pendingState(reports) ?? pending(findings) ?? findingList(findings.value, reports.items),
+      ),
+    ),
+    h(
+      "div",
+      { class: "toolbar" },
+      h("input", { type: "search", placeholder: "Search plugins and drivers", "aria-label": "Search", oninput }),
+    ),
+    scope.live(() =>
+      card(
+        "On the API server",
+        notServed(inventory) ?? pending(inventory) ?? pluginList(inventory.value.items, { search, opened, toggle }),
+      ),
+    ),
   ];
 }
 
-const notServed = ({ error }) => (error?.code === 404 ? errorState({ message: "The API server does not load the plugin `windlass-api-plugins`." }) : null);
+const notServed = ({ error }) =>
+  error?.code === 404
+    ? errorState({ message: "The API server does not load the plugin `windlass-api-plugins`." })
+    : null;
 const pending = ({ value, error }) => (value ? null : error ? errorState(error) : loadingState());
 
 function findingList(findings, reports) {
   const byProcess = Map.groupBy(reports, ({ spec }) => spec.process);
-  const processes = [["apiserver", "API server"], ["manager", "manager"], ["hostagent", "node"]]
-    .map(([process, noun]) => count(byProcess.get(process)?.length ?? 0, noun)).join(", ");
-  if (findings.length === 0) return h("p", badge({ level: "ok", label: "Consistent" }), ` No failures or differences in ${processes}.`);
+  const processes = [
+    ["apiserver", "API server"],
+    ["manager", "manager"],
+    ["hostagent", "node"],
+  ]
+    .map(([process, noun]) => count(byProcess.get(process)?.length ?? 0, noun))
+    .join(", ");
+  if (findings.length === 0)
+    return h("p", badge({ level: "ok", label: "Consistent" }), ` No failures or differences in ${processes}.`);
   const where = (names) => [
     names.slice(0, SHOWN_NAMES).map((name, index) => [index > 0 && ", ", link(objectHref(REPORTS, { name }), name)]),
     names.length > SHOWN_NAMES && ` and ${names.length - SHOWN_NAMES} more`,
   ];
-  const item = ({ subject, values, is_failure: isFailure }) => h("li",
-    badge(isFailure ? { level: "bad", label: "Failure" } : { level: "busy", label: "Difference" }),
-    h("div",
-      h("strong", subject[0].toUpperCase() + subject.slice(1)),
-      Object.entries(values).map(([value, names]) => h("p", value, muted(" on "), where(names)))));
+  const item = ({ subject, values, is_failure: isFailure }) =>
+    h(
+      "li",
+      badge(isFailure ? { level: "bad", label: "Failure" } : { level: "busy", label: "Difference" }),
+      h(
+        "div",
+        h("strong", subject[0].toUpperCase() + subject.slice(1)),
+        Object.entries(values).map(([value, names]) => h("p", value, muted(" on "), where(names))),
+      ),
+    );
   return [h("ul", { class: "items" }, findings.map(item)), h("p", { class: "note" }, `Reported by ${processes}.`)];
 }
 
 function pluginList(plugins, { search, opened, toggle }) {
   const hasProblem = ({ status }) => Boolean(status.reason) || status.warnings.length > 0;
   const shown = plugins
-    .filter(({ metadata, status }) => [metadata.name, status.state, ...status.drivers].join(" ").toLowerCase().includes(search))
+    .filter(({ metadata, status }) =>
+      [metadata.name, status.state, ...status.drivers].join(" ").toLowerCase().includes(search),
+    )
     .sort((a, b) => hasProblem(b) - hasProblem(a));
   const item = ({ metadata: { name }, spec, status }) => {
-    const groups = [...Map.groupBy(status.drivers, (driver) => driver.split("/")[0])].map(([group, drivers]) =>
-      [group.replaceAll("_", " "), drivers.map((driver) => driver.slice(group.length + 1))]);
-    const summary = groups.map(([group, names]) => (names.length > 3 ? `${names.length} ${group}` : `${group}: ${names.join(", ")}`));
+    const groups = [...Map.groupBy(status.drivers, (driver) => driver.split("/")[0])].map(([group, drivers]) => [
+      group.replaceAll("_", " "),
+      drivers.map((driver) => driver.slice(group.length + 1)),
+    ]);
+    const summary = groups.map(([group, names]) =>
+      names.length > 3 ? `${names.length} ${group}` : `${group}: ${names.join(", ")}`,
+    );
     const isOpen = opened.has(name);
-    return h("li", { key: name },
+    return h(
+      "li",
+      { key: name },
       badge({ level: LEVELS[status.state] ?? "idle", label: status.state }),
-      h("div",
-        h("strong", name), muted(` ${[spec.distribution, spec.version].filter(Boolean).join(" ")}`),
+      h(
+        "div",
+        h("strong", name),
+        muted(` ${[spec.distribution, spec.version].filter(Boolean).join(" ")}`),
         [status.reason, ...status.warnings].map((text) => text && h("p", { class: "rejected" }, text)),
-        isOpen ? pluginDetails(spec, status, groups) : h("p", summary.join(" · "))),
-      h("button", { "aria-expanded": String(isOpen), "aria-label": `Details of ${name}`, onclick: () => toggle(name) }, isOpen ? "Less" : "More"));
+        isOpen ? pluginDetails(spec, status, groups) : h("p", summary.join(" · ")),
+      ),
+      h(
+        "button",
+        { "aria-expanded": String(isOpen), "aria-label": `Details of ${name}`, onclick: () => toggle(name) },
+        isOpen ? "Less" : "More",
+      ),
+    );
   };
-  return shown.length > 0 ? h("ul", { class: "items plugins" }, shown.map(item)) : emptyState(`Nothing matches “${search}”.`);
+  return shown.length > 0
+    ? h("ul", { class: "items plugins" }, shown.map(item))
+    : emptyState(`Nothing matches “${search}”.`);
 }
 
 function pluginDetails(spec, status, groups) {

@@ -22,7 +22,8 @@ export function resourcesPage(scope) {
     if (seen !== definitions.items) rediscover();
     seen = definitions.items;
   });
-  const isPermitted = (one) => scope.can("list", "*.*") !== false || scope.canList(one) !== false; // one check for an administrator
+  // An administrator needs only the first check.
+  const isPermitted = (served) => scope.can("list", "*.*") !== false || scope.canList(served) !== false;
   const rows = () => allResources().filter((one) => one.verbs.includes("list") && isPermitted(one));
   return [heading("All resources"), table(scope, { isPage: true, rows, columns: COLUMNS, key: ({ id }) => id })];
 }

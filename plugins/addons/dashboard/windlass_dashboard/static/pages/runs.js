@@ -21,12 +21,25 @@ export function runsPage(scope) {
     { title: "Name", width: 160, value: ({ metadata }) => metadata.name, cell: runLink },
     !namespace && { ...NAMESPACE, width: 104 },
     statusColumn(({ shown }) => shown, 124),
-    { title: "Command", isMinor: true, value: commandOf, cell: (job) => h("span", { class: "command" }, commandOf(job)) },
-    { title: "Details", width: 200, isMinor: true, value: ({ shown }) => shown.reason, cell: ({ shown }) => muted(shown.reason) },
+    {
+      title: "Command",
+      isMinor: true,
+      value: commandOf,
+      cell: (job) => h("span", { class: "command" }, commandOf(job)),
+    },
+    {
+      title: "Details",
+      width: 200,
+      isMinor: true,
+      value: ({ shown }) => shown.reason,
+      cell: ({ shown }) => muted(shown.reason),
+    },
     { title: "Files", width: 112, isMinor: true, value: filesText },
     AGE,
   ];
-  const empty = prose(`No runs${namespace ? ` in the namespace ${namespace}` : ""}. Start one with \`windlass run train.py\`.`);
+  const empty = prose(
+    `No runs${namespace ? ` in the namespace ${namespace}` : ""}. Start one with \`windlass run train.py\`.`,
+  );
   return [heading("Runs"), table(scope, { isPage: true, sources: [jobs], rows, columns, sort: "Age", empty })];
 }
 

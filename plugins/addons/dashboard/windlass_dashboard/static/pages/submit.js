@@ -47,15 +47,30 @@ export function submitPage(scope) {
   const onSubmit = () => run(true);
   const editor = new Editor({ label: "Manifests", text: draft, placeholder: PLACEHOLDER, onEdit, onSubmit });
   acceptFiles(editor.element, load);
-  const picker = h("input", { type: "file", multiple: true, hidden: true, onchange: () => load(picker.files).then(() => (picker.value = "")) });
+  const picker = h("input", {
+    type: "file",
+    multiple: true,
+    hidden: true,
+    onchange: () => load(picker.files).then(() => (picker.value = "")),
+  });
   const canApply = () => outcome?.isDryRun && outcome.results?.every(({ error }) => !error);
   return [
     heading("Submit"),
     editor.element,
-    h("div", { class: "toolbar" },
+    h(
+      "div",
+      { class: "toolbar" },
       scope.live(() => [
-        h("button", { class: !canApply() && "primary", disabled: !draft.trim() || outcome?.isPending, onclick: () => run(true) }, "Preview"),
-        h("button", { class: canApply() && "primary", disabled: !canApply(), onclick: () => canApply() && run(false) }, "Apply"),
+        h(
+          "button",
+          { class: !canApply() && "primary", disabled: !draft.trim() || outcome?.isPending, onclick: () => run(true) },
+          "Preview",
+        ),
+        h(
+          "button",
+          { class: canApply() && "primary", disabled: !canApply(), onclick: () => canApply() && run(false) },
+          "Apply",
+        ),
       ]),
       h("button", { onclick: () => picker.click() }, "Open files…"),
       picker,
@@ -63,7 +78,8 @@ export function submitPage(scope) {
         options.force = isOn;
         show(null);
       }),
-      muted(`Default namespace: ${options.defaultNamespace}`)),
+      muted(`Default namespace: ${options.defaultNamespace}`),
+    ),
     scope.live(() => outcome && report(outcome)),
   ];
 }
@@ -104,26 +120,44 @@ function report({ isPending, error, isDryRun, results }) {
   if (error) return rejectionCallout({ message: error.message, hint: error.status?.hint });
   const failed = results.filter((result) => result.error);
   const [all, some] = [count(results.length, "object"), `${failed.length} of ${count(results.length, "object")}`];
-  const summary = failed.length > 0
-    ? callout("bad", isDryRun ? `${some} would be rejected. Nothing was changed.` : `${some} failed. The others were applied.`)
-    : callout(isDryRun ? "idle" : "ok", isDryRun ? `Dry run of ${all}. Nothing was changed yet.` : `Applied ${all}.`);
-  return [summary, [...failed, ...results.filter((result) => !result.error)].map((result) => resultCard(result, isDryRun))];
+  const summary =
+    failed.length > 0
+      ? callout(
+          "bad",
+          isDryRun ? `${some} would be rejected. Nothing was changed.` : `${some} failed. The others were applied.`,
+        )
+      : callout(isDryRun ? "idle" : "ok", isDryRun ? `Dry run of ${all}. Nothing was changed yet.` : `Applied ${all}.`);
+  return [
+    summary,
+    [...failed, ...results.filter((result) => !result.error)].map((result) => resultCard(result, isDryRun)),
+  ];
 }
 
 function resultCard(result, isDryRun) {
   const { kind, namespace, name, action, line, error, hint, warnings = [] } = result;
   const exists = !error && !(isDryRun && action === "created");
-  return card(null,
-    h("div", { class: "toolbar" },
+  return card(
+    null,
+    h(
+      "div",
+      { class: "toolbar" },
       badge({ level: LEVELS[action], label: (isDryRun ? PLANNED : DONE)[action] }),
-      h("span", muted(`${kind} `), link(exists && referenceHref(result), namespace ? `${namespace}/${name}` : name))),
+      h("span", muted(`${kind} `), link(exists && referenceHref(result), namespace ? `${namespace}/${name}` : name)),
+    ),
     error && rejectionCallout({ message: error.message, line, hint }),
     warnings.map((warning) => callout("busy", warning)),
-    isDryRun && !error && action !== "unchanged" && diff(result));
+    isDryRun && !error && action !== "unchanged" && diff(result),
+  );
 }
 
 function diff({ action, object, stored }) {
-  if (!object) return h("p", { class: "note" }, "There is no diff, because the object depends on another one that does not exist yet.");
-  if (action === "configured" && !stored) return h("p", { class: "note" }, "There is no diff, because the current object cannot be read.");
+  if (!object)
+    return h(
+      "p",
+      { class: "note" },
+      "There is no diff, because the object depends on another one that does not exist yet.",
+    );
+  if (action === "configured" && !stored)
+    return h("p", { class: "note" }, "There is no diff, because the current object cannot be read.");
   return objectDiff(stored, object);
 }

@@ -25,9 +25,17 @@ export function workloadsPage(scope) {
     !namespace && NAMESPACE,
     statusColumn(({ shown }) => shown, 190),
     { title: "Ready", width: 80, isMinor: true, value: ready },
-    { title: "Details", isMinor: true, value: details, cell: (row) => (row.shown.reason ? details(row) : muted(details(row))) },
+    {
+      title: "Details",
+      isMinor: true,
+      value: details,
+      cell: (row) => (row.shown.reason ? details(row) : muted(details(row))),
+    },
     AGE,
   ];
   const empty = `No workloads${namespace ? ` in the namespace ${namespace}` : ""}. Create one on the page Submit.`;
-  return [heading("Workloads"), table(scope, { isPage: true, sources, rows, columns, key: workloadKey, sort: "Status", empty })];
+  return [
+    heading("Workloads"),
+    table(scope, { isPage: true, sources, rows, columns, key: workloadKey, sort: "Status", empty }),
+  ];
 }

@@ -80,7 +80,10 @@ function cancel({ object }) {
 function cordon({ object }) {
   const isCordoned = Boolean(object.spec?.unschedulable);
   return {
-    body: h("p", isCordoned ? "New pods can be scheduled on it again." : "No new pods are scheduled on it. Its pods keep running."),
+    body: h(
+      "p",
+      isCordoned ? "New pods can be scheduled on it again." : "No new pods are scheduled on it. Its pods keep running.",
+    ),
     run: () => setUnschedulable(object.metadata.name, !isCordoned),
   };
 }
@@ -90,17 +93,24 @@ const podsOnNode = (scope, name) => scope.watch("pods", { fieldSelector: `spec.n
 function drainNode({ scope, object }) {
   const { items, error } = podsOnNode(scope, object.metadata.name);
   if (error) {
-    return { body: callout("bad", `The node's pods cannot be listed: ${error.message}`), run: () => Promise.reject(error) };
+    return {
+      body: callout("bad", `The node's pods cannot be listed: ${error.message}`),
+      run: () => Promise.reject(error),
+    };
   }
   const plan = evictionPlan(items);
   return {
     isDestructive: true,
     body: [
-      h("p", `This cordons the node and evicts ${count(plan.evicted.length, "pod")}, respecting disruption budgets. `,
-        "DaemonSet pods and static pods stay."),
+      h(
+        "p",
+        `This cordons the node and evicts ${count(plan.evicted.length, "pod")}, respecting disruption budgets. `,
+        "DaemonSet pods and static pods stay.",
+      ),
       podLosses(plan),
     ],
-    run: ({ signal, report }) => drain(object.metadata.name, plan.evicted, signal, (text) => report(callout("busy", text))),
+    run: ({ signal, report }) =>
+      drain(object.metadata.name, plan.evicted, signal, (text) => report(callout("busy", text))),
   };
 }
 

@@ -6,10 +6,11 @@ import { AGE, NAMESPACE, nameColumn } from "./columns.js";
 import { card, muted } from "./parts.js";
 
 const addressLink = ({ text, url }) =>
-  (url ? h("a", { href: url, target: "_blank", rel: "noopener noreferrer" }, text) : text);
+  url ? h("a", { href: url, target: "_blank", rel: "noopener noreferrer" }, text) : text;
 
 export function addressesCard(addresses, empty) {
-  const item = (address) => h("p", { class: "address" }, addressLink(address), address.note && muted(` · ${address.note}`));
+  const item = (address) =>
+    h("p", { class: "address" }, addressLink(address), address.note && muted(` · ${address.note}`));
   return card("Addresses", addresses.length > 0 ? addresses.map(item) : muted(empty));
 }
 
@@ -17,7 +18,10 @@ export function addressesCard(addresses, empty) {
 function addressColumn(addressesOf) {
   return {
     title: "Address",
-    value: (row) => addressesOf(row).map(({ text }) => text).join(" "),
+    value: (row) =>
+      addressesOf(row)
+        .map(({ text }) => text)
+        .join(" "),
     cell(row) {
       const [first, ...others] = addressesOf(row);
       return first && [addressLink(first), others.length > 0 && muted(` +${others.length}`)];
@@ -29,9 +33,16 @@ export function serviceColumns(scope, { hasNamespace }) {
   const nodes = scope.watch("nodes");
   const port = ({ port: number, nodePort, protocol }) => `${number}${nodePort ? `:${nodePort}` : ""}/${protocol}`;
   const withParts = (service) => [service, ...(service.parts ?? [])];
-  const ports = (service) => withParts(service).flatMap((one) => (hasAllPorts(one) ? [] : one.spec.ports ?? []).map(port));
+  const ports = (service) =>
+    withParts(service).flatMap((one) => (hasAllPorts(one) ? [] : (one.spec.ports ?? [])).map(port));
   return [
-    { ...nameColumn(() => "services"), value: (service) => withParts(service).map(({ metadata }) => metadata.name).join(" ") },
+    {
+      ...nameColumn(() => "services"),
+      value: (service) =>
+        withParts(service)
+          .map(({ metadata }) => metadata.name)
+          .join(" "),
+    },
     hasNamespace && NAMESPACE,
     { title: "Type", width: 130, isMinor: true, value: ({ spec }) => spec.type },
     addressColumn((service) => serviceAddresses(service, nodes.items)),

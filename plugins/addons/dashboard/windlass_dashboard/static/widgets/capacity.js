@@ -20,11 +20,17 @@ function deviceMeasures(nodes) {
 export function capacityTiles(nodes) {
   return [...deviceMeasures(nodes), ...MEASURES].map(({ name, title, format }) => {
     const { total, free, requested, unavailable } = totalOf(nodes, name);
-    const shares = [{ level: "series-0", label: "requested", count: requested }, { level: "idle", label: "unavailable", count: unavailable }];
-    return h("section", { key: name, class: "card tile", "aria-label": title },
+    const shares = [
+      { level: "series-0", label: "requested", count: requested },
+      { level: "idle", label: "unavailable", count: unavailable },
+    ];
+    return h(
+      "section",
+      { key: name, class: "card tile", "aria-label": title },
       h("h2", title),
       h("strong", Number.isNaN(free) ? format(total) : [format(free), " ", h("small", `free of ${format(total)}`)]),
-      shareBar(shares, total, format));
+      shareBar(shares, total, format),
+    );
   });
 }
 
@@ -33,13 +39,34 @@ export function nodeList(nodes) {
   const devices = deviceMeasures(nodes);
   const urgency = ({ level }) => LEVELS.indexOf(level);
   const byName = (a, b) => a.name.localeCompare(b.name, "en", { numeric: true });
-  const item = (node) => h("li", { key: node.name },
-    h("div", link(objectHref("nodes", node), node.name), " ", node.level !== "ok" && badge(node)),
-    MEASURES.map((measure) => h("div", { class: "measure" }, muted(measure.title), meter(measure, node.amounts[measure.name] ?? { total: 0 }))),
-    devices.length > 0 && h("div", devices.map((device) => freeDevices(node, device))));
+  const item = (node) =>
+    h(
+      "li",
+      { key: node.name },
+      h("div", link(objectHref("nodes", node), node.name), " ", node.level !== "ok" && badge(node)),
+      MEASURES.map((measure) =>
+        h(
+          "div",
+          { class: "measure" },
+          muted(measure.title),
+          meter(measure, node.amounts[measure.name] ?? { total: 0 }),
+        ),
+      ),
+      devices.length > 0 &&
+        h(
+          "div",
+          devices.map((device) => freeDevices(node, device)),
+        ),
+    );
   return [
-    h("ul", { class: devices.length > 0 ? "items nodes devices" : "items nodes" },
-      nodes.toSorted((a, b) => urgency(a) - urgency(b) || byName(a, b)).slice(0, MAX_NODES).map(item)),
+    h(
+      "ul",
+      { class: devices.length > 0 ? "items nodes devices" : "items nodes" },
+      nodes
+        .toSorted((a, b) => urgency(a) - urgency(b) || byName(a, b))
+        .slice(0, MAX_NODES)
+        .map(item),
+    ),
     nodes.length > MAX_NODES && note(link(href(["r", "nodes"]), `All ${count(nodes.length, "node")}`)),
   ];
 }

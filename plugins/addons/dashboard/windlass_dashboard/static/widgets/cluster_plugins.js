@@ -14,15 +14,23 @@ export function clusterPluginsCard(rollouts, reports, nodes) {
     .map(({ metadata, spec }) => ({ nodes: [], plugins: {}, ...spec, name: metadata.name }))
     .filter((machine) => machine.nodes.length === 0 || machine.nodes.some((node) => names.has(node)));
   const installed = (rollout.phase === "Succeeded" ? rollout.plugins : rollout.previousPlugins) ?? [];
-  return card("Installed on the cluster",
+  return card(
+    "Installed on the cluster",
     progress(rollout),
     installed.length === 0 && h("p", muted("No plugins.")),
-    h("ul", { class: "items" }, installed.map((plugin) => pluginItem(plugin, machines)), machines.map(machineItem)));
+    h(
+      "ul",
+      { class: "items" },
+      installed.map((plugin) => pluginItem(plugin, machines)),
+      machines.map(machineItem),
+    ),
+  );
 }
 
 function progress({ phase, change, message, machines = [] }) {
   if (phase === "Succeeded") return null;
-  if (phase === "RolledBack") return callout("bad", `The last rollout (${change.description}) was rolled back: ${message}`);
+  if (phase === "RolledBack")
+    return callout("bad", `The last rollout (${change.description}) was rolled back: ${message}`);
   const machine = ({ name, state, message: reason }) => item(LEVELS[state] ?? "idle", state, name, reason);
   return [
     h("p", badge({ level: "busy", label: phase }), ` Rollout in progress: ${change.description}. ${message ?? ""}`),
@@ -45,4 +53,5 @@ function machineItem({ name, accepts, problem }) {
   return problem ? item("bad", "Behind", name, problem) : null;
 }
 
-const item = (level, label, title, text) => h("li", badge({ level, label }), h("div", h("strong", title), text && h("p", text)));
+const item = (level, label, title, text) =>
+  h("li", badge({ level, label }), h("div", h("strong", title), text && h("p", text)));

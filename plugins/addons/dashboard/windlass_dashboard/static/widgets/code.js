@@ -21,8 +21,13 @@ export function yamlBlock(lines) {
 export function valueDiff(before, after) {
   if (isEqual(before, after)) return h("p", { class: "note" }, "There are no differences.");
   const linesOf = (value) => (value === undefined ? [] : yamlLines(sortedKeys(value)));
-  return h("pre", { class: "code diff", tabindex: 0 },
-    diffLines(linesOf(before), linesOf(after)).map(([sign, line]) => h("div", { class: CHANGES[sign] }, `${sign} ${line}`)));
+  return h(
+    "pre",
+    { class: "code diff", tabindex: 0 },
+    diffLines(linesOf(before), linesOf(after)).map(([sign, line]) =>
+      h("div", { class: CHANGES[sign] }, `${sign} ${line}`),
+    ),
+  );
 }
 
 /** Return the diff of a write, with the values of Secrets hidden. `stored` is undefined for a new object. */

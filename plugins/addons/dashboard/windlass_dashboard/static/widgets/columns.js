@@ -37,14 +37,20 @@ export const statusColumn = (statusOf, width = 170) => ({
 });
 
 export function podColumns({ hasNamespace = false, hasNode = true } = {}) {
-  const ready = ({ spec, status }) => `${sum(status?.containerStatuses ?? [], (one) => one.ready)}/${spec.containers.length}`;
+  const ready = ({ spec, status }) =>
+    `${sum(status?.containerStatuses ?? [], (one) => one.ready)}/${spec.containers.length}`;
   const node = ({ spec }) => spec.nodeName && link(objectHref("nodes", { name: spec.nodeName }), spec.nodeName);
   return [
     nameColumn(() => "pods"),
     hasNamespace && NAMESPACE,
     statusColumn(podStatus),
     { title: "Ready", width: 74, isMinor: true, value: ready },
-    { title: "Restarts", width: 88, isMinor: true, value: (pod) => sum(containerStatuses(pod), (one) => one.restartCount) },
+    {
+      title: "Restarts",
+      width: 88,
+      isMinor: true,
+      value: (pod) => sum(containerStatuses(pod), (one) => one.restartCount),
+    },
     hasNode && { title: "Node", width: 116, isMinor: true, value: ({ spec }) => spec.nodeName, cell: node },
     { title: "IP", width: 125, isMinor: true, value: ({ status }) => status?.podIP },
     AGE,

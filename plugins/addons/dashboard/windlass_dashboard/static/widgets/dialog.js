@@ -19,8 +19,8 @@ export function showDialog(title, build) {
 }
 
 /**
- * Ask for confirmation, then call `run({signal, report})`. `report(content)` shows progress, and Cancel aborts the signal.
- * The dialog closes when `run` resolves, and shows its error otherwise. If `body` is a promise, the user cannot
+ * Ask for confirmation, then call `run({signal, report})`. `report(content)` shows progress, and Cancel aborts the
+ * signal. The dialog closes when `run` resolves, and shows its error otherwise. If `body` is a promise, the user cannot
  * confirm before it is shown.
  */
 export function confirmAction({ title, body, verb, isDestructive = false, run }) {
@@ -40,10 +40,13 @@ export function confirmAction({ title, body, verb, isDestructive = false, run })
         confirm.disabled = false;
       }
     };
-    return h("form", { onsubmit },
+    return h(
+      "form",
+      { onsubmit },
       body instanceof Promise ? awaited(body, confirm) : body,
       status,
-      h("footer", h("button", { type: "button", onclick: close }, "Cancel"), confirm));
+      h("footer", h("button", { type: "button", onclick: close }, "Cancel"), confirm),
+    );
   });
 }
 

@@ -46,14 +46,18 @@ export class Editor {
     if (marked) this.#area.scrollTop = marked.offsetTop - this.#area.clientHeight / 2;
   }
 
-  /** The numbers are two text nodes around the marked one, because an element per line would slow typing in a long text. */
+  /**
+   * The numbers are two text nodes around the marked one, because an element per line would slow typing in a long text.
+   */
   #drawNumbers() {
     const numbers = this.text.split("\n").map((_line, index) => `${index + 1}\n`);
     const index = this.#markedLine - 1;
     const isMarked = index in numbers;
-    this.#numbers.replaceChildren(...(isMarked
-      ? [numbers.slice(0, index).join(""), h("mark", numbers[index]), numbers.slice(index + 1).join("")]
-      : [numbers.join("")]));
+    this.#numbers.replaceChildren(
+      ...(isMarked
+        ? [numbers.slice(0, index).join(""), h("mark", numbers[index]), numbers.slice(index + 1).join("")]
+        : [numbers.join("")]),
+    );
     this.#numbers.scrollTop = this.#area.scrollTop;
   }
 }

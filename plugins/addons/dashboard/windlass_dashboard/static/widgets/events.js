@@ -12,18 +12,29 @@ const timesSeen = (event) => event.series?.count ?? event.count ?? 1;
 
 const eventBadge = ({ type, reason }) => badge({ level: type === "Warning" ? "busy" : "idle", label: reason, reason });
 
-const subject = ({ involvedObject }) =>
-  [muted(`${involvedObject.kind} `), link(referenceHref(involvedObject), involvedObject.name)];
+const subject = ({ involvedObject }) => [
+  muted(`${involvedObject.kind} `),
+  link(referenceHref(involvedObject), involvedObject.name),
+];
 
 /** Return the newest events. `hasSubject` adds the object that each is about. `isFolded` shows one for each reason. */
 export function eventList(events, { limit, hasSubject = false, isFolded = false }) {
   // Timestamps have whole seconds. Within one second, the event that was listed later is the newer one.
   const newest = events.toReversed().sort((a, b) => Date.parse(lastSeen(b)) - Date.parse(lastSeen(a)));
   const groups = Map.groupBy(newest, (event) => (isFolded ? event.reason : event));
-  const item = ([event, ...older]) => h("li", { key: event.metadata.uid },
-    eventBadge(event),
-    h("div", hasSubject && subject(event), older.length > 0 && muted(` and ${older.length} more`), h("p", [event.message])),
-    muted(timesSeen(event) > 1 && `${timesSeen(event)}× · `, age(lastSeen(event))));
+  const item = ([event, ...older]) =>
+    h(
+      "li",
+      { key: event.metadata.uid },
+      eventBadge(event),
+      h(
+        "div",
+        hasSubject && subject(event),
+        older.length > 0 && muted(` and ${older.length} more`),
+        h("p", [event.message]),
+      ),
+      muted(timesSeen(event) > 1 && `${timesSeen(event)}× · `, age(lastSeen(event))),
+    );
   return h("ul", { class: "items" }, [...groups.values()].slice(0, limit).map(item));
 }
 

@@ -50,10 +50,12 @@ export class LogLines {
   }
 
   #row({ time, text, prefix, color }) {
-    const row = h("div",
+    const row = h(
+      "div",
       prefix && h("span", { class: `source color-${color}` }, `${prefix} `),
       this.#hasTimestamps && h("span", { class: "muted" }, `${time} `),
-      text);
+      text,
+    );
     row.hidden = !this.#matches(row);
     this.#times.set(row, time);
     return row;

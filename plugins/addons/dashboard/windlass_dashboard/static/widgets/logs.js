@@ -19,7 +19,8 @@ const keyOf = ({ pod, container }) => `${pod.metadata.uid}/${container}`;
 
 /**
  * `sources()` returns the current containers, each with its `pod`, its name as `container`, and an optional `prefix`.
- * `field` starts the toolbar, `name` names the downloaded file, and `placeholder()` may replace the text of an empty log.
+ * `field` starts the toolbar, `name` names the downloaded file, and `placeholder()` may replace the text of an empty
+ * log.
  */
 export const logsPanel = (scope, options) => new LogsPanel(scope, options).elements;
 
@@ -40,7 +41,12 @@ class LogsPanel {
     this.elements = [
       this.#toolbar(),
       scope.live(() => this.#notices()),
-      h("div", { class: "console" }, this.#lines.element, scope.live(() => this.#placeholder())),
+      h(
+        "div",
+        { class: "console" },
+        this.#lines.element,
+        scope.live(() => this.#placeholder()),
+      ),
     ];
   }
 
@@ -57,13 +63,15 @@ class LogsPanel {
     for (const [key, reader] of this.#readers) {
       if (wanted.has(key)) {
         reader.source = wanted.get(key);
-      } else if (!["loading", "following"].includes(reader.state)) { // a deleted pod's last lines may still be arriving
+      } else if (!["loading", "following"].includes(reader.state)) {
+        // a deleted pod's last lines may still be arriving
         reader.close();
         this.#readers.delete(key);
       }
     }
     for (const [key, source] of wanted) {
-      if (!this.#readers.has(key) && this.#active().length < MAX_FOLLOWED) this.#readers.set(key, this.#startReader(source));
+      if (!this.#readers.has(key) && this.#active().length < MAX_FOLLOWED)
+        this.#readers.set(key, this.#startReader(source));
     }
   }
 
@@ -84,13 +92,16 @@ class LogsPanel {
     const option = (label, name) =>
       checkbox(label, Boolean(query[name]), (isOn) => (location.hash = hrefWith({ [name]: isOn })));
     const oninput = ({ target }) => this.#lines.filter(target.value);
-    return h("div", { class: "toolbar" },
+    return h(
+      "div",
+      { class: "toolbar" },
       this.#options.field,
       h("input", { type: "search", placeholder: "Filter lines", "aria-label": "Filter lines", oninput }),
       checkbox("Wrap", true, (isOn) => this.#lines.element.classList.toggle("wrap", isOn)),
       option("Timestamps", "timestamps"),
       option("Previous container", "previous"),
-      this.#scope.live(() => [muted(this.#summary()), h("div", { class: "actions" }, this.#downloadButton())]));
+      this.#scope.live(() => [muted(this.#summary()), h("div", { class: "actions" }, this.#downloadButton())]),
+    );
   }
 
   #downloadButton() {
@@ -121,12 +132,15 @@ class LogsPanel {
     const states = [...this.#readers.values()].map(({ state }) => state);
     if (states.includes("loading")) return loadingState();
     if (states.includes("following")) return emptyState("No output yet.");
-    if (states.length > 0) return emptyState(states.includes("failed") ? "The log cannot be read." : "The log is empty.");
+    if (states.length > 0)
+      return emptyState(states.includes("failed") ? "The log cannot be read." : "The log is empty.");
     const reason = this.#scope.query.previous ? "No container has restarted." : "No container has started yet.";
     return this.#options.placeholder?.() ?? emptyState(reason);
   }
 
-  /** Download whole logs, not only the lines on the page. One that cannot be read is reported, and the others are saved. */
+  /**
+   * Download whole logs, not only the lines on the page. One that cannot be read is reported, and the others are saved.
+   */
   async #saveFile() {
     const failures = [];
     const logs = [];

@@ -12,22 +12,24 @@ import { callout, namesOf } from "./parts.js";
 
 const HOSTNAME = "kubernetes.io/hostname";
 const UNLESS_RETAINED = "The data is lost, unless a volume's reclaim policy is Retain.";
-const LOSSES = new Map(Object.entries({
-  persistentvolumeclaims: (claim) => [
-    checked("its run", resultsIn(claim)),
-    checked("its volume", volumeLoss(claim)),
-    checked("its pods", claimUsers(claim)),
-  ],
-  persistentvolumes: (volume) => [dataLoss(volume), boundClaim(volume)],
-  nodes: (node) => [revocation(), checked("its pods", nodePods(node)), checked("its volumes", nodeVolumes(node))],
-  namespaces: (namespace) => [
-    h("p", "Everything in the namespace is deleted too."),
-    checked("its claims", namespaceClaims(namespace)),
-    checked("its runs", namespaceRuns(namespace)),
-  ],
-  "jobs.batch": (job) => [unfetchedResults(job), dependents(job)],
-  "statefulsets.apps": (set) => [dependents(set), claimRetention(set)],
-}));
+const LOSSES = new Map(
+  Object.entries({
+    persistentvolumeclaims: (claim) => [
+      checked("its run", resultsIn(claim)),
+      checked("its volume", volumeLoss(claim)),
+      checked("its pods", claimUsers(claim)),
+    ],
+    persistentvolumes: (volume) => [dataLoss(volume), boundClaim(volume)],
+    nodes: (node) => [revocation(), checked("its pods", nodePods(node)), checked("its volumes", nodeVolumes(node))],
+    namespaces: (namespace) => [
+      h("p", "Everything in the namespace is deleted too."),
+      checked("its claims", namespaceClaims(namespace)),
+      checked("its runs", namespaceRuns(namespace)),
+    ],
+    "jobs.batch": (job) => [unfetchedResults(job), dependents(job)],
+    "statefulsets.apps": (set) => [dependents(set), claimRetention(set)],
+  }),
+);
 
 /** Return the dialog's content. It does not fail: what cannot be read is reported as unknown. */
 export const lossesOf = (served, object) => Promise.all(LOSSES.get(served.id)?.(object) ?? [dependents(object)]);
@@ -46,19 +48,31 @@ function dependents(object) {
 }
 
 function unfetchedResults(job) {
-  return hasUnfetchedFiles(job) && callout("bad",
-    h("strong", "This run's results have not been fetched, and will be lost. "),
-    "To keep them, first run ", h("code", runsCommand("fetch", job)), ".");
+  return (
+    hasUnfetchedFiles(job) &&
+    callout(
+      "bad",
+      h("strong", "This run's results have not been fetched, and will be lost. "),
+      "To keep them, first run ",
+      h("code", runsCommand("fetch", job)),
+      ".",
+    )
+  );
 }
 
 async function resultsIn({ metadata: { namespace, labels } }) {
   if (!labels?.[RUN_LABEL]) return null;
-  return (await list("jobs.batch", { namespace, labelSelector: `${RUN_LABEL}=${labels[RUN_LABEL]}` })).map(unfetchedResults);
+  return (await list("jobs.batch", { namespace, labelSelector: `${RUN_LABEL}=${labels[RUN_LABEL]}` })).map(
+    unfetchedResults,
+  );
 }
 
 async function namespaceRuns({ metadata: { name } }) {
   const runs = (await list("jobs.batch", { namespace: name, labelSelector: RUN_LABEL })).filter(hasUnfetchedFiles);
-  return runs.length > 0 && callout("bad", `The results of ${count(runs.length, "run")} have not been fetched: ${namesOf(runs)}.`);
+  return (
+    runs.length > 0 &&
+    callout("bad", `The results of ${count(runs.length, "run")} have not been fetched: ${namesOf(runs)}.`)
+  );
 }
 
 async function volumeLoss({ spec: { volumeName } }) {
@@ -70,9 +84,11 @@ function dataLoss({ metadata, spec }) {
   const policy = spec.persistentVolumeReclaimPolicy;
   const volume = `volume ${metadata.name} (${spec.capacity?.storage})`;
   if (policy === "Retain") return h("p", `The data of ${volume} is kept, because its reclaim policy is Retain.`);
-  return callout("bad",
+  return callout(
+    "bad",
     h("strong", "All data will be lost. "),
-    `The reclaim policy of ${volume} is ${policy}. This cannot be undone.`);
+    `The reclaim policy of ${volume} is ${policy}. This cannot be undone.`,
+  );
 }
 
 function boundClaim({ spec: { claimRef }, status }) {
@@ -86,15 +102,19 @@ async function claimUsers({ metadata: { namespace, name } }) {
   return h("p", `It is in use by ${namesOf(users)}. The deletion waits until no pod uses it, and cannot be canceled.`);
 }
 
-const revocation = () => h("p", "The node's certificate is revoked. To use the machine again, join it with a new token.");
+const revocation = () =>
+  h("p", "The node's certificate is revoked. To use the machine again, join it with a new token.");
 
 async function nodePods({ metadata: { name } }) {
   const pods = (await list("pods", { fieldSelector: `spec.nodeName=${name}` })).filter((pod) => !isFinished(pod));
   if (pods.length === 0) return h("p", "No pods run on it.");
   const { unmanaged, withLocalData } = evictionPlan(pods);
   return [
-    h("p", `It has ${count(pods.length, "pod")}: ${namesOf(pods)}. `,
-      "They are deleted regardless of disruption budgets, so drain it first."),
+    h(
+      "p",
+      `It has ${count(pods.length, "pod")}: ${namesOf(pods)}. `,
+      "They are deleted regardless of disruption budgets, so drain it first.",
+    ),
     podLosses({ unmanaged, withLocalData }),
   ];
 }
@@ -110,12 +130,14 @@ async function nodeVolumes(node) {
   if (volumes.length === 0) return h("p", "No volume is stored on it.");
   // A released volume still names its former claim, whose data may have moved to another node.
   const claims = volumes.map(({ metadata, spec, status }) => ({
-    metadata: status?.phase === "Released" ? metadata : spec.claimRef ?? metadata,
+    metadata: status?.phase === "Released" ? metadata : (spec.claimRef ?? metadata),
   }));
-  return callout("bad",
+  return callout(
+    "bad",
     h("strong", `${count(volumes.length, "volume")} on this node will be unavailable: `),
     `${namesOf(claims)}. The data stays on the machine. `,
-    "Pods that need it cannot start until the machine joins under the same name.");
+    "Pods that need it cannot start until the machine joins under the same name.",
+  );
 }
 
 /** Return whether every term of a volume's node affinity names this node and no other. */
@@ -123,14 +145,17 @@ function isOnlyOn({ spec }, { metadata: { name, labels } }) {
   const own = { [HOSTNAME]: labels?.[HOSTNAME] ?? name, "metadata.name": name };
   const namesNode = ({ key, operator, values }) => operator === "In" && values.every((value) => value === own[key]);
   const terms = spec.nodeAffinity?.required?.nodeSelectorTerms ?? [];
-  const requiresNode = ({ matchExpressions = [], matchFields = [] }) => [...matchExpressions, ...matchFields].some(namesNode);
+  const requiresNode = ({ matchExpressions = [], matchFields = [] }) =>
+    [...matchExpressions, ...matchFields].some(namesNode);
   return terms.length > 0 && terms.every(requiresNode);
 }
 
 async function namespaceClaims({ metadata: { name } }) {
   const claims = await list("persistentvolumeclaims", { namespace: name });
-  return claims.length > 0 && callout("bad",
-    `That includes ${count(claims.length, "claim")}: ${namesOf(claims)}. ${UNLESS_RETAINED}`);
+  return (
+    claims.length > 0 &&
+    callout("bad", `That includes ${count(claims.length, "claim")}: ${namesOf(claims)}. ${UNLESS_RETAINED}`)
+  );
 }
 
 function claimRetention({ spec }) {

@@ -42,7 +42,11 @@ export const muted = (...content) => h("span", { class: "muted" }, content);
 /** Return a list of [name, value] pairs, without those that have no value. */
 export function facts(pairs) {
   const present = pairs.filter(([, value]) => value === 0 || (value && value.length !== 0));
-  return h("dl", { class: "facts" }, present.map(([name, value]) => [h("dt", name), h("dd", [value])]));
+  return h(
+    "dl",
+    { class: "facts" },
+    present.map(([name, value]) => [h("dt", name), h("dd", [value])]),
+  );
 }
 
 export const chips = (texts) => texts.map((text) => h("span", { class: "chip" }, text));
@@ -51,16 +55,39 @@ export const pairs = (map = {}) => Object.entries(map).map(([key, value]) => (va
 
 /** Return links to the views of a page. Each entry has `title`, `href` and `isCurrent`. */
 export function tabs(entries) {
-  return h("nav", { class: "tabs", "aria-label": "Views" },
-    entries.map(({ title, href, isCurrent }) => h("a", { href, "aria-current": isCurrent && "page" }, title)));
+  return h(
+    "nav",
+    { class: "tabs", "aria-label": "Views" },
+    entries.map(({ title, href, isCurrent }) => h("a", { href, "aria-current": isCurrent && "page" }, title)),
+  );
 }
 
 /** Return a short table whose cells may wrap. For long or searchable lists, see `table`. */
 export function grid(titles, rows) {
-  return h("div", { class: "scroll-x" },
-    h("table", { class: "grid" },
-      h("thead", h("tr", titles.map((title) => h("th", title)))),
-      h("tbody", rows.map((cells) => h("tr", cells.map((cell) => h("td", [cell])))))));
+  return h(
+    "div",
+    { class: "scroll-x" },
+    h(
+      "table",
+      { class: "grid" },
+      h(
+        "thead",
+        h(
+          "tr",
+          titles.map((title) => h("th", title)),
+        ),
+      ),
+      h(
+        "tbody",
+        rows.map((cells) =>
+          h(
+            "tr",
+            cells.map((cell) => h("td", [cell])),
+          ),
+        ),
+      ),
+    ),
+  );
 }
 
 export function checkbox(label, isChecked, onChange) {
@@ -70,7 +97,9 @@ export function checkbox(label, isChecked, onChange) {
 
 /** Return the time since a timestamp. It keeps counting. */
 export function age(timestamp) {
-  return timestamp ? h("time", { datetime: timestamp, title: new Date(timestamp).toLocaleString() }, since(timestamp)) : "";
+  return timestamp
+    ? h("time", { datetime: timestamp, title: new Date(timestamp).toLocaleString() }, since(timestamp))
+    : "";
 }
 
 const since = (timestamp) => duration(Date.now() - Date.parse(timestamp));

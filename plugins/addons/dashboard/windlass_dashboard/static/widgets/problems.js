@@ -12,18 +12,25 @@ const MAX_PROBLEMS = 50;
 const MAX_EXPANDED = 2;
 const MAX_NAMES = 4;
 const PLACEMENT_REASONS = [
-  "Unschedulable", "InsufficientResources", "NoMatchingNode", "UntoleratedTaint", "HostPortConflict", "TooManyPods",
+  "Unschedulable",
+  "InsufficientResources",
+  "NoMatchingNode",
+  "UntoleratedTaint",
+  "HostPortConflict",
+  "TooManyPods",
 ];
 
 /**
- * Return the problems with one row for each kind, or a statement that there are none. The diagnosis of a `namespace` leaves
- * out the nodes. `isOfRun(problem)` selects those of runs, which come last, because they are their users' own business.
+ * Return the problems with one row for each kind, or a statement that there are none. The diagnosis of a `namespace`
+ * leaves out the nodes. `isOfRun(problem)` selects those of runs, which come last, because they are their users' own
+ * business.
  */
 export function diagnosisSummary(diagnosis, namespace, isOfRun) {
   if (!diagnosis.isLoaded && !diagnosis.error) return card(null, loadingState("Checking for problems…"));
   const limit = namespace && muted(` This covers only the namespace ${namespace}, and no nodes.`);
   return [
-    diagnosisFindings(diagnosis, (problems) => foldedList(problems, isOfRun)) ?? callout("ok", "No problems found.", limit),
+    diagnosisFindings(diagnosis, (problems) => foldedList(problems, isOfRun)) ??
+      callout("ok", "No problems found.", limit),
     diagnosis.isSimulated && note(prose("Some containers are only simulated. See `windlass status`.")),
   ];
 }
@@ -46,23 +53,47 @@ function foldedList(problems, isOfRun) {
   const groupsOf = (some) => [...Map.groupBy(some, ({ object, reason }) => `${object.kind}/${reason}`).values()];
   const isOfNode = ([{ object }]) => object.kind === "Node";
   const others = groupsOf(problems.filter((problem) => !isOfRun(problem))).sort((a, b) => isOfNode(b) - isOfNode(a));
-  return h("ul", { class: "items" },
+  return h(
+    "ul",
+    { class: "items" },
     others.map((group) => (group.length > 1 ? foldedItem(group) : problemItem(group[0], problems.length === 1))),
-    groupsOf(problems.filter(isOfRun)).map((group) => foldedItem(group, { areRuns: true })));
+    groupsOf(problems.filter(isOfRun)).map((group) => foldedItem(group, { areRuns: true })),
+  );
 }
 
 function foldedItem(group, { areRuns = false } = {}) {
-  const [{ object: { kind }, reason }] = group;
+  const [
+    {
+      object: { kind },
+      reason,
+    },
+  ] = group;
   const objects = [...new Map(group.map(({ object }) => [nameOf(object), object])).values()];
-  const byNamespace = [...Map.groupBy(objects, ({ namespace }) => namespace)].sort(([, a], [, b]) => b.length - a.length);
-  const names = areRuns && byNamespace.length > 1 ? byNamespace.map(([name, own]) => `${own.length} in ${name}`) : objects.map(nameOf);
+  const byNamespace = [...Map.groupBy(objects, ({ namespace }) => namespace)].sort(
+    ([, a], [, b]) => b.length - a.length,
+  );
+  const names =
+    areRuns && byNamespace.length > 1
+      ? byNamespace.map(([name, own]) => `${own.length} in ${name}`)
+      : objects.map(nameOf);
   const noun = areRuns ? "run" : kind;
-  return h("li", { key: `${noun}/${reason}`, class: "folded" },
-    h("details",
-      h("summary",
+  return h(
+    "li",
+    { key: `${noun}/${reason}`, class: "folded" },
+    h(
+      "details",
+      h(
+        "summary",
         badge({ level: areRuns ? "idle" : problemStatus(group[0]).level, label: reason, reason }),
-        h("span", h("strong", count(objects.length, noun)), muted(": ", names.slice(0, MAX_NAMES).join(", "), names.length > MAX_NAMES && ", …"))),
-      problemList(group, { isExpanded: false, hrefOf: areRuns ? runHref : referenceHref })));
+        h(
+          "span",
+          h("strong", count(objects.length, noun)),
+          muted(": ", names.slice(0, MAX_NAMES).join(", "), names.length > MAX_NAMES && ", …"),
+        ),
+      ),
+      problemList(group, { isExpanded: false, hrefOf: areRuns ? runHref : referenceHref }),
+    ),
+  );
 }
 
 const nameOf = ({ namespace, name }) => (namespace ? `${namespace}/${name}` : name);
@@ -70,12 +101,17 @@ const nameOf = ({ namespace, name }) => (namespace ? `${namespace}/${name}` : na
 const runHref = ({ namespace, name }) => href(["runs", namespace, name]);
 
 /** Like `diagnosisFindings`, for a page that shows the evidence itself. */
-export const briefFindings = (diagnosis) => diagnosisFindings(diagnosis, (problems) => problemList(problems, { isExpanded: false }));
+export const briefFindings = (diagnosis) =>
+  diagnosisFindings(diagnosis, (problems) => problemList(problems, { isExpanded: false }));
 
 function problemList(problems, { isExpanded = problems.length <= MAX_EXPANDED, hrefOf } = {}) {
   const omitted = problems.length - MAX_PROBLEMS;
   return [
-    h("ul", { class: "items" }, problems.slice(0, MAX_PROBLEMS).map((problem) => problemItem(problem, isExpanded, hrefOf))),
+    h(
+      "ul",
+      { class: "items" },
+      problems.slice(0, MAX_PROBLEMS).map((problem) => problemItem(problem, isExpanded, hrefOf)),
+    ),
     omitted > 0 && note(prose(`And ${count(omitted, "other problem")}. Choose a namespace, or run \`windlass why\`.`)),
   ];
 }
@@ -83,16 +119,25 @@ function problemList(problems, { isExpanded = problems.length <= MAX_EXPANDED, h
 function problemItem(problem, isExpanded, hrefOf = referenceHref) {
   const { object, reason, cause, evidence = [], fix } = problem;
   const name = nameOf(object);
-  return h("li", { key: `${object.kind}/${name}/${reason}/${cause}`, class: "problem" },
+  return h(
+    "li",
+    { key: `${object.kind}/${name}/${reason}/${cause}`, class: "problem" },
     badge({ ...problemStatus(problem), reason }),
-    h("div",
+    h(
+      "div",
       h("p", muted(`${object.kind} `), link(hrefOf(object), name)),
       h("p", prose(cause)),
       fix && h("p", h("strong", "Fix: "), prose(fix)),
-      evidence.length > 0 && h("details", { open: isExpanded },
-        h("summary", "Evidence"),
-        h("pre", { class: "code evidence" }, evidence.join("\n")))),
-    nextStep(problem));
+      evidence.length > 0 &&
+        h(
+          "details",
+          { open: isExpanded },
+          h("summary", "Evidence"),
+          h("pre", { class: "code evidence" }, evidence.join("\n")),
+        ),
+    ),
+    nextStep(problem),
+  );
 }
 
 /** Return a link to the page of an affected pod that tells the most. */

@@ -33,7 +33,9 @@ export function pendingState(...collections) {
   return missing.length > 0 ? loadingState() : null;
 }
 
-/** Like `pendingState`, but content may be shown as soon as each collection has loaded or failed, and one has loaded. */
+/**
+ * Like `pendingState`, but content may be shown as soon as each collection has loaded or failed, and one has loaded.
+ */
 export function partialState(collections) {
   if (collections.some(({ isLoaded, error }) => !isLoaded && !error)) return loadingState();
   return collections.some(({ isLoaded }) => isLoaded) ? null : pendingState(...collections);
@@ -42,10 +44,13 @@ export function partialState(collections) {
 /** Return a note about collections that are missing from what is shown, or that are no longer updated. */
 export function gapsNote(collections) {
   const failed = collections.filter(({ error }) => error && !error.isTransient);
-  const missing = failed.filter(({ isLoaded }) => !isLoaded).map(({ id, error }) =>
-    `${id} (${error.code === 403 ? "not permitted" : error.message})`);
+  const missing = failed
+    .filter(({ isLoaded }) => !isLoaded)
+    .map(({ id, error }) => `${id} (${error.code === 403 ? "not permitted" : error.message})`);
   return [
     missing.length > 0 && h("p", { class: "note" }, `Not included: ${missing.join(", ")}.`),
-    failed.filter(({ isLoaded }) => isLoaded).map(({ error }) => h("p", { class: "note" }, `Not updated: ${error.message}`)),
+    failed
+      .filter(({ isLoaded }) => isLoaded)
+      .map(({ error }) => h("p", { class: "note" }, `Not updated: ${error.message}`)),
   ];
 }

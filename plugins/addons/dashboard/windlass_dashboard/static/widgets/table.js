@@ -14,11 +14,11 @@ const compareText = new Intl.Collator("en", { numeric: true }).compare;
 /**
  * Return a table of the objects of `sources`, which are collections.
  *
- * `columns` is a list, or a function that returns one. A column has a `title` and a `value(row)` to show, sort and search
- * by. Optional: `cell(row)` to show instead, `order(row)` to sort by instead, `width` in pixels, and `isMinor` to hide it
- * on a phone. `rows()` replaces the sources' objects. `sort` is a column's title, after "-" for descending order.
- * `isPage` adds a search field, fills the page, and keeps the search and the order in the URL. `wraps` shows long
- * values whole, and on a phone stacks the cells of a row.
+ * `columns` is a list, or a function that returns one. A column has a `title` and a `value(row)` to show, sort and
+ * search by. Optional: `cell(row)` to show instead, `order(row)` to sort by instead, `width` in pixels, and `isMinor`
+ * to hide it on a phone. `rows()` replaces the sources' objects. `sort` is a column's title, after "-" for descending
+ * order. `isPage` adds a search field, fills the page, and keeps the search and the order in the URL. `wraps` shows
+ * long values whole, and on a phone stacks the cells of a row.
  */
 export const table = (scope, options) => new Table(scope, options).element;
 
@@ -38,13 +38,21 @@ class Table {
   #count = h("span", { class: "muted" });
 
   constructor(scope, options) {
-    const { isPage, sort, toolbar, wraps } = (this.#options = { sources: [], key: keyOf, empty: "Nothing here.", ...options });
+    const { isPage, sort, toolbar, wraps } = (this.#options = {
+      sources: [],
+      key: keyOf,
+      empty: "Nothing here.",
+      ...options,
+    });
     this.#search = (isPage && scope.query.q) || "";
     this.#sort = (isPage && scope.query.sort) || sort || "Name";
     this.#table.classList.toggle("wraps", Boolean(wraps));
-    this.element = h("div", { class: isPage ? "table fill" : "table", onkeydown: (event) => this.#moveFocus(event) },
+    this.element = h(
+      "div",
+      { class: isPage ? "table fill" : "table", onkeydown: (event) => this.#moveFocus(event) },
       isPage && h("div", { class: "toolbar" }, this.#searchField(), toolbar, this.#count),
-      h("div", { class: "frame" }, this.#viewport, this.#status));
+      h("div", { class: "frame" }, this.#viewport, this.#status),
+    );
     addEventListener("resize", () => this.#drawRows(), { signal: scope.signal });
     scope.onChange(() => this.#draw());
   }
@@ -67,13 +75,20 @@ class Table {
     this.#total = all.length;
     this.#rows = this.#sorted(this.#matching(all));
     const [shown, total] = [this.#rows.length, this.#total].map((number) => number.toLocaleString("en"));
-    const nothing = this.#rows.length === 0 && emptyState(all.length > 0 ? `Nothing matches “${this.#search}”.` : empty);
+    const nothing =
+      this.#rows.length === 0 && emptyState(all.length > 0 ? `Nothing matches “${this.#search}”.` : empty);
     update(this.#count, !pending && (shown === total ? `${total} total` : `${shown} of ${total}`));
     update(this.#status, pending || [nothing, gapsNote(sources)]);
     this.#viewport.hidden = this.#rows.length === 0;
     this.#table.ariaRowCount = this.#rows.length + 1;
     this.#table.style.setProperty("--width", `${this.#columns.reduce((sum, { width = 200 }) => sum + width, 0)}px`);
-    update(this.#head, h("tr", this.#columns.map((column) => this.#header(column))));
+    update(
+      this.#head,
+      h(
+        "tr",
+        this.#columns.map((column) => this.#header(column)),
+      ),
+    );
     this.#drawRows();
   }
 
@@ -103,8 +118,11 @@ class Table {
       this.#draw();
       if (this.#options.isPage) remember({ sort: this.#sort });
     };
-    return h("th", { class: isMinor && "minor", style: width && `width: ${width}px`, "aria-sort": direction },
-      h("button", { onclick }, title));
+    return h(
+      "th",
+      { class: isMinor && "minor", style: width && `width: ${width}px`, "aria-sort": direction },
+      h("button", { onclick }, title),
+    );
   }
 
   #drawRows() {
@@ -112,11 +130,18 @@ class Table {
     const rows = this.#rows.slice(first, end);
     const spacer = (count) =>
       !this.#options.wraps && h("tr", { "aria-hidden": "true", style: `height: ${count * ROW_HEIGHT}px` });
-    update(this.#body,
+    update(
+      this.#body,
       spacer(first),
       rows.map(({ row, key }, index) =>
-        h("tr", { key, "aria-rowindex": first + index + 2 }, this.#columns.map((column) => cell(column, row)))),
-      spacer(this.#rows.length - first - rows.length));
+        h(
+          "tr",
+          { key, "aria-rowindex": first + index + 2 },
+          this.#columns.map((column) => cell(column, row)),
+        ),
+      ),
+      spacer(this.#rows.length - first - rows.length),
+    );
   }
 
   #visibleRange() {
@@ -136,7 +161,10 @@ class Table {
 
   #moveFocus(event) {
     if (!["ArrowDown", "ArrowUp"].includes(event.key) || event.target.matches("select")) return;
-    const stops = [this.element.querySelector("input"), ...[...this.#body.rows].map((row) => row.querySelector("a"))].filter(Boolean);
+    const stops = [
+      this.element.querySelector("input"),
+      ...[...this.#body.rows].map((row) => row.querySelector("a")),
+    ].filter(Boolean);
     const current = stops.indexOf(event.target.closest("tbody tr")?.querySelector("a") ?? event.target);
     stops[current + (event.key === "ArrowDown" ? 1 : -1)]?.focus();
     event.preventDefault();

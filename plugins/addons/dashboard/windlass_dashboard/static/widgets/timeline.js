@@ -22,8 +22,16 @@ export function usagePlots({ series, since, until }) {
   const steps = series[0].pods.length;
   const times = stepTimes(Date.parse(since), Date.parse(until), steps);
   return [
-    h("div", { class: "timelines" }, measures.map((measure) => stackedBars(measure, layers, times))),
-    h("div", { class: "legend" }, layers.map(({ name }, index) => h("span", { class: `series-${index}` }, name))),
+    h(
+      "div",
+      { class: "timelines" },
+      measures.map((measure) => stackedBars(measure, layers, times)),
+    ),
+    h(
+      "div",
+      { class: "legend" },
+      layers.map(({ name }, index) => h("span", { class: `series-${index}` }, name)),
+    ),
   ];
 }
 
@@ -38,7 +46,10 @@ function layersOf(series, { valuesOf }) {
 
 /** Return the start of each step as text. */
 function stepTimes(since, until, steps) {
-  const fields = until - since > 2 * DAY_MILLISECONDS ? { month: "short", day: "numeric" } : { weekday: "short", hour: "numeric", minute: "2-digit" };
+  const fields =
+    until - since > 2 * DAY_MILLISECONDS
+      ? { month: "short", day: "numeric" }
+      : { weekday: "short", hour: "numeric", minute: "2-digit" };
   const { format } = new Intl.DateTimeFormat(undefined, fields);
   return Array.from({ length: steps }, (_, step) => format(since + (step * (until - since)) / steps));
 }
@@ -47,14 +58,42 @@ function stackedBars({ title, valuesOf }, layers, times) {
   const stacks = times.map((_, step) => layers.map(({ members }) => sum(members, (one) => valuesOf(one)?.[step] ?? 0)));
   const totals = stacks.map((stack) => sum(stack, Number));
   const peak = Math.max(...totals);
-  const bar = (stack, step) => stack.map((value, index) => {
-    const y = 100 - (100 * sum(stack.slice(0, index + 1), Number)) / peak;
-    return value > 0 && svg("rect", { class: `series-${index}`, x: step, width: 0.85, y, height: (100 * value) / peak },
-      svg("title", `${times[step]} · ${layers[index].name}: ${rounded(value)}`));
-  });
-  return h("figure", { class: "plot timeline" },
-    h("figcaption", h("strong", title), muted(`mean ${rounded(sum(totals, Number) / times.length)} · peak ${rounded(peak)}`)),
-    svg("svg", { viewBox: `0 0 ${times.length} 100`, preserveAspectRatio: "none", role: "img", "aria-label": `${title} over time` },
-      stacks.map(bar)),
-    h("div", { class: "axis muted" }, h("span", times[0]), h("span", times[Math.floor(times.length / 2)]), h("span", "now")));
+  const bar = (stack, step) =>
+    stack.map((value, index) => {
+      const y = 100 - (100 * sum(stack.slice(0, index + 1), Number)) / peak;
+      return (
+        value > 0 &&
+        svg(
+          "rect",
+          { class: `series-${index}`, x: step, width: 0.85, y, height: (100 * value) / peak },
+          svg("title", `${times[step]} · ${layers[index].name}: ${rounded(value)}`),
+        )
+      );
+    });
+  return h(
+    "figure",
+    { class: "plot timeline" },
+    h(
+      "figcaption",
+      h("strong", title),
+      muted(`mean ${rounded(sum(totals, Number) / times.length)} · peak ${rounded(peak)}`),
+    ),
+    svg(
+      "svg",
+      {
+        viewBox: `0 0 ${times.length} 100`,
+        preserveAspectRatio: "none",
+        role: "img",
+        "aria-label": `${title} over time`,
+      },
+      stacks.map(bar),
+    ),
+    h(
+      "div",
+      { class: "axis muted" },
+      h("span", times[0]),
+      h("span", times[Math.floor(times.length / 2)]),
+      h("span", "now"),
+    ),
+  );
 }

@@ -19,10 +19,19 @@ export function topology(scope, namespace, pods, service) {
   const nodes = scope.watch("nodes").items;
   const urgency = (pod) => LEVELS.indexOf(podStatus(pod).level);
   const byNode = (a, b) => (a.spec.nodeName ?? "").localeCompare(b.spec.nodeName ?? ""); // so that edges do not cross
-  const shown = pods.toSorted((a, b) => urgency(a) - urgency(b)).slice(0, MAX_PODS).sort(byNode);
+  const shown = pods
+    .toSorted((a, b) => urgency(a) - urgency(b))
+    .slice(0, MAX_PODS)
+    .sort(byNode);
   const named = (objects, name) => objects.find(({ metadata }) => metadata.name === name);
-  const box = (id, name, detail, level, targets = []) =>
-    ({ key: `${id}/${name}`, href: objectHref(id, { namespace, name }), name, detail, level, targets });
+  const box = (id, name, detail, level, targets = []) => ({
+    key: `${id}/${name}`,
+    href: objectHref(id, { namespace, name }),
+    name,
+    detail,
+    level,
+    targets,
+  });
 
   const podBoxes = shown.map((pod) => {
     const { label, level } = podStatus(pod);
@@ -37,43 +46,76 @@ export function topology(scope, namespace, pods, service) {
   });
   const ingressBoxes = ingresses
     .filter((one) => servicesOf(one).some(shownAs))
-    .map((one) => box(INGRESSES, one.metadata.name, `Ingress · ${one.spec.rules?.[0]?.host ?? "any host"}`, "idle",
-      servicesOf(one).map((name) => `services/${shownAs(name)}`)));
+    .map((one) =>
+      box(
+        INGRESSES,
+        one.metadata.name,
+        `Ingress · ${one.spec.rules?.[0]?.host ?? "any host"}`,
+        "idle",
+        servicesOf(one).map((name) => `services/${shownAs(name)}`),
+      ),
+    );
   const place = (id, kind, objects, statusOf) => (name) => {
     const status = named(objects, name) && statusOf(named(objects, name));
     return box(id, name, status ? `${kind} · ${status.label}` : kind, status?.level ?? "idle");
   };
   const placeBoxes = [
     ...distinct(shown.map(({ spec }) => spec.nodeName)).map(place("nodes", "Node", nodes, nodeStatus)),
-    ...distinct(shown.flatMap(claimsOf)).map(place(CLAIMS, "Volume", claims, ({ status }) => phaseStatus(status?.phase))),
+    ...distinct(shown.flatMap(claimsOf)).map(
+      place(CLAIMS, "Volume", claims, ({ status }) => phaseStatus(status?.phase)),
+    ),
   ];
   return [
     draw([ingressBoxes, serviceBoxes, podBoxes, placeBoxes].filter((column) => column.length > 0)),
-    pods.length > MAX_PODS && h("p", { class: "note" }, `${MAX_PODS} of ${count(pods.length, "pod")} are shown, unhealthy ones first.`),
+    pods.length > MAX_PODS &&
+      h("p", { class: "note" }, `${MAX_PODS} of ${count(pods.length, "pod")} are shown, unhealthy ones first.`),
     gapsNote(sources),
   ];
 }
 
-const addressOf = (service) => [service, ...(service.parts ?? [])].map(({ spec }) => spec.clusterIP).find((ip) => ip && ip !== "None")
-  ?? service.spec.clusterIP ?? service.spec.type;
+const addressOf = (service) =>
+  [service, ...(service.parts ?? [])].map(({ spec }) => spec.clusterIP).find((ip) => ip && ip !== "None") ??
+  service.spec.clusterIP ??
+  service.spec.type;
 
 const distinct = (names) => [...new Set(names.filter(Boolean))];
 
 function draw(columns) {
   if (columns.length === 0) return h("p", { class: "note" }, "There are no pods.");
   const rows = Math.max(...columns.map(({ length }) => length));
-  const boxes = new Map(columns.flatMap((column, index) => column.map((box, row) => [box.key, {
-    ...box,
-    x: 1 + index * (BOX.width + BOX.gapX),
-    y: 1 + (row + (rows - column.length) / 2) * (BOX.height + BOX.gapY),
-  }])));
+  const boxes = new Map(
+    columns.flatMap((column, index) =>
+      column.map((box, row) => [
+        box.key,
+        {
+          ...box,
+          x: 1 + index * (BOX.width + BOX.gapX),
+          y: 1 + (row + (rows - column.length) / 2) * (BOX.height + BOX.gapY),
+        },
+      ]),
+    ),
+  );
   const width = 2 + columns.length * (BOX.width + BOX.gapX) - BOX.gapX;
   const height = 2 + rows * (BOX.height + BOX.gapY) - BOX.gapY;
   const edges = [...boxes.values()].flatMap((from) =>
-    distinct(from.targets).filter((key) => boxes.has(key)).map((key) => drawEdge(from, boxes.get(key))));
-  return h("div", { class: "scroll-x" },
-    svg("svg", { class: "topology", viewBox: `0 0 ${width} ${height}`, style: `max-width: ${width}px; min-width: ${0.8 * width}px` },
-      svg("g", edges), [...boxes.values()].map(drawBox)));
+    distinct(from.targets)
+      .filter((key) => boxes.has(key))
+      .map((key) => drawEdge(from, boxes.get(key))),
+  );
+  return h(
+    "div",
+    { class: "scroll-x" },
+    svg(
+      "svg",
+      {
+        class: "topology",
+        viewBox: `0 0 ${width} ${height}`,
+        style: `max-width: ${width}px; min-width: ${0.8 * width}px`,
+      },
+      svg("g", edges),
+      [...boxes.values()].map(drawBox),
+    ),
+  );
 }
 
 function drawEdge(from, to) {
@@ -85,10 +127,13 @@ function drawEdge(from, to) {
 function drawBox({ key, href, name, detail, level, x, y }) {
   const half = (BOX.characters - 1) / 2;
   const short = (text) => (text.length > BOX.characters ? `${text.slice(0, half)}…${text.slice(-half)}` : text);
-  return svg("a", { key, href, class: level },
+  return svg(
+    "a",
+    { key, href, class: level },
     svg("title", `${name}\n${detail}`),
     svg("rect", { x, y, width: BOX.width, height: BOX.height, rx: 7 }),
     svg("circle", { cx: x + 14, cy: y + 15, r: 3.5 }),
     svg("text", { x: x + 25, y: y + 19 }, short(name)),
-    svg("text", { x: x + 25, y: y + 36, class: "detail" }, short(detail)));
+    svg("text", { x: x + 25, y: y + 36, class: "detail" }, short(detail)),
+  );
 }

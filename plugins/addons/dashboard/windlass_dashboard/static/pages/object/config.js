@@ -16,7 +16,11 @@ export const CONFIG_VIEW = {
         scope.refresh();
       };
       const verb = revealed.has(key) ? "Hide" : "Show";
-      return entry(key, revealed.has(key) && decode(encoded), h("button", { onclick, "aria-label": `${verb} ${key}` }, verb));
+      return entry(
+        key,
+        revealed.has(key) && decode(encoded),
+        h("button", { onclick, "aria-label": `${verb} ${key}` }, verb),
+      );
     };
     return scope.live(() => {
       const object = current();
@@ -26,7 +30,10 @@ export const CONFIG_VIEW = {
       ];
       return [
         card("Data", entries.length > 0 ? entries : emptyState("No keys.")),
-        detailsCard(object, [["Type", object.type], ["Immutable", object.immutable && "Yes"]]),
+        detailsCard(object, [
+          ["Type", object.type],
+          ["Immutable", object.immutable && "Yes"],
+        ]),
         historyCards(scope, object),
       ];
     });
@@ -34,9 +41,12 @@ export const CONFIG_VIEW = {
 };
 
 function entry(key, text, button) {
-  return h("div", { key, class: "entry" },
+  return h(
+    "div",
+    { key, class: "entry" },
     h("div", { class: "toolbar" }, h("strong", key), button, text === "" && muted("empty")),
-    text && h("pre", { class: "code", tabindex: 0 }, text));
+    text && h("pre", { class: "code", tabindex: 0 }, text),
+  );
 }
 
 function decode(encoded) {

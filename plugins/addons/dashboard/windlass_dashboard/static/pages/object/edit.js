@@ -44,7 +44,11 @@ class Edit {
     this.elements = [
       notes(current()),
       this.#editor.element,
-      h("div", { class: "toolbar" }, scope.live(() => this.#controls())),
+      h(
+        "div",
+        { class: "toolbar" },
+        scope.live(() => this.#controls()),
+      ),
       scope.live(() => this.#outcome && report(this.#outcome)),
     ];
   }
@@ -84,8 +88,10 @@ class Edit {
   async #review({ isRepeated = false } = {}) {
     const pending = { isPending: true };
     this.#show(pending);
-    const outcome = await review(this.#served, { base: this.#base, text: this.#editor.text })
-      .then((reviewed) => ({ reviewed, isRepeated }), (error) => ({ error }));
+    const outcome = await review(this.#served, { base: this.#base, text: this.#editor.text }).then(
+      (reviewed) => ({ reviewed, isRepeated }),
+      (error) => ({ error }),
+    );
     if (this.#outcome !== pending) return; // the user has typed since
     this.#editor.mark(outcome.error?.line ?? 0);
     this.#show(outcome);
@@ -146,7 +152,8 @@ function report({ isPending, error, reviewed, isRepeated, isSaved }) {
   const { stored, result, overwritten } = reviewed;
   return [
     isRepeated && callout("busy", "Not saved, because the object changed after the preview. Check the new diff."),
-    overwritten.length > 0 && callout("busy", `Saving replaces a change made since you began, in ${overwritten.join(", ")}.`),
+    overwritten.length > 0 &&
+      callout("busy", `Saving replaces a change made since you began, in ${overwritten.join(", ")}.`),
     card("Changes", objectDiff(stored, result)),
   ];
 }

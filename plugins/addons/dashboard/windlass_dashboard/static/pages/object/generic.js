@@ -13,28 +13,45 @@ const MAX_EVENTS = 50;
 const MAX_ANNOTATION_CHARACTERS = 200;
 
 export const GENERIC_VIEW = {
-  overview: (scope, current) => scope.live(() => {
-    const { apiVersion, kind, metadata, ...content } = current();
-    return [
-      detailsCard(current()),
-      Object.keys(content).length > 0 && card("Content", yamlBlock(yamlLines(content))),
-      historyCards(scope, current()),
-    ];
-  }),
+  overview: (scope, current) =>
+    scope.live(() => {
+      const { apiVersion, kind, metadata, ...content } = current();
+      return [
+        detailsCard(current()),
+        Object.keys(content).length > 0 && card("Content", yamlBlock(yamlLines(content))),
+        historyCards(scope, current()),
+      ];
+    }),
 };
 
 /** `own` are the kind's [name, value] pairs. */
 export function detailsCard(object, own = []) {
-  const { namespace, creationTimestamp, labels, annotations = {}, ownerReferences = [], ...rest } = redacted(object).metadata;
-  const shorten = (text) => (text.length > MAX_ANNOTATION_CHARACTERS ? `${text.slice(0, MAX_ANNOTATION_CHARACTERS)}…` : text);
-  return card("Details", facts([
-    ...own,
-    ["Owner", ownerReferences.map((owner) => h("div", muted(`${owner.kind} `), link(referenceHref(owner, namespace), owner.name)))],
-    ["Age", age(creationTimestamp)],
-    ["Deletion waits for", rest.deletionTimestamp && chips(rest.finalizers ?? [])],
-    ["Labels", chips(pairs(labels))],
-    ["Annotations", Object.entries(annotations).map(([key, value]) => h("div", muted(`${key}: `), shorten(value)))],
-  ]));
+  const {
+    namespace,
+    creationTimestamp,
+    labels,
+    annotations = {},
+    ownerReferences = [],
+    ...rest
+  } = redacted(object).metadata;
+  const shorten = (text) =>
+    text.length > MAX_ANNOTATION_CHARACTERS ? `${text.slice(0, MAX_ANNOTATION_CHARACTERS)}…` : text;
+  return card(
+    "Details",
+    facts([
+      ...own,
+      [
+        "Owner",
+        ownerReferences.map((owner) =>
+          h("div", muted(`${owner.kind} `), link(referenceHref(owner, namespace), owner.name)),
+        ),
+      ],
+      ["Age", age(creationTimestamp)],
+      ["Deletion waits for", rest.deletionTimestamp && chips(rest.finalizers ?? [])],
+      ["Labels", chips(pairs(labels))],
+      ["Annotations", Object.entries(annotations).map(([key, value]) => h("div", muted(`${key}: `), shorten(value)))],
+    ]),
+  );
 }
 
 export const historyCards = (scope, object) => [eventsCard(scope, object), conditionsCard(object)];
@@ -42,12 +59,16 @@ export const historyCards = (scope, object) => [eventsCard(scope, object), condi
 function conditionsCard({ status }) {
   const conditions = Array.isArray(status?.conditions) ? status.conditions : [];
   const row = (one) => [one.type, one.status, age(one.lastTransitionTime), one.reason, one.message];
-  return conditions.length > 0 && card("Conditions", grid(["Type", "Status", "Since", "Reason", "Message"], conditions.map(row)));
+  return (
+    conditions.length > 0 &&
+    card("Conditions", grid(["Type", "Status", "Since", "Reason", "Message"], conditions.map(row)))
+  );
 }
 
 function eventsCard(scope, { kind, metadata: { namespace, name, uid } }) {
   // An event may identify a Node by its name alone.
-  const fieldSelector = kind === "Node" ? `involvedObject.kind=Node,involvedObject.name=${name}` : `involvedObject.uid=${uid}`;
+  const fieldSelector =
+    kind === "Node" ? `involvedObject.kind=Node,involvedObject.name=${name}` : `involvedObject.uid=${uid}`;
   const events = scope.watch("events", { namespace, fieldSelector });
   if (events.items.length === 0) return card("Events", pendingState(events) ?? emptyState("No recent events."));
   return card("Events", eventList(events.items, { limit: MAX_EVENTS }));

@@ -21,7 +21,9 @@ export const NODE_VIEW = {
     const load = nodeLoad(scope, pods);
     const columns = podColumns({ hasNamespace: true, hasNode: false });
     return [
-      scope.live(() => h("div", { class: "columns" }, capacityCard(current(), load), detailsCard(current(), nodeFacts(current())))),
+      scope.live(() =>
+        h("div", { class: "columns" }, capacityCard(current(), load), detailsCard(current(), nodeFacts(current()))),
+      ),
       scope.live(() => devicesCard(scope, current(), pods)),
       card("Pods", table(scope, { sources: [pods], columns, sort: "Status", empty: "No pods run on this node." })),
       scope.live(() => historyCards(scope, current())),
@@ -30,10 +32,13 @@ export const NODE_VIEW = {
 };
 
 function capacityCard(node, load) {
-  return card("Capacity", facts([
-    ...MEASURES.map((measure) => [measure.title, meter(measure, load(node, measure.name))]),
-    ["Pods", `${load(node).pods ?? "–"} of ${quantity(node.status?.allocatable?.pods)}`],
-  ]));
+  return card(
+    "Capacity",
+    facts([
+      ...MEASURES.map((measure) => [measure.title, meter(measure, load(node, measure.name))]),
+      ["Pods", `${load(node).pods ?? "–"} of ${quantity(node.status?.allocatable?.pods)}`],
+    ]),
+  );
 }
 
 function devicesCard(scope, node, pods) {
@@ -54,7 +59,9 @@ function deviceRow(device, areHoldersKnown) {
 
 function health({ isHealthy, message }) {
   if (isHealthy === undefined) return badge({ level: "idle", label: "Unknown" });
-  return isHealthy ? badge({ level: "ok", label: "Healthy" }) : [badge({ level: "bad", label: "Unhealthy" }), " ", message];
+  return isHealthy
+    ? badge({ level: "ok", label: "Healthy" })
+    : [badge({ level: "bad", label: "Unhealthy" }), " ", message];
 }
 
 function holderLine({ pod, text, note }) {
@@ -66,7 +73,10 @@ function nodeFacts({ spec = {}, status: { addresses = [], nodeInfo = {} } = {} }
   return [
     ["Addresses", addresses.map(({ address }) => address).join(", ")],
     ["Pod CIDRs", spec.podCIDRs?.join(", ")],
-    ["Taints", chips((spec.taints ?? []).map(({ key, value, effect }) => `${key}${value ? `=${value}` : ""}:${effect}`))],
+    [
+      "Taints",
+      chips((spec.taints ?? []).map(({ key, value, effect }) => `${key}${value ? `=${value}` : ""}:${effect}`)),
+    ],
     ["Version", nodeInfo.kubeletVersion],
     ["Runtime", nodeInfo.containerRuntimeVersion],
     ["System", [nodeInfo.osImage, nodeInfo.kernelVersion, nodeInfo.architecture].filter(Boolean).join(" · ")],

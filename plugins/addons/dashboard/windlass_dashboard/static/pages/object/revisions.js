@@ -22,9 +22,15 @@ export function revisionsTab(scope, current) {
     const revisions = revisionsOf(current(), source.items);
     if (revisions.length === 0) return card("Revisions", pendingState(source) ?? emptyState("No revisions yet."));
     const [latest] = revisions;
-    const item = (revision) => h("li", { key: revision.metadata.uid },
-      revisionSummary(source.id, revision),
-      revision === latest ? badge({ level: "ok", label: "Current" }) : rollBackButton(scope, current(), latest, revision));
+    const item = (revision) =>
+      h(
+        "li",
+        { key: revision.metadata.uid },
+        revisionSummary(source.id, revision),
+        revision === latest
+          ? badge({ level: "ok", label: "Current" })
+          : rollBackButton(scope, current(), latest, revision),
+      );
     return [
       card("Revisions", h("ul", { class: "items revisions" }, revisions.map(item))),
       revisions.length > 1 && comparison(revisions, chosen, choose),
@@ -43,26 +49,39 @@ function revisionSummary(id, { number, template, cause, metadata }) {
 function comparison(revisions, chosen, choose) {
   const named = (side) => revisions.find(({ number }) => String(number) === chosen[side]);
   const [from, to] = [named("from") ?? revisions[1], named("to") ?? revisions[0]];
-  const field = (label, side, selected) => h("label", { class: "check" }, label,
-    h("select", { "aria-label": label, onchange: ({ target }) => choose(side, target.value) },
-      revisions.map((one) => h("option", { value: one.number, selected: one === selected }, `Revision ${one.number}`))));
-  return card("Compare",
+  const field = (label, side, selected) =>
+    h(
+      "label",
+      { class: "check" },
+      label,
+      h(
+        "select",
+        { "aria-label": label, onchange: ({ target }) => choose(side, target.value) },
+        revisions.map((one) =>
+          h("option", { value: one.number, selected: one === selected }, `Revision ${one.number}`),
+        ),
+      ),
+    );
+  return card(
+    "Compare",
     h("div", { class: "toolbar" }, field("From", "from", from), field("To", "to", to)),
-    valueDiff(from.template, to.template));
+    valueDiff(from.template, to.template),
+  );
 }
 
 function rollBackButton(scope, workload, latest, revision) {
   const { id } = resourceOf(workload);
   const isAllowed = scope.can("patch", id, workload.metadata);
-  const onclick = () => confirmAction({
-    title: `Roll ${workload.kind} ${workload.metadata.name} back to revision ${revision.number}?`,
-    verb: "Roll back",
-    body: [
-      h("p", rolloutNote(workload), " ConfigMaps, Secrets and volumes stay as they are."),
-      valueDiff(latest.template, revision.template),
-    ],
-    run: () => rollBack(workload, revision),
-  });
+  const onclick = () =>
+    confirmAction({
+      title: `Roll ${workload.kind} ${workload.metadata.name} back to revision ${revision.number}?`,
+      verb: "Roll back",
+      body: [
+        h("p", rolloutNote(workload), " ConfigMaps, Secrets and volumes stay as they are."),
+        valueDiff(latest.template, revision.template),
+      ],
+      run: () => rollBack(workload, revision),
+    });
   const label = `Roll back to revision ${revision.number}`;
   const title = isAllowed === false && lacks("patch", id);
   return h("button", { "aria-label": label, disabled: !isAllowed, title, onclick }, "Roll back");

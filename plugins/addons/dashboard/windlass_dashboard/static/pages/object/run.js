@@ -6,7 +6,16 @@ import { HISTORY, hasHistory } from "../../cluster/history.js";
 import { poll } from "../../cluster/polling.js";
 import { podsOfWorkload } from "../../cluster/relations.js";
 import {
-  RUN_CONTAINER, commandOf, endOf, expiryOf, fetchedFiles, hasUnfetchedFiles, isArray, runStatus, runsCommand, sizeOf,
+  RUN_CONTAINER,
+  commandOf,
+  endOf,
+  expiryOf,
+  fetchedFiles,
+  hasUnfetchedFiles,
+  isArray,
+  runStatus,
+  runsCommand,
+  sizeOf,
 } from "../../cluster/runs.js";
 import { h } from "../../lib/dom.js";
 import { count } from "../../lib/units.js";
@@ -19,7 +28,12 @@ const MAX_DELETED_PODS = 10;
 const TAIL_LINES = 5000;
 const ESCAPE_SEQUENCE = /\x1b\[[0-?]*[ -/]*[@-~]/g;
 
-export const RUN_VIEW = { status: runStatus, findings: briefFindings, overview: runOverview, home: { title: "Runs", segments: ["runs"] } };
+export const RUN_VIEW = {
+  status: runStatus,
+  findings: briefFindings,
+  overview: runOverview,
+  home: { title: "Runs", segments: ["runs"] },
+};
 
 function runOverview(scope, current) {
   const { collections, pods } = podsOfWorkload(scope, current);
@@ -30,11 +44,17 @@ function runOverview(scope, current) {
     if (pods().length > 0) return null;
     const [last] = deleted.records();
     if (last) return card(`Log of ${last.name}`, archived(last));
-    return card("Log", deleted.state() ?? emptyState(endOf(current()) ? "No log was kept." : "The run has not started."));
+    return card(
+      "Log",
+      deleted.state() ?? emptyState(endOf(current()) ? "No log was kept." : "The run has not started."),
+    );
   };
-  const liveLog = () => logsPanel(scope, { sources: () => pods().map(source), name: current().metadata.name, placeholder: () => null });
+  const liveLog = () =>
+    logsPanel(scope, { sources: () => pods().map(source), name: current().metadata.name, placeholder: () => null });
   return [
-    scope.live(() => h("div", { class: "columns" }, runCard(current(), pods(), deleted.records()), filesCard(current()))),
+    scope.live(() =>
+      h("div", { class: "columns" }, runCard(current(), pods(), deleted.records()), filesCard(current())),
+    ),
     scope.once(() => pendingState(...collections) ?? withoutPods(), liveLog),
   ];
 }
@@ -42,17 +62,23 @@ function runOverview(scope, current) {
 function runCard(job, pods, deleted) {
   const { metadata, spec } = job;
   const { label, reason } = runStatus(job, pods);
-  const logLink = ({ namespace, name, uid }) => [link(href(["x", "history"], { log: `${namespace}/${name}/${uid}` }), name), " "];
-  return card("Run", facts([
-    ["Command", h("span", { class: "command" }, commandOf(job))],
-    ["State", reason ? `${label}: ${reason}` : label],
-    ["Submitted", [age(metadata.creationTimestamp), " ago", endOf(job) && [", ended ", age(endOf(job)), " ago"]]],
-    [isArray(job) ? "Trials" : "Ranks", sizeOf(job) > 1 && sizeOf(job)],
-    ["Resources", chips(pairs(resourcesOf(spec.template)))],
-    ["Queue", metadata.labels?.["windlass.dev/queue"]],
-    ["Job", link(objectHref("jobs.batch", metadata), "Pods and events")],
-    ["Earlier logs", deleted.slice(pods.length > 0 ? 0 : 1).map(logLink)],
-  ]));
+  const logLink = ({ namespace, name, uid }) => [
+    link(href(["x", "history"], { log: `${namespace}/${name}/${uid}` }), name),
+    " ",
+  ];
+  return card(
+    "Run",
+    facts([
+      ["Command", h("span", { class: "command" }, commandOf(job))],
+      ["State", reason ? `${label}: ${reason}` : label],
+      ["Submitted", [age(metadata.creationTimestamp), " ago", endOf(job) && [", ended ", age(endOf(job)), " ago"]]],
+      [isArray(job) ? "Trials" : "Ranks", sizeOf(job) > 1 && sizeOf(job)],
+      ["Resources", chips(pairs(resourcesOf(spec.template)))],
+      ["Queue", metadata.labels?.["windlass.dev/queue"]],
+      ["Job", link(objectHref("jobs.batch", metadata), "Pods and events")],
+      ["Earlier logs", deleted.slice(pods.length > 0 ? 0 : 1).map(logLink)],
+    ]),
+  );
 }
 
 function resourcesOf({ metadata, spec }) {
@@ -63,7 +89,11 @@ function resourcesOf({ metadata, spec }) {
 
 function filesCard(job) {
   const expiry = expiryOf(job)?.toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
-  return card("Files", filesContent(job), expiry && note(`The run and its files on the cluster are deleted on ${expiry}.`));
+  return card(
+    "Files",
+    filesContent(job),
+    expiry && note(`The run and its files on the cluster are deleted on ${expiry}.`),
+  );
 }
 
 function filesContent(job) {
@@ -75,13 +105,21 @@ function filesContent(job) {
   const fetched = fetchedFiles(job);
   if (!fetched?.count) return h("p", fetched ? "It changed no files." : "It keeps no files.");
   const omitted = fetched.count - fetched.names.length;
-  return [h("p", `Fetched ${count(fetched.count, "file")}:`), h("p", { class: "files" }, chips(fetched.names), omitted > 0 && `and ${omitted} more`)];
+  return [
+    h("p", `Fetched ${count(fetched.count, "file")}:`),
+    h("p", { class: "files" }, chips(fetched.names), omitted > 0 && `and ${omitted} more`),
+  ];
 }
 
 /** Return the history's `records()` of a run's deleted pods, newest first. Cancelling and evicting delete pods. */
 function deletedPods(scope, { metadata: { namespace, uid } }) {
   if (!hasHistory()) return { records: () => [], state: () => null };
-  const query = { namespace, labelSelector: `batch.kubernetes.io/controller-uid=${uid}`, deleted: true, limit: MAX_DELETED_PODS };
+  const query = {
+    namespace,
+    labelSelector: `batch.kubernetes.io/controller-uid=${uid}`,
+    deleted: true,
+    limit: MAX_DELETED_PODS,
+  };
   const found = poll(scope, `${HISTORY}/pods`, { query, intervalMilliseconds: 15_000 });
   return {
     records: () => found.latest?.items.filter(({ started }) => started) ?? [],
@@ -100,7 +138,10 @@ function archivedLogs(scope) {
     const query = { namespace, name, container: RUN_CONTAINER, tailLines: TAIL_LINES };
     const onHeaders = (headers) => (log.missing = JSON.parse(headers.get("Windlass-Missing") ?? "[]"));
     request(`${HISTORY}/pods/${encodeURIComponent(uid)}/log`, { query, accept: "*/*", signal: scope.signal, onHeaders })
-      .then((text) => (log.text = text.replace(ESCAPE_SEQUENCE, "")), (error) => (log.error = error))
+      .then(
+        (text) => (log.text = text.replace(ESCAPE_SEQUENCE, "")),
+        (error) => (log.error = error),
+      )
       .then(scope.refresh);
     return log;
   };

@@ -11,17 +11,24 @@ import { topology } from "../../widgets/topology.js";
 import { detailsCard, historyCards } from "./generic.js";
 
 export const SERVICE_VIEW = {
-  overview: (scope, current) => scope.live(() => {
-    const siblings = scope.watch("services", { namespace: current().metadata.namespace }).items;
-    const service = { ...current(), parts: groupServices(siblings).find(({ metadata }) => metadata.uid === current().metadata.uid)?.parts };
-    const pods = podsOf(scope, service);
-    return [
-      addressesCard(serviceAddresses(service, scope.watch("nodes").items), "This Service has no address of its own."),
-      card("Topology", (pods && pendingState(pods)) ?? topology(scope, service.metadata.namespace, pods?.items ?? [], service)),
-      detailsCard(service, serviceFacts(service)),
-      historyCards(scope, service),
-    ];
-  }),
+  overview: (scope, current) =>
+    scope.live(() => {
+      const siblings = scope.watch("services", { namespace: current().metadata.namespace }).items;
+      const service = {
+        ...current(),
+        parts: groupServices(siblings).find(({ metadata }) => metadata.uid === current().metadata.uid)?.parts,
+      };
+      const pods = podsOf(scope, service);
+      return [
+        addressesCard(serviceAddresses(service, scope.watch("nodes").items), "This Service has no address of its own."),
+        card(
+          "Topology",
+          (pods && pendingState(pods)) ?? topology(scope, service.metadata.namespace, pods?.items ?? [], service),
+        ),
+        detailsCard(service, serviceFacts(service)),
+        historyCards(scope, service),
+      ];
+    }),
 };
 
 function podsOf(scope, { metadata: { namespace }, spec }) {

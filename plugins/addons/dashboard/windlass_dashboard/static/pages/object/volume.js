@@ -40,15 +40,16 @@ export const CLAIM_VIEW = {
 
 export const VOLUME_VIEW = {
   status: volumeStatus,
-  overview: (scope, current) => scope.live(() => {
-    const { spec } = current();
-    const own = [
-      ["Claim", linkTo("persistentvolumeclaims", spec.claimRef?.name, spec.claimRef?.namespace)],
-      ["Capacity", spec.capacity?.storage],
-      ...sharedFacts(current()),
-      ["Reclaim policy", spec.persistentVolumeReclaimPolicy],
-      ["Source", spec.csi?.driver ?? (spec.local ?? spec.hostPath ?? spec.nfs)?.path],
-    ];
-    return [detailsCard(current(), own), historyCards(scope, current())];
-  }),
+  overview: (scope, current) =>
+    scope.live(() => {
+      const { spec } = current();
+      const own = [
+        ["Claim", linkTo("persistentvolumeclaims", spec.claimRef?.name, spec.claimRef?.namespace)],
+        ["Capacity", spec.capacity?.storage],
+        ...sharedFacts(current()),
+        ["Reclaim policy", spec.persistentVolumeReclaimPolicy],
+        ["Source", spec.csi?.driver ?? (spec.local ?? spec.hostPath ?? spec.nfs)?.path],
+      ];
+      return [detailsCard(current(), own), historyCards(scope, current())];
+    }),
 };

@@ -37,7 +37,10 @@ function workloadOverview(scope, current) {
 }
 
 function workloadFacts(workload) {
-  const { metadata: { namespace, name }, spec } = workload;
+  const {
+    metadata: { namespace, name },
+    spec,
+  } = workload;
   return [
     ["Run", isRun(workload) && link(href(["runs", namespace, name]), commandOf(workload) || name)],
     ["Images", imagesOf(spec.template)],
@@ -49,24 +52,35 @@ function rolloutCard(workload) {
   const { kind, spec, status = {} } = workload;
   const { desired, updated, ready, current } = replicasOf(workload);
   if (kind === "Job") {
-    const shares = [{ level: "ok", label: "succeeded", count: ready }, { level: "busy", label: "active", count: current }];
-    return card("Progress", shareBar(shares, desired), facts([
-      ["Completions", `${ready} of ${desired}`],
-      ["Failed pods", status.failed ?? 0],
-      ["Backoff limit", spec.backoffLimit],
-    ]));
+    const shares = [
+      { level: "ok", label: "succeeded", count: ready },
+      { level: "busy", label: "active", count: current },
+    ];
+    return card(
+      "Progress",
+      shareBar(shares, desired),
+      facts([
+        ["Completions", `${ready} of ${desired}`],
+        ["Failed pods", status.failed ?? 0],
+        ["Backoff limit", spec.backoffLimit],
+      ]),
+    );
   }
   const shares = [
     { level: "ok", label: "ready", count: ready },
     { level: "busy", label: "not ready", count: current - ready },
     { level: "idle", label: "not created", count: desired - current },
   ];
-  return card("Rollout", shareBar(shares, Math.max(desired, current)), facts([
-    ["Ready", `${ready} of ${desired}`],
-    ["Up to date", `${updated} of ${desired}`],
-    ["Old pods", current > updated && current - updated],
-    ["Strategy", (spec.strategy ?? spec.updateStrategy)?.type],
-  ]));
+  return card(
+    "Rollout",
+    shareBar(shares, Math.max(desired, current)),
+    facts([
+      ["Ready", `${ready} of ${desired}`],
+      ["Up to date", `${updated} of ${desired}`],
+      ["Old pods", current > updated && current - updated],
+      ["Strategy", (spec.strategy ?? spec.updateStrategy)?.type],
+    ]),
+  );
 }
 
 function cronJobOverview(scope, current) {

@@ -8,7 +8,12 @@ import { badge, card, grid, link, muted } from "../../widgets/parts.js";
 import { errorState, forbiddenState, lacks, loadingState } from "../../widgets/states.js";
 
 const READ_BY_SCHEDULER = [
-  "nodes", "pods", "namespaces", "persistentvolumes", "persistentvolumeclaims", "poddisruptionbudgets.policy",
+  "nodes",
+  "pods",
+  "namespaces",
+  "persistentvolumes",
+  "persistentvolumeclaims",
+  "poddisruptionbudgets.policy",
   ...["storageclasses", "csinodes", "csidrivers", "csistoragecapacities"].map((plural) => `${plural}.storage.k8s.io`),
 ];
 const MAX_NODES = 100;
@@ -18,7 +23,10 @@ export function explainTab(scope, current) {
     const allowed = READ_BY_SCHEDULER.map((id) => scope.can("list", id));
     if (allowed.includes(undefined)) return loadingState();
     const denied = READ_BY_SCHEDULER.filter((_id, index) => !allowed[index]);
-    return denied.length > 0 && forbiddenState(`An explanation reads the whole cluster, and ${lacks("list", denied.join(", "))}.`);
+    return (
+      denied.length > 0 &&
+      forbiddenState(`An explanation reads the whole cluster, and ${lacks("list", denied.join(", "))}.`)
+    );
   };
   return scope.once(unavailable, () => explanation(scope, current));
 }
@@ -31,7 +39,10 @@ function explanation(scope, current) {
     running?.abort();
     const own = (running = new AbortController());
     const signal = AbortSignal.any([own.signal, scope.signal]);
-    const outcome = await call(`/explain/${namespace}/${name}`, { signal }).then((body) => [body], (failure) => [null, failure]);
+    const outcome = await call(`/explain/${namespace}/${name}`, { signal }).then(
+      (body) => [body],
+      (failure) => [null, failure],
+    );
     if (signal.aborted) return;
     [result, error] = outcome;
     running = null;
@@ -42,17 +53,41 @@ function explanation(scope, current) {
     if (next !== placement) evaluate();
     placement = next;
   });
-  const button = (label, action) => h("button", { disabled: Boolean(running), onclick: () => { action(); scope.refresh(); } }, label);
+  const button = (label, action) =>
+    h(
+      "button",
+      {
+        disabled: Boolean(running),
+        onclick: () => {
+          action();
+          scope.refresh();
+        },
+      },
+      label,
+    );
   return scope.live(() => {
     if (!result && running) return loadingState("Evaluating every node…");
     const nodes = result?.nodes.slice(0, showsAll ? Infinity : MAX_NODES) ?? [];
     return [
-      h("div", { class: "toolbar" },
+      h(
+        "div",
+        { class: "toolbar" },
         button(running ? "Evaluating…" : "Evaluate again", evaluate),
-        result && h("span", result.summary[0].toUpperCase() + result.summary.slice(1))),
+        result && h("span", result.summary[0].toUpperCase() + result.summary.slice(1)),
+      ),
       error && errorState(error),
-      nodes.length > 0 && [filtersCard(nodes, result.nodeName), scoresCard(nodes.filter(({ fits }) => fits), result.nodeName)],
-      result?.nodes.length > nodes.length && h("p", button(`Show all ${result.nodes.length} nodes`, () => (showsAll = true))),
+      nodes.length > 0 && [
+        filtersCard(nodes, result.nodeName),
+        scoresCard(
+          nodes.filter(({ fits }) => fits),
+          result.nodeName,
+        ),
+      ],
+      result?.nodes.length > nodes.length &&
+        h(
+          "p",
+          button(`Show all ${result.nodes.length} nodes`, () => (showsAll = true)),
+        ),
     ];
   });
 }
@@ -70,9 +105,15 @@ function filtersCard(nodes, chosen) {
     badge(node.fits ? { level: "ok", label: "Fits" } : { level: "bad", label: "Rejected" }),
     ...plugins.map((plugin) => result(node, plugin)),
   ];
-  return card("Filters",
+  return card(
+    "Filters",
     grid(["Node", "Result", ...plugins], nodes.map(row)),
-    h("p", { class: "note" }, plugins.length > 0 ? "Filters that reject no node are not shown." : "Every node passes every filter."));
+    h(
+      "p",
+      { class: "note" },
+      plugins.length > 0 ? "Filters that reject no node are not shown." : "Every node passes every filter.",
+    ),
+  );
 }
 
 function scoresCard(nodes, chosen) {
@@ -89,7 +130,13 @@ function scoresCard(nodes, chosen) {
     h("strong", score(node.score)),
     ...plugins.map((plugin) => score(node.scores[plugin], spread(plugin) > 0)),
   ];
-  return card("Scores",
+  return card(
+    "Scores",
     grid(["Node", "Total", ...plugins], nodes.map(row)),
-    h("p", { class: "note" }, "Weighted scores as of now; the highest total wins. The plugins that differ most come first."));
+    h(
+      "p",
+      { class: "note" },
+      "Weighted scores as of now; the highest total wins. The plugins that differ most come first.",
+    ),
+  );
 }

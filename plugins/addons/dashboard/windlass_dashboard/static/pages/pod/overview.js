@@ -36,36 +36,56 @@ export const POD_VIEW = {
 };
 
 function podFacts(pod) {
-  const { metadata: { namespace }, spec, status = {} } = pod;
+  const {
+    metadata: { namespace },
+    spec,
+    status = {},
+  } = pod;
   return [
     ["Node", spec.nodeName && link(objectHref("nodes", { name: spec.nodeName }), spec.nodeName)],
     ["IP", status.podIPs?.map(({ ip }) => ip).join(", ")],
     ["QoS class", status.qosClass],
     ["Service account", spec.serviceAccountName],
-    ["Volumes", claimsOf(pod).map((name) => h("div", link(objectHref("persistentvolumeclaims", { namespace, name }), name)))],
+    [
+      "Volumes",
+      claimsOf(pod).map((name) => h("div", link(objectHref("persistentvolumeclaims", { namespace, name }), name))),
+    ],
   ];
 }
 
 function containersCard(pod) {
-  const row = (isInit) => ({ name, image, resources = {} }) => {
-    const status = containerStatuses(pod).find((one) => one.name === name);
-    const last = status?.lastState?.terminated;
-    const amount = (measure) => `${resources.requests?.[measure] ?? "–"} / ${resources.limits?.[measure] ?? "–"}`;
-    return [
-      [link(objectHref("pods", pod.metadata, { tab: "logs", container: name }), name), isInit && muted(" init")],
-      badge(containerStatus(status)),
-      image,
-      [status?.restartCount ?? 0, last && muted(` (${last.reason ?? "exit"} ${last.exitCode}, `, age(last.finishedAt), " ago)")],
-      amount("cpu"),
-      amount("memory"),
-    ];
-  };
-  return card("Containers", grid(["Name", "State", "Image", "Restarts", "CPU request / limit", "Memory request / limit"],
-    [...(pod.spec.initContainers ?? []).map(row(true)), ...pod.spec.containers.map(row(false))]));
+  const row =
+    (isInit) =>
+    ({ name, image, resources = {} }) => {
+      const status = containerStatuses(pod).find((one) => one.name === name);
+      const last = status?.lastState?.terminated;
+      const amount = (measure) => `${resources.requests?.[measure] ?? "–"} / ${resources.limits?.[measure] ?? "–"}`;
+      return [
+        [link(objectHref("pods", pod.metadata, { tab: "logs", container: name }), name), isInit && muted(" init")],
+        badge(containerStatus(status)),
+        image,
+        [
+          status?.restartCount ?? 0,
+          last && muted(` (${last.reason ?? "exit"} ${last.exitCode}, `, age(last.finishedAt), " ago)"),
+        ],
+        amount("cpu"),
+        amount("memory"),
+      ];
+    };
+  return card(
+    "Containers",
+    grid(
+      ["Name", "State", "Image", "Restarts", "CPU request / limit", "Memory request / limit"],
+      [...(pod.spec.initContainers ?? []).map(row(true)), ...pod.spec.containers.map(row(false))],
+    ),
+  );
 }
 
 function usagePlots(pod, usage) {
-  if (usage?.samples.length > 0) return MEASURES.map((measure) => plot(measure, usage.samples, podRequest(pod, measure.name)));
+  if (usage?.samples.length > 0)
+    return MEASURES.map((measure) => plot(measure, usage.samples, podRequest(pod, measure.name)));
   if (!usage || isFinished(pod)) return emptyState("The pod is not running.");
-  return usage.error && usage.error.code !== 404 ? errorState(usage.error) : loadingState("Waiting for the first measurement…");
+  return usage.error && usage.error.code !== 404
+    ? errorState(usage.error)
+    : loadingState("Waiting for the first measurement…");
 }

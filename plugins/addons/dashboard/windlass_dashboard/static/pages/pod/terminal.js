@@ -30,11 +30,16 @@ export function terminalTab(scope, current) {
     const isRunning = container.status()?.state?.running;
     return shell?.isOpen
       ? [h("button", { onclick: () => shell.close() }, "Disconnect"), muted(shell.status), keyHint()]
-      : [h("button", { class: "primary", disabled: !isRunning, onclick: connect }, "Connect"),
-        muted(isRunning ? shell?.status : "The container is not running.")];
+      : [
+          h("button", { class: "primary", disabled: !isRunning, onclick: connect }, "Connect"),
+          muted(isRunning ? shell?.status : "The container is not running."),
+        ];
   };
   const toolbar = h("div", { class: "toolbar" }, container.field, scope.live(controls));
-  return scope.once(() => permissionState(scope, "create", "pods/exec", current().metadata), () => [toolbar, screen]);
+  return scope.once(
+    () => permissionState(scope, "create", "pods/exec", current().metadata),
+    () => [toolbar, screen],
+  );
 }
 
 const keyHint = () => h("span", { class: "actions muted" }, h("span", h("kbd", "Shift+Tab"), " leaves the terminal"));
@@ -50,14 +55,18 @@ class Shell {
   constructor(target, scope, onLeave) {
     this.#scope = scope;
     scope.signal.addEventListener("abort", () => this.close());
-    addEventListener("message", ({ source, data }) => {
-      if (source !== this.frame.contentWindow) return;
-      if (data.leave) return onLeave(); // also after the shell has exited
-      if (!this.isOpen) return;
-      this.#socket ??= this.#open(target); // the frame's first message shows that it is ready for output
-      if (data.size) this.#send(RESIZE, JSON.stringify({ Width: data.size.cols, Height: data.size.rows }));
-      else this.#send(STDIN, data.input);
-    }, { signal: scope.signal });
+    addEventListener(
+      "message",
+      ({ source, data }) => {
+        if (source !== this.frame.contentWindow) return;
+        if (data.leave) return onLeave(); // also after the shell has exited
+        if (!this.isOpen) return;
+        this.#socket ??= this.#open(target); // the frame's first message shows that it is ready for output
+        if (data.size) this.#send(RESIZE, JSON.stringify({ Width: data.size.cols, Height: data.size.rows }));
+        else this.#send(STDIN, data.input);
+      },
+      { signal: scope.signal },
+    );
   }
 
   close(status = "Disconnected.") {
@@ -76,8 +85,10 @@ class Shell {
     };
     socket.onmessage = ({ data }) => {
       const [channel, payload] = [new Uint8Array(data)[0], new Uint8Array(data, 1)];
-      if (channel !== ERROR) this.frame.contentWindow?.postMessage(payload, "*"); // a sandboxed frame has no origin
-      else if (payload.length > 0) this.close(JSON.parse(new TextDecoder().decode(payload)).message ?? "The shell has exited.");
+      if (channel !== ERROR)
+        this.frame.contentWindow?.postMessage(payload, "*"); // a sandboxed frame has no origin
+      else if (payload.length > 0)
+        this.close(JSON.parse(new TextDecoder().decode(payload)).message ?? "The shell has exited.");
     };
     socket.onclose = () => this.close("The connection was lost.");
     return socket;

@@ -40,7 +40,8 @@ class ServerOptions:
         Raises ConfigError if any address is malformed.
         """
         return min(
-            self.listeners(), key=lambda one: (one[0].strip("[]") != self.advertise_address, _is_loopback(one[0]))
+            self.listeners(),
+            key=lambda listener: (listener[0].strip("[]") != self.advertise_address, _is_loopback(listener[0])),
         )
 
 

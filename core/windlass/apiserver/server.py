@@ -82,7 +82,7 @@ def _held_listeners(options: ServerOptions) -> list[str]:
         return []
     with suppress(OSError, ValueError):  # gunicorn reports a name that does not resolve
         if handover.addresses_of(sockets) == {(_resolve(host), port) for host, port in options.listeners()}:
-            return [f"fd://{one.detach()}" for one in sockets]
+            return [f"fd://{held_socket.detach()}" for held_socket in sockets]
     for one in sockets:
         one.close()
     handover.dismiss(options.keeper)

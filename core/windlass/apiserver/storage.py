@@ -52,7 +52,10 @@ def read_identity(pki: Path) -> Identity:
         certificates = x509.load_pem_x509_certificates((pki / "ca.crt").read_bytes())
     except (OSError, ValueError) as error:
         raise UnusableStoreError(f"cannot read the cluster's CA from {pki / 'ca.crt'}: {error}") from error
-    keys = [one.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo) for one in certificates]
+    keys = [
+        certificate.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+        for certificate in certificates
+    ]
     authorities = frozenset(f"sha256:{hashlib.sha256(key).hexdigest()}" for key in keys)
     try:
         tokens = load_or_create(pki)

@@ -1,6 +1,6 @@
 """The plugin `windlass-auth` of a core that is installed alone.
 
-In the whole, `windlass_auth.plugin` takes its place.
+In the full distribution, `windlass_auth.plugin` takes its place.
 """
 
 from collections.abc import Sequence

@@ -55,7 +55,10 @@ def _updated(found: Any, document: dict[str, Any]) -> dict[str, Any] | None:
     updated = dict(found)
     for part in ("clusters", "users"):
         (entry,), known = document[part], found.get(part) or ()
-        updated[part] = [entry if isinstance(one, dict) and one.get("name") == entry["name"] else one for one in known]
+        updated[part] = [
+            entry if isinstance(existing, dict) and existing.get("name") == entry["name"] else existing
+            for existing in known
+        ]
         if entry not in updated[part]:
             return None
     return updated

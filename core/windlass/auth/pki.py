@@ -78,7 +78,7 @@ class CertificateAuthority:
         self._clock = clock or SystemClock()
         make_directories(directory)
         self._trusted, self._key = self._load_or_create(name)
-        own = (one for one in self._trusted if one.public_key() == self._key.public_key())
+        own = (authority for authority in self._trusted if authority.public_key() == self._key.public_key())
         self._certificate = next(own, self._trusted[0])
 
     @property
@@ -106,7 +106,7 @@ class CertificateAuthority:
         if self.is_generated and not own.starts <= self._clock.now() < own.expires:
             position = self._trusted.index(self._certificate)
             self._certificate = self._trusted[position] = self._self_sign(self._key, self._certificate.subject)
-            bundle = b"".join(one.public_bytes(serialization.Encoding.PEM) for one in self._trusted)
+            bundle = b"".join(authority.public_bytes(serialization.Encoding.PEM) for authority in self._trusted)
             write_private(self.certificate_path, bundle)
 
     @_unreadable_is_value_error()
@@ -169,7 +169,9 @@ class CertificateAuthority:
     def trusts(self, pem: bytes) -> bool:
         """Return whether one of the trusted CAs has issued a certificate. Raises ValueError if it is none."""
         certificate = x509.load_pem_x509_certificate(pem)
-        return certificate not in self._trusted and any(_has_issued(one, certificate) for one in self._trusted)
+        return certificate not in self._trusted and any(
+            _has_issued(authority, certificate) for authority in self._trusted
+        )
 
     def rekey(self, pem: bytes) -> tuple[bytes, bytes]:
         """Return a certificate with the same subject, names and usages for a new key, and that key."""
@@ -183,7 +185,7 @@ class CertificateAuthority:
         earlier: timedelta,
         without: Container[str] = (),
     ) -> bytes:
-        extensions = {type(one.value): one.value for one in old.extensions}
+        extensions = {type(extension.value): extension.value for extension in old.extensions}
         names, usages = extensions.get(x509.SubjectAlternativeName), list(extensions.get(x509.ExtendedKeyUsage, ()))
         if names is not None:
             kept = [name for name in names if str(name.value) not in without]
@@ -331,7 +333,7 @@ def certificate_key_hash(pem: bytes) -> str:
 
 def authority_hashes(bundle: bytes) -> set[str]:
     """Return the hash of each CA's key in a bundle. Raises ValueError."""
-    keys = (one.public_key() for one in x509.load_pem_x509_certificates(bundle))
+    keys = (authority.public_key() for authority in x509.load_pem_x509_certificates(bundle))
     return {key_hash(key) for key in keys if isinstance(key, ec.EllipticCurvePublicKey)}
 
 

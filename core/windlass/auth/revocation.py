@@ -84,5 +84,5 @@ def check_certificate(user: UserInfo, certificate: Mapping[str, Any], lookup: Lo
     if "notBefore" not in certificate or lookup(PREFIX + node) is None:
         return
     times = (ssl.cert_time_to_seconds(certificate[field]) for field in ("notBefore", "notAfter"))
-    if is_revoked(lookup, node, Validity(*(datetime.fromtimestamp(one, UTC) for one in times)).issued):
+    if is_revoked(lookup, node, Validity(*(datetime.fromtimestamp(timestamp, UTC) for timestamp in times)).issued):
         raise UnauthorizedError(revoked_message(node))

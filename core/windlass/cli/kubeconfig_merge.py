@@ -97,7 +97,11 @@ def _lists_servers(extension: object) -> bool:
 def _resolves(context: Obj, configs: Sequence[Obj]) -> bool:
     """Return whether the cluster and the user that a context names exist."""
     return all(
-        any(entry.get("name") == context.get(SECTIONS[section]) for one in configs for entry in one.get(section) or ())
+        any(
+            entry.get("name") == context.get(SECTIONS[section])
+            for config in configs
+            for entry in config.get(section) or ()
+        )
         for section in ("clusters", "users")
     )
 

@@ -154,7 +154,7 @@ class WindlassGroup(click.Group):
         found = {name: command for name, command in enabled.items() if " " not in name}  # others are subcommands
         first = {name: command for name, command in found.items() if self._from_plugins(ctx).is_cluster_managers(name)}
         own = {name: command for name in (*FALLBACK_COMMANDS, *OWN_COMMANDS) if (command := self._own(ctx, name))}
-        return {**first, **own} | {name: one for name, one in found.items() if name not in own}
+        return {**first, **own} | {name: command for name, command in found.items() if name not in own}
 
     def _visible(self, ctx: click.Context) -> dict[str, Command]:
         return {name: command for name, command in self._all(ctx).items() if not getattr(command, "hidden", False)}

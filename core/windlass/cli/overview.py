@@ -58,7 +58,9 @@ def write_groups(formatter: click.HelpFormatter, commands: Mapping[str, Command]
     width = max(map(len, commands))
     commands = {name: commands[name] for name in (*FIRST, *commands) if name in commands}
     for group in GROUPS:
-        if rows := [(name.ljust(width), summary(one)) for name, one in commands.items() if _group(one) == group]:
+        if rows := [
+            (name.ljust(width), summary(command)) for name, command in commands.items() if _group(command) == group
+        ]:
             with formatter.section(group.capitalize()):
                 formatter.write_dl(rows)
 
@@ -73,7 +75,9 @@ def unknown_command(name: str, known: Collection[str]) -> str:
         return f"{error}{advice} `windlass {SYNONYMS[name]}` {name}s the whole cluster on this machine."
     if name in KUBECTL_COMMANDS.split() and name not in SYNONYMS:
         return f"{error} It is a command of kubectl.{advice}"
-    swapped = [one for one in known if sorted(one) == sorted(name)]  # difflib rates `gte` as far from `get`
+    swapped = [
+        candidate for candidate in known if sorted(candidate) == sorted(name)
+    ]  # difflib rates `gte` as far from `get`
     close = [SYNONYMS[name]] if name in SYNONYMS else swapped or get_close_matches(name.lower(), known, n=2, cutoff=0.7)
     guess = f" Did you mean {' or '.join(f'`windlass {candidate}`' for candidate in close)}?" if close else ""
     return error + guess + advice

@@ -60,7 +60,9 @@ class PluginCommands:
     def enabled(self) -> dict[str, Command]:
         """Return the commands that are neither disabled nor blocked."""
         found = {**self._from_directories, **self._installed, **self._of_cluster_manager}
-        return {name: one.value for name, one in found.items() if not self._disabled_reason(name, one.owner)}
+        return {
+            name: command.value for name, command in found.items() if not self._disabled_reason(name, command.owner)
+        }
 
     def get(self, name: str) -> Command | None:
         """Return a command. Raises ConfigError if it is disabled, or if its plugin is blocked."""
@@ -177,7 +179,10 @@ def _load(config: PluginsConfig) -> dict[str, Found]:
     manager = PluginManager(config)
     manager.load()
     commands = manager.drivers(hookspecs.register_commands).items()
-    return {name: Found(one.owner, one.value, manager.records[one.owner].is_third_party) for name, one in commands}
+    return {
+        name: Found(command.owner, command.value, manager.records[command.owner].is_third_party)
+        for name, command in commands
+    }
 
 
 def _values(arguments: Sequence[str], option: str) -> list[str]:

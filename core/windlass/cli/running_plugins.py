@@ -90,7 +90,9 @@ def summary(report: Obj, *, wide: bool = False) -> str:
     for plugin in (plugin for plugin in plugins if plugin.get("distribution")):
         version = "" if plugin.get("version", "-") == "-" else f" {plugin['version']}"
         parts.append(plugin["name"] + version + ("" if plugin["state"] == "loaded" else f" ({plugin['state']})"))
-    parts += sorted(name for one in plugins for name in one.get("drivers") or () if wide or name.startswith(CHOSEN))
+    parts += sorted(
+        name for plugin in plugins for name in plugin.get("drivers") or () if wide or name.startswith(CHOSEN)
+    )
     return _one_line(("(stale) " if is_stale(report) else "") + ", ".join(parts))
 
 

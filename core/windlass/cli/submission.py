@@ -241,5 +241,5 @@ def _chosen_files(directory: Path, formats: Formats) -> list[str]:
 
 def _format_files(directory: Path, formats: Formats, *, recursive: bool) -> Iterator[str]:
     """Yield the files that any format has in a directory, and with `recursive` below it."""
-    for one in (directory, *(subdirectories(directory) if recursive else ())):
-        yield from (file for file in chain(*formats.files_in(one).values()) if Path(file).is_file())
+    for folder in (directory, *(subdirectories(directory) if recursive else ())):
+        yield from (file for file in chain(*formats.files_in(folder).values()) if Path(file).is_file())

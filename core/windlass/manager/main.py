@@ -72,7 +72,9 @@ def build_manager(
     if unknown:
         raise ConfigError(f"no such controller: {unknown[0]}; known: {', '.join(sorted(known))}")
     chosen = known if options.controllers is None else options.controllers
-    plugins.note_in_use(hookspecs.register_controllers, (one for one in controllers if one.value.name in chosen))
+    plugins.note_in_use(
+        hookspecs.register_controllers, (controller for controller in controllers if controller.value.name in chosen)
+    )
     clock = clock or SystemClock()
     identity = f"{socket.gethostname()}_{os.getpid()}_{uuid.uuid4().hex[:8]}"
     schedulers = build_schedulers(plugins) if options.run_scheduler else []

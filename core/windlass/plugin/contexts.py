@@ -36,7 +36,10 @@ class DriverContext(dict[str, Any]):
     def __post_init__(self) -> None:
         services = {name: value for name, value in vars(self).items() if name != "config"}
         self._fill(
-            {**self.config, **{name: str(one) if isinstance(one, Path) else one for name, one in services.items()}}
+            {
+                **self.config,
+                **{name: str(service) if isinstance(service, Path) else service for name, service in services.items()},
+            }
         )
 
     @classmethod

@@ -75,7 +75,7 @@ class Formats:
         for file, content in files.items():
             if file not in claims[name] and (file in claimed or is_manifest(content)):
                 raise ConfigError(f"{claims[name][0]} is a {name} file and {file} is not; submit them separately")
-        self._report_rivals(name, claims)
+        self._report_competing_claims(name, claims)
         with named_failure(f"the manifest format {name}"):
             described = dict(self._formats[name].options)
         if unknown := sorted(options.keys() - described.keys()):
@@ -83,7 +83,7 @@ class Formats:
             raise ConfigError(f"{name} files have no option {unknown[0][:100]!r}{known and '; they have:'}{known}")
         return name
 
-    def _report_rivals(self, chosen: str, claims: Mapping[str, Sequence[str]]) -> None:
+    def _report_competing_claims(self, chosen: str, claims: Mapping[str, Sequence[str]]) -> None:
         """Warn about the other formats that claim the chosen one's files."""
         for name in sorted(claims.keys() - {chosen}):
             advice = f"to use {name}, add manifest_formats/{chosen} to `disabled` in [plugins]"

@@ -114,7 +114,9 @@ class CacheReader:
         if kind is None:
             return ()
         candidates = kind.versions or on_loop(lambda: [*self._scheme])
-        return [one for one in candidates if one.plural == kind.plural and one.group == kind.group]
+        return [
+            candidate for candidate in candidates if candidate.plural == kind.plural and candidate.group == kind.group
+        ]
 
 
 @dataclass(frozen=True, slots=True)

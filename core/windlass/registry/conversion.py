@@ -86,7 +86,7 @@ def with_changes(value: Any, before: Any, after: Any) -> Any:
     """Make the changes from `before` to `after` in `value`, so that it keeps what a round trip would lose."""
     if before == after:
         return value
-    if not all(isinstance(one, Mapping) for one in (value, before, after)):
+    if not all(isinstance(part, Mapping) for part in (value, before, after)):
         return after
     kept = {key: item for key, item in value.items() if key in after or key not in before}
     changed = (key for key in after if before.get(key) != after[key])

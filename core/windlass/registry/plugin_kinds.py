@@ -30,10 +30,10 @@ def served_kinds(kinds: Iterable[KindDefinition]) -> list[KindDefinition]:
     for kind in kinds:
         resources.setdefault(kind.storage_prefix, []).append(kind)
     prepared = {
-        prefix: iter(_linked(_prepared(versions) if all(one.third_party for one in versions) else versions))
+        prefix: iter(_linked(_prepared(versions) if all(version.third_party for version in versions) else versions))
         for prefix, versions in resources.items()
     }
-    return [kind for kind in (next(prepared[one.storage_prefix]) for one in kinds) if kind.served]
+    return [kind for kind in (next(prepared[kind.storage_prefix]) for kind in kinds) if kind.served]
 
 
 def in_discovery_order(kinds: Iterable[KindDefinition]) -> list[KindDefinition]:
@@ -52,19 +52,19 @@ def _discovery_key(kind: KindDefinition) -> tuple[str, str]:
 
 
 def _linked(versions: Sequence[KindDefinition]) -> Sequence[KindDefinition]:
-    return [replace(one, versions=versions) for one in versions] if len(versions) > 1 else versions
+    return [replace(version, versions=versions) for version in versions] if len(versions) > 1 else versions
 
 
 def _prepared(versions: Sequence[KindDefinition]) -> Sequence[KindDefinition]:
-    storage = next((one for one in versions if one.to_storage is None), None)
+    storage = next((version for version in versions if version.to_storage is None), None)
     if storage is None or (storage.from_storage is not None and len(versions) == 1):
         return versions  # the plugin has a stored form of its own
     for one in versions:
         if one.namespaced != storage.namespaced:
             raise PluginError(f"the versions of {one.resource.qualified} must all be namespaced, or none")
-    converting = [one if one is storage else _converting(one, storage) for one in versions]
-    readers = {one.api_version: _Reader(one, storage) for one in converting}
-    return [replace(one, stored_defaults=readers) for one in converting]
+    converting = [version if version is storage else _converting(version, storage) for version in versions]
+    readers = {version.api_version: _Reader(version, storage) for version in converting}
+    return [replace(version, stored_defaults=readers) for version in converting]
 
 
 def _converting(kind: KindDefinition, storage: KindDefinition) -> KindDefinition:

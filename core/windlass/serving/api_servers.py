@@ -15,5 +15,5 @@ MEMORY = "api-servers.json"
 def remembered_servers(path: Path) -> list[str]:
     """Return the servers in a file that the agent wrote; none if it is missing or damaged."""
     with suppress(OSError, ValueError, TypeError):
-        return [one for one in json.loads(path.read_bytes()) if isinstance(one, str) and one.startswith("https://")]
+        return [url for url in json.loads(path.read_bytes()) if isinstance(url, str) and url.startswith("https://")]
     return []

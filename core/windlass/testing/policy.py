@@ -48,7 +48,9 @@ def _is_allowed(isolating: Sequence[Iterable[PolicyRule]], other: str, place: tu
 def _matches(rule: PolicyRule, other: str, place: tuple[str, str, int]) -> bool:
     address = ipaddress.ip_address(other)
     any_peer = rule.peers is None and rule.blocks is None
-    peer_matches = other in (rule.peers or ()) or any(address in ipaddress.ip_network(one) for one in rule.blocks or ())
+    peer_matches = other in (rule.peers or ()) or any(
+        address in ipaddress.ip_network(block) for block in rule.blocks or ()
+    )
     any_port = rule.ports is None and rule.places is None
     _, protocol, port = place
     port_matches = place in (rule.places or ()) or any(

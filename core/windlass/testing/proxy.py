@@ -61,9 +61,11 @@ class FakeProxy(FakeRules):
         if self.config is None or address not in self.config.node_ips:
             return None
         for state in self.pods.values():
-            for one in (port for container in state.pod["spec"]["containers"] for port in container.get("ports") or ()):
-                if one.get("hostPort") == port and one.get("hostIP", address) == address:
-                    return f"{state.pod['status']['podIPs'][0]['ip']}:{one['containerPort']}"
+            for container_port in (
+                port for container in state.pod["spec"]["containers"] for port in container.get("ports") or ()
+            ):
+                if container_port.get("hostPort") == port and container_port.get("hostIP", address) == address:
+                    return f"{state.pod['status']['podIPs'][0]['ip']}:{container_port['containerPort']}"
         return None
 
     def _choose(self, key: ServiceKey, port: Mapping[str, Any], state: ServiceState) -> str | None:
@@ -84,7 +86,9 @@ class FakeProxy(FakeRules):
         terminating: list[str] = []
         for endpoint_slice in state.slices:
             numbers = [
-                one["port"] for one in endpoint_slice["ports"] if (one.get("name") or "") == (port.get("name") or "")
+                slice_port["port"]
+                for slice_port in endpoint_slice["ports"]
+                if (slice_port.get("name") or "") == (port.get("name") or "")
             ]
             for entry in endpoint_slice["endpoints"]:
                 if self._is_invalid_endpoint(entry["addresses"][0]) or (local and entry.get("nodeName") != self._node):

@@ -96,8 +96,8 @@ class Discovery:
             own.setdefault(kind.group, {}).setdefault(kind.version, []).append(kind)
         core = own.pop("", {})
         versions: dict[str, Versions] = {group: dict(by_version) for group, by_version in own.items()}
-        for one in remote:
-            versions.setdefault(one.group, {})[one.version] = one
+        for remote_version in remote:
+            versions.setdefault(remote_version.group, {})[remote_version.version] = remote_version
         # Clients resolve a bare name, such as `queues`, to the first group that has it. A third party's kind may be
         # older.
         versions = dict(sorted(versions.items(), key=lambda item: item[0].endswith(".windlass.dev")))

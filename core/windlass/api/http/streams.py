@@ -93,7 +93,7 @@ class Handshake:
             return
         headers = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in self._start["headers"]]
         await self.peer.reject(
-            self._start["status"], [one for one in headers if one[0] != "content-length"], self._body
+            self._start["status"], [header for header in headers if header[0] != "content-length"], self._body
         )
 
 

@@ -50,7 +50,11 @@ def defined_types(obj: Obj) -> list[tuple[str, str]]:
         return []
     try:
         spec = obj["spec"]
-        return [(f"{spec['group']}/{one['name']}", spec["names"]["kind"]) for one in spec["versions"] if one["served"]]
+        return [
+            (f"{spec['group']}/{version['name']}", spec["names"]["kind"])
+            for version in spec["versions"]
+            if version["served"]
+        ]
     except (KeyError, TypeError):
         return []  # a manifest that is only deleted needs no valid spec
 

@@ -161,8 +161,12 @@ def _report(error: Exception, declared: Declaration, value: Any, report: Report,
             report.add(found)
         return
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
-    own = [one for one in frames if not one.f_globals.get("__name__", "").startswith(("windlass.", "marshmallow"))]
-    where = next((one.f_code.co_qualname for one in own if one.f_globals["__name__"] != "contextlib"), "the schema")
+    own = [
+        frame for frame in frames if not frame.f_globals.get("__name__", "").startswith(("windlass.", "marshmallow"))
+    ]
+    where = next(
+        (frame.f_code.co_qualname for frame in own if frame.f_globals["__name__"] != "contextlib"), "the schema"
+    )
     message = f"Internal error: {where.rpartition('<locals>.')[2]} raised {type(error).__name__}: {error}"
     report.add(FieldError(path_of(node), message, "InternalError"))
 

@@ -260,7 +260,9 @@ class _Builder:
             if key == "<<" and _is_merge_key(event):
                 # kubectl lets a merge replace the keys before it. YAML does not, so those count as repeated.
                 merged = {
-                    name: one for source in reversed(_merge_sources(event, node.value)) for name, one in source.items()
+                    name: merged
+                    for source in reversed(_merge_sources(event, node.value))
+                    for name, merged in source.items()
                 }
                 for name in (name for name in merged if name in positions and merged[name] != values[name]):
                     self._note_duplicate(event, name, f"{path}.{name}" if path else name)

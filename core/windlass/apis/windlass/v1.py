@@ -45,7 +45,7 @@ class PluginReport(ApiObject):
 
 
 def _failed(obj: Obj) -> str:
-    return ",".join(one["name"] for one in obj["spec"].get("plugins") or () if one["state"] == "failed")
+    return ",".join(plugin["name"] for plugin in obj["spec"].get("plugins") or () if plugin["state"] == "failed")
 
 
 class PluginReportStrategy(Strategy):

@@ -47,9 +47,9 @@ class PluginReports:
                 found = []
                 for prefix in (KIND.key(None, report_name(process, "")) for process in CONTROL_PLANE):
                     cached = await backend.cache.search(prefix, backend.barrier_timeout_seconds)
-                    found += [(KIND.key(None, one.name), one.revision) for one in cached]
+                    found += [(KIND.key(None, report.name), report.revision) for report in cached]
                 now = clock.monotonic()
-                first_seen = {one: first_seen.get(one, now) for one in found}
+                first_seen = {version: first_seen.get(version, now) for version in found}
                 for (key, revision), since in first_seen.items():
                     if now - since >= EXPIRY_SECONDS:
                         await backend.store.delete(key, revision=revision)

@@ -37,7 +37,9 @@ class UnservedObjects:
         stored = {f"{name}/" for name in backend.cache.statistics() if "/" in name}
         unserved = stored - {kind.storage_prefix for kind in backend.scheme}
         try:
-            for prefix in (f"{one}{namespace}/" for one in sorted(unserved) if not one.startswith("windlass.dev/")):
+            for prefix in (
+                f"{prefix}{namespace}/" for prefix in sorted(unserved) if not prefix.startswith("windlass.dev/")
+            ):
                 for cached in await backend.cache.search(prefix, backend.barrier_timeout_seconds):
                     if cached.create_revision < deleted_at:
                         with suppress(RevisionMismatchError):  # another server has deleted it

@@ -292,7 +292,9 @@ def uninstall(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | No
     cluster_plugins.check_local("uninstall", [name], data_dir)
     manager = _loaded(recall_plugins(data_dir, config_path))
     distribution = distribution_of(manager, name)
-    names = [one.name for one in manager.records.values() if one.distribution == manager.records[name].distribution]
+    names = [
+        record.name for record in manager.records.values() if record.distribution == manager.records[name].distribution
+    ]
     obstacles = find_obstacles(manager, names, data_dir, kubeconfig)
     obstacles += [
         f"{', '.join(nodes)} uses {driver}"

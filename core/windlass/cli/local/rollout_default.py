@@ -1,4 +1,7 @@
-"""Whether a machine accepts rollouts by default. Core records it too, because a cluster can grow into the whole."""
+"""Whether a machine accepts rollouts by default.
+
+Core records it too, because a cluster can grow into the full distribution.
+"""
 
 from enum import StrEnum
 

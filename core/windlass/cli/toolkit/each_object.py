@@ -58,7 +58,7 @@ class EachObject:
         defined = [defined for manifest in manifests for defined in batches.defined_types(manifest.obj)]
         ordered = sorted(manifests, key=batches.rank)[::-1]
         # The objects of a CRD that is already deleted are absent, not mistyped.
-        remaining = [one for one in ordered if (one.api_version, one.kind) not in defined or await self._find(one)]
+        remaining = [item for item in ordered if (item.api_version, item.kind) not in defined or await self._find(item)]
         return await self._run([remaining], self._delete, dry_run=dry_run)
 
     async def served(self, api_version: str) -> dict[str, Resource]:
@@ -79,7 +79,9 @@ class EachObject:
                 return checked
             if any(result.error for result in checked):
                 reason = "another object was rejected"
-                return results + [one if one.error else replace(one, action="skipped", hint=reason) for one in checked]
+                return results + [
+                    result if result.error else replace(result, action="skipped", hint=reason) for result in checked
+                ]
             del self._params["dryRun"]
             results += [await self._attempt(manifest, step) for manifest in stage]
         return results

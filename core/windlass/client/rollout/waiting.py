@@ -46,7 +46,9 @@ async def wait_until_ready(
     clock = clock or SystemClock()
     deadline, diagnoser = clock.monotonic() + timeout_seconds, Diagnoser(client, report)
     results = [result for result in results if result.action not in ("pruned", "kept", "absent")]
-    rollouts = [Rollout(one) for one in results if one.error is None and (one.resource.group, one.kind) in KINDS]
+    rollouts = [
+        Rollout(result) for result in results if result.error is None and (result.resource.group, result.kind) in KINDS
+    ]
     try:
         if late := await _Wait(client, diagnoser, report, clock).until(rollouts, deadline):
             raise RolloutError(explain_all(f"timed out after {timeout_seconds:g}s:", late))

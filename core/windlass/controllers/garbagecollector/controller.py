@@ -112,7 +112,9 @@ class GarbageCollector:
     def _release_unserved(self, served: set[Resource]) -> None:
         """Stop the informers of removed resources, once they have reported the deletion of all their objects."""
         for key, versions in list(self._versions.items()):
-            for resource in [one for one, informer in versions.items() if one not in served and not informer.keys]:
+            for resource in [
+                version for version, informer in versions.items() if version not in served and not informer.keys
+            ]:
                 informer = versions.pop(resource)
                 if stop := self._followed.pop(resource, None):
                     stop()
@@ -308,7 +310,11 @@ class GarbageCollector:
             with suppress(NotFoundError):
                 async for page in list_pages(self._client, resource, node.namespace, metadata_only=True):
                     nodes = (node_of(obj, resource.api_version, kind) for obj in page.get("items") or ())
-                    found |= {one.uid: one for one in nodes if any(owner.uid == node.uid for owner in one.owners)}
+                    found |= {
+                        dependent.uid: dependent
+                        for dependent in nodes
+                        if any(owner.uid == node.uid for owner in dependent.owners)
+                    }
         return list((found | {dependent.uid: dependent for dependent in self.graph.dependents(node.uid)}).values())
 
     async def _remove_finalizer(self, node: Node, live: Mapping[str, Any], finalizer: str) -> None:

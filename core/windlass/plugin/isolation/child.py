@@ -36,8 +36,14 @@ def _result(driver: Any, name: str) -> tuple[bool, Any]:
 def build(module: str, hook: str, name: str, config: dict[str, Any]) -> Any:
     """Build the driver as the plugin manager would."""
     let_yaml_dump_contexts()
-    found = [one for one in implementations(load_module(module)) if one.hook == hook and not one.is_wrapper]
-    return next(driver for one in found for driver in one.function() or () if driver.name == name).build(config)
+    found = [
+        implementation
+        for implementation in implementations(load_module(module))
+        if implementation.hook == hook and not implementation.is_wrapper
+    ]
+    return next(
+        driver for implementation in found for driver in implementation.function() or () if driver.name == name
+    ).build(config)
 
 
 async def _serve(connection: socket.socket) -> None:

@@ -46,7 +46,10 @@ def _call(schema: type[ObjectSchema], method: Callable[..., Any], fallback: Call
     except ApiError:
         raise
     except Exception:
-        if not any(isinstance(one, dict) and one.get("metadata") and decode(schema, one).errors for one in arguments):
+        if not any(
+            isinstance(argument, dict) and argument.get("metadata") and decode(schema, argument).errors
+            for argument in arguments
+        ):
             raise
     return fallback(*arguments)
 

@@ -93,9 +93,13 @@ class Containment:
         if hook not in HOST_DRIVERS or not self._sections.is_isolated(record.name):
             return registrations
         record.isolated = True
-        conforming = all(self.class_conforms(record, hook, one) for one in registrations)
+        conforming = all(self.class_conforms(record, hook, registration) for registration in registrations)
         build = partial(self._build_isolated, record, hook)
-        return [replace(one, build=partial(build, one.name)) for one in registrations if conforming]
+        return [
+            replace(registration, build=partial(build, registration.name))
+            for registration in registrations
+            if conforming
+        ]
 
     def _build_isolated(self, record: PluginRecord, hook: str, name: str, config: Mapping[str, Any]) -> Any:
         from windlass.plugin.isolation.driver import Isolated, Timeouts, build_isolated  # noqa: PLC0415 - rarely needed

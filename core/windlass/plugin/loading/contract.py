@@ -51,8 +51,14 @@ def validate_hooks(
     if hookspecs.SPEC_VERSION not in versions:
         supported = ", ".join(map(str, versions))
         return Validation(f"supports hook-spec version {supported}; this Windlass provides {hookspecs.SPEC_VERSION}")
-    used = {old: old.step(release) for old in deprecations if any(_uses(one, old) for one in found)}
-    checked = [one for one in found if one.hook in SPECS and one.hook not in NEWER_HOOKS]
+    used = {
+        old: old.step(release) for old in deprecations if any(_uses(implementation, old) for implementation in found)
+    }
+    checked = [
+        implementation
+        for implementation in found
+        if implementation.hook in SPECS and implementation.hook not in NEWER_HOOKS
+    ]
     errors = [error for error in map(signature_error, checked) if error]
     errors += [
         f"{old.what} was removed in {old.removed}: use {old.instead}" for old in used if used[old] is Step.REMOVED
@@ -66,7 +72,14 @@ def validate_hooks(
 
 def unknown_hook_error(found: Iterable[Implementation], declared: Collection[str]) -> str:
     """Describe the first implementation of an undeclared hook, or return '' if there is none."""
-    unknown = next((one.hook for one in found if one.hook not in declared and not one.options["optionalhook"]), None)
+    unknown = next(
+        (
+            implementation.hook
+            for implementation in found
+            if implementation.hook not in declared and not implementation.options["optionalhook"]
+        ),
+        None,
+    )
     if unknown is None:
         return ""
     close = get_close_matches(unknown, declared, n=1, cutoff=0.8)
@@ -77,7 +90,7 @@ def unknown_hook_error(found: Iterable[Implementation], declared: Collection[str
 def accepted_arguments(function: Callable[..., Any], offered: Mapping[str, Any]) -> dict[str, Any]:
     """Return the hook arguments that an implementation takes. It may omit any of them."""
     parameters = inspect.signature(function).parameters
-    takes_all = any(one.kind is one.VAR_KEYWORD for one in parameters.values())
+    takes_all = any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values())
     return {name: value for name, value in offered.items() if takes_all or name in parameters}
 
 
@@ -137,7 +150,7 @@ def signature_mismatch(driver: Any, declared: Mapping[str, Callable[..., Any]]) 
     defined = {name: inspect.getattr_static(cls, name, None) for name in declared if hasattr(driver, name)}
     for name, method in defined.items():
         parameters = inspect.signature(declared[name]).parameters
-        named = {key: None for key, one in parameters.items() if one.kind is one.KEYWORD_ONLY}
+        named = {key: None for key, parameter in parameters.items() if parameter.kind is parameter.KEYWORD_ONLY}
         if inspect.isfunction(method) and not _accepts(method, parameters.keys() - named, named):
             actual = ", ".join(inspect.signature(method).parameters)
             return f"{cls.__name__} has {name}({actual}), which is called as {name}({', '.join(parameters)})"

@@ -34,7 +34,7 @@ def import_plugins(
     """
     records: dict[str, PluginRecord] = {}
     wanted: list[Found] = []
-    found = [(PluginRecord(one.name, one.module, *_distribution_of(one)), one) for one in sources]
+    found = [(PluginRecord(source.name, source.module, *_distribution_of(source)), source) for source in sources]
     found = _without_overridden(found, config)
     for record, source in sorted(found, key=lambda pair: (pair[0].distribution != OWN_DISTRIBUTION, pair[0].name)):
         if records.setdefault(record.name, record) is record and _may_load(record, config):
@@ -79,7 +79,7 @@ def _may_load(record: PluginRecord, config: PluginsConfig) -> bool:
 def _without_overridden(found: list[Found], config: PluginsConfig) -> list[Found]:
     """Resolve the names that a third-party plugin shares with a newer built-in one. The former wins if it may load."""
     own = {record.name: record.module for record, _ in found if not record.is_third_party}
-    shared = {one.name for one, _ in found if one.is_third_party and one.name in own}
+    shared = {record.name for record, _ in found if record.is_third_party and record.name in own}
     shared = {name for name in shared if not is_reserved(PLUGINS, name)}
     overridden = {name for name in shared if config.allowed is None or name in config.allowed}
     kept = [
@@ -114,9 +114,9 @@ def _import(record: PluginRecord, source: Source, config: PluginsConfig, dispatc
         record.fail(too_old, breaks_contract=True)
         return None
     result = validate_hooks(found, record.spec_versions, release=__version__)
-    record.hooks = sorted({one.hook for one in found})
+    record.hooks = sorted({implementation.hook for implementation in found})
     record.warnings += result.warnings
-    record.wraps = {one.hook for one in found if one.is_wrapper}
+    record.wraps = {implementation.hook for implementation in found if implementation.is_wrapper}
     if reason := result.error or "; ".join(() if record.name in config.allow_deprecated else result.rejected):
         record.fail(reason, breaks_contract=True)
         return None

@@ -103,13 +103,13 @@ class Dispatcher:
         Raises `pluggy.PluginValidationError` if an implementation does not match a hook that a plugin declared.
         """
         namespace = ModuleType(record.name)
-        for index, one in enumerate(reversed(implementations)):
-            if one.hook not in SPECS or (record.is_third_party and one.hook in self._aliases):
-                setattr(namespace, one.attribute, one.function)
-            elif one.hook in NEWER_HOOKS and (error := signature_error(one)):
+        for index, implementation in enumerate(reversed(implementations)):
+            if implementation.hook not in SPECS or (record.is_third_party and implementation.hook in self._aliases):
+                setattr(namespace, implementation.attribute, implementation.function)
+            elif implementation.hook in NEWER_HOOKS and (error := signature_error(implementation)):
                 raise PluginError(error)
             else:  # pluggy reads attributes alphabetically; the number keeps the order of definition
-                setattr(namespace, f"{one.hook}_{index:04}", self._guard(record, one))
+                setattr(namespace, f"{implementation.hook}_{index:04}", self._guard(record, implementation))
         self.pm.register(namespace, record.name)
 
     def collect(self, hook: str) -> tuple[list[Any], list[tuple[Any, str]]]:
@@ -126,7 +126,11 @@ class Dispatcher:
     def config_schema(self, plugin: str) -> Mapping[str, Any] | None:
         """Return one plugin's `register_config_schema`, as wrappers leave it. Raises PluginError if it fails."""
         caller = self.pm.hook.register_config_schema
-        others = [one.plugin for one in caller.get_hookimpls() if one.plugin_name != plugin and not one.wrapper]
+        others = [
+            implementation.plugin
+            for implementation in caller.get_hookimpls()
+            if implementation.plugin_name != plugin and not implementation.wrapper
+        ]
         return next(iter(self.pm.subset_hook_caller(caller.name, others)()), None)
 
     def trace(self, hook: str, plugin: str, started: float, outcome: str) -> None:
@@ -260,6 +264,8 @@ def _resume(generator: Generator[None, Any, Any], results: list[Any], one: Imple
 
 
 def _check_registrations(record: PluginRecord, hook: str, result: Any, rule: str = "must return a sequence") -> None:
-    if not isinstance(result, list | tuple) or not all(hasattr(one, "name") or hasattr(one, "kind") for one in result):
+    if not isinstance(result, list | tuple) or not all(
+        hasattr(registration, "name") or hasattr(registration, "kind") for registration in result
+    ):
         record.fail(f"{hook}: {rule} of registrations, got {result!r:.100}", breaks_contract=True)
         raise _GuardedCallError

@@ -25,7 +25,7 @@ def write_in_use(agent_dir: Path, built: Mapping[str, str], settings: PluginsCon
     A full disk does not keep the agent from starting. Blocking.
     """
     chosen = {driver: plugin for driver, plugin in built.items() if driver.startswith(CHOSEN)}
-    directories = [str(Path(one).absolute()) for one in settings.directories]
+    directories = [str(Path(directory).absolute()) for directory in settings.directories]
     try:
         write_atomically(
             agent_dir / SETTINGS, json.dumps({**asdict(settings), "directories": directories}, default=str)

@@ -1,7 +1,7 @@
 """Keep other distributions apart from Windlass's own files, and advise on an installation that lacks some.
 
-An add-on's distribution has the same package as the whole. Installers overwrite the files without a word, and delete
-them when either distribution is uninstalled.
+An add-on's distribution has the same package as the full distribution. Installers overwrite the files without a word,
+and delete them when either distribution is uninstalled.
 """
 
 from collections.abc import Iterable
@@ -25,12 +25,12 @@ def check_packages(names: Iterable[str]) -> None:
 
 def check_removable(name: str) -> None:
     """Raise PluginError if uninstalling a distribution would delete files of Windlass."""
-    own, other = ({file.locate() for file in metadata.files(one) or ()} for one in (PROJECT, name))
+    own, other = ({file.locate() for file in metadata.files(distribution) or ()} for distribution in (PROJECT, name))
     if own & other:
         raise PluginError(f"{name} shares its files with Windlass; run `pip uninstall {name}`, and then {REINSTALL}")
 
 
 def core_advice() -> str:
-    """Return what to do about a missing part of Windlass, or '' if the whole is installed."""
+    """Return what to do about a missing part of Windlass, or '' if the full distribution is installed."""
     is_core_alone = metadata.version(PROJECT).endswith("+core")
     return "only the core of Windlass is installed; install the root of its repository" if is_core_alone else ""

@@ -113,7 +113,7 @@ class PluginManager:
 
     def mistakes(self) -> list[str]:
         """Return the mistakes found so far that do not stop a process."""
-        found = [f"{record.title}: {one}" for record in self.records.values() for one in record.mistakes]
+        found = [f"{record.title}: {mistake}" for record in self.records.values() for mistake in record.mistakes]
         found += [mistake for mistakes in self._selection_mistakes.values() for mistake in mistakes]
         found += unmet_built_ins(self.config.built_in or (), self.records)
         return [*found, *name_mistakes(self.config, self.records), *group_mistakes(self.config.disabled)]
@@ -348,7 +348,7 @@ class PluginManager:
             with suppress(PluginError):  # the plugin's record has the reason
                 for owned in self.registrations(SPECS[hook]):
                     self._containment.build_on_trial(self.records[owned.owner], hook, owned.value)
-        failed = [one for one in self.records.values() if one.state is PluginState.FAILED or one.is_missing]
+        failed = [record for record in self.records.values() if record.state is PluginState.FAILED or record.is_missing]
         return [*(record.describe() for record in failed), *section_errors]
 
     def _call_all(self) -> list[str]:

@@ -30,7 +30,7 @@ def name_mistakes(config: PluginsConfig, installed: Collection[str]) -> Iterator
 
 def module_mistakes(module: ModuleType, hooks: Collection[str]) -> list[str]:
     """Describe the functions that are named after a hook but will never be called."""
-    implemented = {one.hook for one in implementations(module)}
+    implemented = {implementation.hook for implementation in implementations(module)}
     unmarked = [
         f"{name} is never called: mark it with @windlass.hookimpl"
         for name, value in vars(module).items()

@@ -30,7 +30,10 @@ def register_modules(
     pm, rejected = dispatcher.pm, []
     # Plugins declare their hooks first, so that a wrong implementation is blamed on the plugin that has it.
     for name, functions in found.items():
-        dispatcher.register(records[name], [one for one in functions if SPECS.get(one.hook) is hookspecs.add_hooks])
+        dispatcher.register(
+            records[name],
+            [implementation for implementation in functions if SPECS.get(implementation.hook) is hookspecs.add_hooks],
+        )
     dispatcher.add_hooks()
     declared = [
         *SPECS,

@@ -39,7 +39,9 @@ class Sections:
     def fields(self, plugin: str) -> dict[str, Any]:
         """Return the marshmallow fields of a plugin's section by key."""
         declared = self.declared(plugin)
-        return {one.data_key or name: one for name, one in declared["schema"]().fields.items()} if declared else {}
+        return (
+            {field.data_key or name: field for name, field in declared["schema"]().fields.items()} if declared else {}
+        )
 
     def written(self, plugin: str) -> Mapping[str, Any]:
         """Return a plugin's section as it is in the file. It is empty if the section belongs to another plugin."""

@@ -45,18 +45,18 @@ def select(
 
     `third_party` are the indexes of the registrations that are not built in.
     """
-    names, group = [full_name(hook, label(one)) for one in registrations], hook.removeprefix(PREFIX)
+    names, group = [full_name(hook, label(registration)) for registration in registrations], hook.removeprefix(PREFIX)
     wanted_off = [name for name in disabled if group in HOOKS and name.startswith(f"{group}/")]
     left_out = {index: "disabled by the configuration" for index, name in enumerate(names) if name in wanted_off}
     mistakes = [f"[plugins] disabled: {_unknown(name, names)}" for name in wanted_off if name not in names]
-    replaces = [_replaced_names(hook, one) for one in registrations]
+    replaces = [_replaced_names(hook, registration) for registration in registrations]
     positions = {index: index for index in range(len(names)) if index not in left_out}
     for placeholder, index in list(_placeholders(names, replaces, positions.keys() - third_party)):
         left_out[placeholder] = "replaced by another built-in plugin"
         positions[index] = min(positions[index], placeholder)
         replaces[index] = []  # third parties can replace or override it like any other built-in
     replacements: dict[str, str] = {}
-    for index, target in [(one, name) for one in positions for name in replaces[one]]:
+    for index, target in [(index, name) for index in positions for name in replaces[index]]:
         originals = [other for other, name in enumerate(names) if name == target and target not in replaces[other]]
         if not originals and target != names[index]:
             mistakes.append(f"{names[index]}: replaces: {_unknown(target, names)}")
@@ -68,7 +68,7 @@ def select(
     remaining = {index: registrations[index] for index in positions.keys() - left_out}
     overrides = list(_overrides(group, remaining, third_party))
     left_out |= {built_in: OVERRIDDEN for built_in, _ in overrides}
-    active = sorted(positions.keys() - left_out, key=lambda one: (positions[one], one))
+    active = sorted(positions.keys() - left_out, key=lambda index: (positions[index], index))
     return Selection(active, left_out, mistakes, {winner for _, winner in overrides})
 
 
@@ -86,7 +86,12 @@ def _placeholders(
 
 def _overrides(group: str, registrations: dict[int, Any], third_party: Collection[int]) -> Iterator[tuple[int, int]]:
     """Yield the index of each built-in that gives way, with that of the third-party registration that has its name."""
-    taken = {key: index for index, one in registrations.items() if index in third_party for key in _identities(one)}
+    taken = {
+        key: index
+        for index, registration in registrations.items()
+        if index in third_party
+        for key in _identities(registration)
+    }
     for index, one in registrations.items():
         if taken and index not in third_party and not is_reserved(group, label(one)):
             yield from ((index, taken[key]) for key in _identities(one) if key in taken)
@@ -116,5 +121,5 @@ def _replaced_names(hook: str, registration: Any) -> list[str]:
 
 def _unknown(name: str, known: Sequence[str]) -> str:
     group, _, short = name.partition("/")
-    others = [one.partition("/")[2] for one in known]
+    others = [known_name.partition("/")[2] for known_name in known]
     return f"no loaded plugin registers {name!r}; {suggestion(short, others, f'{group}/')}"

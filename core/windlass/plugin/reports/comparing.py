@@ -40,7 +40,9 @@ def mark_stale(reports: Iterable[Obj], nodes: Iterable[Obj]) -> list[Obj]:
         for condition in node.get("status", {}).get("conditions") or ()
         if (condition["type"], condition["status"]) == ("Ready", "Unknown")
     }
-    return [{**one, "status": {"stale": True}} if one["metadata"]["name"] in silent else one for one in reports]
+    return [
+        {**report, "status": {"stale": True}} if report["metadata"]["name"] in silent else report for report in reports
+    ]
 
 
 def is_stale(report: Obj) -> bool:
@@ -101,7 +103,8 @@ def _states(peers: Mapping[str, Mapping[str, Obj]]) -> Iterator[Finding]:
 
 def _drivers(peers: Mapping[str, Mapping[str, Obj]]) -> Iterator[Finding]:
     used = {
-        name: {driver for one in its.values() for driver in one.get("drivers") or ()} for name, its in peers.items()
+        name: {driver for plugin in its.values() for driver in plugin.get("drivers") or ()}
+        for name, its in peers.items()
     }
     uneven = set[str]().union(*used.values()) - set.intersection(*used.values())
     for group in sorted({driver.partition("/")[0] for driver in uneven}):

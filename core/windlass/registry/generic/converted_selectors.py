@@ -37,7 +37,7 @@ class ConvertedSelectors:
         states = [cached for event in events for cached in (event.previous, event.object) if cached is not None]
         matching = set(await self.select(states))
         selected = []
-        async for event in each(events, lambda one: parse_cost(one.object)):
+        async for event in each(events, lambda change: parse_cost(change.object)):
             matches = event.object in matching
             if event.previous is not None and matches != (event.previous in matching):
                 change = CacheChange(event.previous, event.object, event.revision)

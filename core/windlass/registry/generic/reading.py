@@ -60,8 +60,12 @@ class Selection:
         if kind.conversion is None and not is_converted_by_plugin:
             return self
         requirements = self.fields.requirements if self.fields else ()
-        names = tuple(one for one in requirements if one[0] in ("metadata.name", "metadata.namespace"))
-        others = tuple(one for one in requirements if one[0] not in ("metadata.name", "metadata.namespace"))
+        names = tuple(
+            requirement for requirement in requirements if requirement[0] in ("metadata.name", "metadata.namespace")
+        )
+        others = tuple(
+            requirement for requirement in requirements if requirement[0] not in ("metadata.name", "metadata.namespace")
+        )
         if self.labels is None and not others:
             return self
         converted = ConvertedSelectors(kind, self.labels, FieldSelector(others))

@@ -23,10 +23,10 @@ class Versions:
 
     def __init__(self, kind: KindDefinition, shape_of: Callable[[KindDefinition], FieldsShape]) -> None:
         self._kind = kind
-        self._kinds = {one.api_version: one for one in kind.versions}
+        self._kinds = {version.api_version: version for version in kind.versions}
         self._shape_of = shape_of
         # A webhook's error may be an outage, so it does not show that a version cannot represent the object.
-        self._has_webhook = any(one.conversion is not None for one in kind.versions)
+        self._has_webhook = any(version.conversion is not None for version in kind.versions)
 
     def differences(self, old: Obj, new: Obj, entries: Sequence[Entry], *, force: bool) -> dict[str, Comparison]:
         """Return how a write changes an object in each other version that has an owner.
@@ -75,18 +75,21 @@ class Versions:
                 return False
 
         pruned = shape.prune(whole, _largest_part(fields, can_remove))
-        before, after = (_convert(one, source, self._kind) for one in (whole, pruned))
+        before, after = (_convert(variant, source, self._kind) for variant in (whole, pruned))
         return dict(with_changes(obj, before, after))
 
     def _others(self, kind: KindDefinition, entries: Sequence[Entry]) -> list[KindDefinition]:
         used = {entry["apiVersion"] for entry in entries} - {kind.api_version}
-        return [one for name, one in self._kinds.items() if name in used]
+        return [kind for name, kind in self._kinds.items() if name in used]
 
     def _affects(self, owners: Sequence[Entry], kind: KindDefinition, old: Obj, new: Obj) -> bool:
         """Return whether a field that is owned in the version of `kind` differs between two objects."""
         changed, removed = compare(self._shape_of(kind), old, new)
         owned = (entry["fieldsV1"] for entry in owners if entry["apiVersion"] == kind.api_version)
-        return any(intersection(one, changed or {}) or recursive_difference(one, removed or {}) != one for one in owned)
+        return any(
+            intersection(field_set, changed or {}) or recursive_difference(field_set, removed or {}) != field_set
+            for field_set in owned
+        )
 
 
 def _convert(obj: Obj, source: KindDefinition, target: KindDefinition) -> Obj:

@@ -61,7 +61,9 @@ class ChildCluster:
         request = {
             "directory": str(self._directory),
             "options": {**options, "nodes": nodes, "out_of_process": False},
-            "plugins": [(one.__name__, True) if isinstance(one, ModuleType) else (one, False) for one in plugins],
+            "plugins": [
+                (plugin.__name__, True) if isinstance(plugin, ModuleType) else (plugin, False) for plugin in plugins
+            ],
         }
         return json.dumps(request, default=dict).encode() + b"\n"
 

@@ -46,7 +46,9 @@ def _changes(fields: Mapping[str, ApiField], previous: Part, wanted: Part, curre
 
 def _merged(field: ListOf, previous: list[Any], wanted: list[Any], current: list[Any]) -> list[Any]:
     """Return the wanted items merged into the current ones. Those that no manifest listed keep their positions."""
-    if not (field.list_map_keys and isinstance(field.item, type) and all(isinstance(one, Mapping) for one in wanted)):
+    if not (
+        field.list_map_keys and isinstance(field.item, type) and all(isinstance(value, Mapping) for value in wanted)
+    ):
         return wanted
     fields = field.item.wire_fields()
 

@@ -15,7 +15,9 @@ Build = Callable[[], DeviceDriver]
 
 async def _healthy(driver: DeviceDriver) -> dict[str, list[str]]:
     listed = await driver.list_devices()
-    found = {resource: sorted(one.id for one in devices if one.healthy) for resource, devices in listed.items()}
+    found = {
+        resource: sorted(device.id for device in devices if device.healthy) for resource, devices in listed.items()
+    }
     assert any(found.values()), "the suite needs at least one healthy device"
     return {resource: ids for resource, ids in found.items() if ids}
 
@@ -28,7 +30,9 @@ class DeviceConformance:
         await _healthy(driver := build())
         for resource, devices in (await driver.list_devices()).items():
             assert is_extended(resource)
-            assert all(isinstance(one, DeviceInfo) and isinstance(one.id, str) and one.id for one in devices)
+            assert all(
+                isinstance(device, DeviceInfo) and isinstance(device.id, str) and device.id for device in devices
+            )
             assert len({device.id for device in devices}) == len(devices)
 
     async def test_ids_survive_a_restart(self, build: Build) -> None:

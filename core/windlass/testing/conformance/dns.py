@@ -88,7 +88,11 @@ class FakeServiceView:
 
     def slices_with(self, address: str) -> Sequence[Obj]:
         """Return the EndpointSlices with that address."""
-        return [one for one in self._slices.values() if any(address in end["addresses"] for end in one["endpoints"])]
+        return [
+            endpoint_slice
+            for endpoint_slice in self._slices.values()
+            if any(address in end["addresses"] for end in endpoint_slice["endpoints"])
+        ]
 
     def on_change(self, callback: Callable[[Iterable[tuple[str, str]]], None]) -> None:
         """Set the function that `put` and `remove` call."""

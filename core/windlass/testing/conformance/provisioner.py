@@ -72,7 +72,7 @@ class ProvisionerConformance:
             "accessModes": ["ReadWriteOnce"],
             "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
         }
-        (kind,) = (one for one in builtin_kinds() if one.kind == "PersistentVolume")
+        (kind,) = (kind for kind in builtin_kinds() if kind.kind == "PersistentVolume")
         assert kind.strategy.validate({**volume, "spec": spec}) == []
 
     async def test_creating_again_finds_the_same_volume(self, driver: VolumeProvisioner) -> None:

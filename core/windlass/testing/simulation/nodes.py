@@ -192,7 +192,9 @@ def ended_status(pod: Mapping[str, Any], now: str, code: int | None = None) -> O
         code = int(annotations_of(pod).get(f"{PREFIX}exit-code", "0"))
     started = (pod.get("status") or {}).get("startTime") or now
     ended = {"exitCode": code, "reason": "Error" if code else "Completed", "startedAt": started, "finishedAt": now}
-    statuses = [_container(one, is_ready=False, state={"terminated": ended}) for one in pod["spec"]["containers"]]
+    statuses = [
+        _container(container, is_ready=False, state={"terminated": ended}) for container in pod["spec"]["containers"]
+    ]
     return _status(pod, "Failed" if code else "Succeeded", statuses, now, is_ready=False)
 
 

@@ -43,7 +43,10 @@ class DeviceFiles:
         return found
 
     def _paths(self, resource: str, device_ids: Sequence[str]) -> list[str]:
-        return [*(one for one in device_ids if one != SHARED), *self._offers[resource].get("paths", ())]
+        return [
+            *(device_id for device_id in device_ids if device_id != SHARED),
+            *self._offers[resource].get("paths", ()),
+        ]
 
     async def allocate(self, resource: str, device_ids: Sequence[str]) -> DeviceAllocation:
         """Return the devices' own files and the resource's shared ones."""

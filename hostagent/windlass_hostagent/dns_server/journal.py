@@ -130,7 +130,9 @@ class SavedView:
         self._services_at = _index(self._services.values(), cluster_ips)
         self._by_peer_label = _index(self._services.values(), peer_labels)
         self._by_peer_name = _index(self._services.values(), peer_names)
-        self._slices_with = _index((one for found in self._slices.values() for one in found), slice_addresses)
+        self._slices_with = _index(
+            (endpoint_slice for found in self._slices.values() for endpoint_slice in found), slice_addresses
+        )
 
     def _load(self, namespace: str, name: str, spec: ObjView | None, slices: Sequence[ObjView]) -> None:
         metadata = {"namespace": namespace, "name": name, "labels": {SERVICE_NAME: name}}

@@ -117,11 +117,18 @@ def _has_port_conflict(pod: Obj, others: Collection[Admitted]) -> bool:
 
 def _tolerates_no_execute(pod: Obj, node: Obj) -> bool:
     """Return whether a pod tolerates the node's NoExecute taints. The other effects concern only the scheduler."""
-    taints = [Taint(*(one.get(key) or "" for key in Taint._fields)) for one in node.get("spec", {}).get("taints") or ()]
-    tolerations = [
-        Toleration(*(one.get(key) or "" for key in Toleration._fields)) for one in pod["spec"].get("tolerations") or ()
+    taints = [
+        Taint(*(taint.get(key) or "" for key in Taint._fields)) for taint in node.get("spec", {}).get("taints") or ()
     ]
-    return all(any(one.tolerates(taint) for one in tolerations) for taint in taints if taint.effect == "NoExecute")
+    tolerations = [
+        Toleration(*(toleration.get(key) or "" for key in Toleration._fields))
+        for toleration in pod["spec"].get("tolerations") or ()
+    ]
+    return all(
+        any(toleration.tolerates(taint) for toleration in tolerations)
+        for taint in taints
+        if taint.effect == "NoExecute"
+    )
 
 
 def unsupported(pod: Obj, options: PodOptions, features: RuntimeFeatures = UNREPORTED) -> TerminationReason | None:

@@ -112,7 +112,9 @@ class ContainerListeners:
         if containers:
             self._known[uid] = {container.id: container for container in containers}
         events = [
-            (ContainerEventType.REMOVED, one) for one in before.values() if one.id not in self._known.get(uid, ())
+            (ContainerEventType.REMOVED, container)
+            for container in before.values()
+            if container.id not in self._known.get(uid, ())
         ]
         for container in sorted(containers, key=lambda container: (container.created_at, container.attempt)):
             sent = events_so_far(before.get(container.id))

@@ -309,13 +309,17 @@ def _plan_reset(pod: Obj, observed: PodObservation) -> PodPlan | None:
         return None
     running = [attempt for attempt in observed.running() if attempt.id in observed.reset]
     if running:
-        return PodPlan(kill=[ContainerKill(one, f"Stopping container {one.name}", forced=True) for one in running])
+        return PodPlan(
+            kill=[
+                ContainerKill(container, f"Stopping container {container.name}", forced=True) for container in running
+            ]
+        )
     newest = (observed.latest(container["name"]) for container in declared_containers(pod["spec"]))
     attempts = [attempt for attempt in newest if attempt is not None]
     for attempt in attempts:
         has_exited = attempt.state is ContainerState.EXITED and attempt.id not in observed.forced
         if has_exited and action_for(spec_of(pod, attempt.name), attempt.exit_code) == RESTART_ALL:
-            return PodPlan(reset=[one.id for one in attempts])
+            return PodPlan(reset=[container.id for container in attempts])
     return None
 
 

@@ -183,7 +183,10 @@ class PolicyEnforcer:
         async with self._lock:
             self._dirty.clear()
             self._applied, self._has_begun = None, True
-            states = {namespaced_name(one): self._state(namespaced_name(one)) for one in self._sources.policies.list()}
+            states = {
+                namespaced_name(policy): self._state(namespaced_name(policy))
+                for policy in self._sources.policies.list()
+            }
             wanted = {key: state for key, state in states.items() if state is not None}
             await self._driver.sync(wanted)
             self._applied = wanted

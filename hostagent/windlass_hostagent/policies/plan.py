@@ -44,7 +44,10 @@ def plan_policy(policy: ObjView, pods: Iterable[LocalPod], slices: Slices) -> Po
 def _rule(rule: ObjView, direction: str, slices: Slices, selected: Sequence[LocalPod]) -> PolicyRule:
     others = rule.get("from" if direction == "ingress" else "to") or ()
     published = [
-        one for peer in pod_peers(rule, direction) for one in slices(peer.name) if one["addressType"] in FAMILIES
+        endpoint_slice
+        for peer in pod_peers(rule, direction)
+        for endpoint_slice in slices(peer.name)
+        if endpoint_slice["addressType"] in FAMILIES
     ]
     names = named_ports(rule)
     places: frozenset[Place] | None = None
@@ -61,7 +64,10 @@ def _rule(rule: ObjView, direction: str, slices: Slices, selected: Sequence[Loca
 
 def _addresses(slices: Iterable[ObjView]) -> Iterable[str]:
     return (
-        canonical_ip(address) for one in slices for end in one.get("endpoints") or () for address in end["addresses"]
+        canonical_ip(address)
+        for endpoint_slice in slices
+        for end in endpoint_slice.get("endpoints") or ()
+        for address in end["addresses"]
     )
 
 

@@ -136,7 +136,9 @@ class Provisioner:
         return storage_class_of(obj) if obj else MAKING
 
     def _volume_with_handle(self, handle: str) -> Obj | None:
-        matching = (one for one in self._volumes.list() if (one["spec"].get("csi") or {}).get("volumeHandle") == handle)
+        matching = (
+            volume for volume in self._volumes.list() if (volume["spec"].get("csi") or {}).get("volumeHandle") == handle
+        )
         return self._volumes.get("", handle) or next(matching, None)
 
     async def reconcile(self, key: str) -> float | None:

@@ -82,7 +82,9 @@ class Lookup:
 
     async def ready_sandbox(self, namespace: str, pod: str, uid: str = "") -> SandboxStatus:
         """Return a pod's sandbox. Raises NotFoundError when the pod does not run here."""
-        found = [await self._runtime.pod_sandbox_status(one) for one in await self._sandbox_ids(namespace, pod)]
+        found = [
+            await self._runtime.pod_sandbox_status(sandbox_id) for sandbox_id in await self._sandbox_ids(namespace, pod)
+        ]
         mine = [s for s in found if s is not None and s.ready and is_of_pod(s.labels, namespace, pod, uid)]
         if not mine:
             raise NotFoundError(f'pod "{pod}" is not running on this node')

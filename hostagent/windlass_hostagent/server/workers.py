@@ -17,7 +17,9 @@ class WorkerRoutes:
     """Passes each request to the worker that it names."""
 
     def __init__(self, workers: Sequence[Extension[Any]]) -> None:
-        self._workers = {one.name.partition("/")[2]: one for one in workers if isinstance(one.driver, RequestServing)}
+        self._workers = {
+            worker.name.partition("/")[2]: worker for worker in workers if isinstance(worker.driver, RequestServing)
+        }
 
     async def on_get(self, req: falcon.asgi.Request, resp: falcon.asgi.Response, name: str, path: str) -> None:
         """Respond as the worker does. Raises 404 without such a worker, and 413 for a large body."""

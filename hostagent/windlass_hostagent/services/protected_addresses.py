@@ -28,4 +28,8 @@ class ProtectedAddresses(Container[str]):
         if self._nodes.by_index("address", str(address)):
             return True
         slices = self._slices.by_index("service", API)
-        return any(address in endpoint["addresses"] for one in slices for endpoint in one.get("endpoints") or ())
+        return any(
+            address in endpoint["addresses"]
+            for endpoint_slice in slices
+            for endpoint in endpoint_slice.get("endpoints") or ()
+        )

@@ -77,7 +77,11 @@ class Takeover:
         """Return the addresses to announce instead of those `held`. Raises NetworkDriverError."""
         members = {name for assignment in assigned.values() for name in (assignment.node, *assignment.standbys)}
         self._reachability.pinned = members.union(self._reachability.topology.api_servers()) if members else ()
-        own = [ip for ip, one in assigned.items() if one.node == self._node_name and not self._is_cut_off(one)]
+        own = [
+            ip
+            for ip, assignment in assigned.items()
+            if assignment.node == self._node_name and not self._is_cut_off(assignment)
+        ]
         new = [ip for ip in own if ip not in held and assigned[ip].standbys]
         orphaned = [ip for ip, assignment in assigned.items() if self._is_needed_as_standby(ip, assignment)]
         claimed = await self._link.claimed_by_others([*new, *orphaned]) if new or orphaned else ()

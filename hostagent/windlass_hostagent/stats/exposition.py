@@ -116,7 +116,10 @@ def cadvisor_metrics(sample: NodeSample, pods: Mapping[str, Obj], counters: Mapp
     `counters` are by container ID. They are current, so their series have no timestamp.
     """
     containers = _containers(sample, pods)
-    limits = {one.stats.container_id: container_resources(one.pod, one.spec, sample.memory.total) for one in containers}
+    limits = {
+        container.stats.container_id: container_resources(container.pod, container.spec, sample.memory.total)
+        for container in containers
+    }
 
     def cpu_quota(container: _Container) -> float:
         return limits[container.stats.container_id].cpu_limit_millis * CPU_PERIOD_MICROSECONDS / 1000 or -1
@@ -153,7 +156,9 @@ def cadvisor_metrics(sample: NodeSample, pods: Mapping[str, Obj], counters: Mapp
     labeled = [(container, _cadvisor_labels(container)) for container in containers]
     for family, value in series:
         extra = {"cpu": "total"} if value is _cpu else {}
-        yield _filled(family, ((labels | extra, value(one), one.stats.timestamp) for one, labels in labeled))
+        yield _filled(
+            family, ((labels | extra, value(container), container.stats.timestamp) for container, labels in labeled)
+        )
     counted = [(labels, counters[labels["name"]]) for _, labels in labeled if labels["name"] in counters]
     yield from _cgroup_metrics(counted)
     yield from _disk_metrics(counted)

@@ -49,10 +49,16 @@ class MemoryKills:
         }
         async with asyncio.timeout(LIST_TIMEOUT_SECONDS):
             listed = await self._context.runtime.list_containers() if limited else ()
-        watched = [one for one in listed if one.pid and (one.labels.get(LABEL_UID), one.name) in limited]
+        watched = [
+            container
+            for container in listed
+            if container.pid and (container.labels.get(LABEL_UID), container.name) in limited
+        ]
         if not watched:
             return
-        counts = await asyncio.to_thread(lambda: {one.id: self._reader.oom_kills(one) for one in watched})
+        counts = await asyncio.to_thread(
+            lambda: {container.id: self._reader.oom_kills(container) for container in watched}
+        )
         for one in watched:
             # Kills from before the agent's start may be long past.
             if counts[one.id] > self._counts.get(one.id, counts[one.id] if one.started_at < self._begun else 0):

@@ -106,7 +106,9 @@ class _Record:
 
     def __init__(self, bridge: str) -> None:
         self._path = RECORDS / f"windlass-firewalld-{bridge}.json"
-        self.settings = {Setting(*one) for one in json.loads(self._path.read_text())} if self._path.exists() else set()
+        self.settings = (
+            {Setting(*fields) for fields in json.loads(self._path.read_text())} if self._path.exists() else set()
+        )
 
     def save(self, settings: set[Setting]) -> None:
         self.settings = settings

@@ -125,7 +125,11 @@ def is_driver_pod(pod: Obj, root: Path) -> bool:
         for mount in container.get("volumeMounts") or ()
         if mount.get("mountPropagation") == "Bidirectional"
     }
-    paths = {one["name"]: Path(one["hostPath"]["path"]) for one in spec.get("volumes") or () if one.get("hostPath")}
+    paths = {
+        volume["name"]: Path(volume["hostPath"]["path"])
+        for volume in spec.get("volumes") or ()
+        if volume.get("hostPath")
+    }
     return any(
         path.is_relative_to(root / part)
         for name, path in paths.items()

@@ -28,7 +28,12 @@ def addresses_of(endpoint_slice: ObjView) -> set[str]:
 
 def locations_at(address: str, slices: Iterable[ObjView]) -> set[str]:
     """Return the locations of the endpoints that have an address."""
-    return {location_of(end) for one in slices for end in _endpoints(one) if address in (end.get("addresses") or ())}
+    return {
+        location_of(end)
+        for endpoint_slice in slices
+        for end in _endpoints(endpoint_slice)
+        if address in (end.get("addresses") or ())
+    }
 
 
 def without_unreachable(slices: Sequence[ObjView], unreachable: Collection[str]) -> Sequence[ObjView]:
@@ -40,10 +45,20 @@ def without_unreachable(slices: Sequence[ObjView], unreachable: Collection[str])
     if not unreachable:
         return slices
     reduced = [
-        {**one, "endpoints": [endpoint for endpoint in _endpoints(one) if location_of(endpoint) not in unreachable]}
-        for one in slices
+        {
+            **endpoint_slice,
+            "endpoints": [
+                endpoint for endpoint in _endpoints(endpoint_slice) if location_of(endpoint) not in unreachable
+            ],
+        }
+        for endpoint_slice in slices
     ]
-    served = {port for one in reduced if any(map(_is_ready, _endpoints(one))) for port in _ports(one)}
+    served = {
+        port
+        for endpoint_slice in reduced
+        if any(map(_is_ready, _endpoints(endpoint_slice)))
+        for port in _ports(endpoint_slice)
+    }
     return [less if _ports(whole) <= served else whole for whole, less in zip(slices, reduced, strict=True)]
 
 
@@ -64,10 +79,12 @@ def endpoint_targets(
 
 
 def _targets(slices: Iterable[ObjView], locations: Collection[str]) -> Iterator[Target]:
-    for one in slices:
-        numbers = (port.get("port") or 0 for port in one.get("ports") or () if port.get("protocol", "TCP") == "TCP")
+    for endpoint_slice in slices:
+        numbers = (
+            port.get("port") or 0 for port in endpoint_slice.get("ports") or () if port.get("protocol", "TCP") == "TCP"
+        )
         number = next((number for number in numbers if 0 < number < 65536), DISCARD_PORT)
-        for endpoint in _endpoints(one):
+        for endpoint in _endpoints(endpoint_slice):
             if location_of(endpoint) in locations and _is_ready(endpoint):
                 yield from (Target(ip, number) for ip in endpoint["addresses"][:1] if not validate_ip_address(ip))
 

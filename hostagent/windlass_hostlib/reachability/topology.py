@@ -61,7 +61,9 @@ class Topology:
 
     def slices_at(self, locations: Iterable[str]) -> list[ObjView]:
         """Return the slices that have an endpoint at one of the locations."""
-        return [one for location in locations for one in self._slices.by_index(BY_LOCATION, location)]
+        return [
+            endpoint_slice for location in locations for endpoint_slice in self._slices.by_index(BY_LOCATION, location)
+        ]
 
     def endpoints_at(self, locations: Sequence[str]) -> list[Target]:
         """Return a few endpoints at a peer's locations: its name, and its address."""

@@ -39,7 +39,9 @@ class HostDns:
         for an agent in another network namespace.
         """
         config = self.config()
-        servers = [one for one in dict.fromkeys([*config.nameservers, *config.uplinks]) if one not in own_addresses]
+        servers = [
+            server for server in dict.fromkeys([*config.nameservers, *config.uplinks]) if server not in own_addresses
+        ]
         if servers != self._logged:
             self._logged = servers
             report = log.info if servers else log.warning

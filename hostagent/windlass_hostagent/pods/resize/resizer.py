@@ -89,7 +89,7 @@ class Resizer:
         keys = {POD_LEVEL, *(container.id for container in running)}
         return observed._replace(
             actual_resources={key: outdated[key] for key in keys & outdated.keys()},
-            resized=frozenset(one.id for one in running if self._needs_restart(pod, one)),
+            resized=frozenset(container.id for container in running if self._needs_restart(pod, container)),
             resize_conditions=self._conditions(),
         )
 
@@ -141,9 +141,9 @@ class Resizer:
         old, new = self._allocation, desired_resources(pod)
         live = (container for container in observed.containers if container.state is not ContainerState.EXITED)
         changed = {
-            one.id: effective(old.resources, one.name)
-            for one in live
-            if effective(old.resources, one.name) != effective(new, one.name)
+            container.id: effective(old.resources, container.name)
+            for container in live
+            if effective(old.resources, container.name) != effective(new, container.name)
         }
         if observed.sandboxes and old.resources.get(POD_LEVEL) != new.get(POD_LEVEL):
             changed[POD_LEVEL] = old.resources.get(POD_LEVEL, {})
@@ -186,8 +186,12 @@ class Resizer:
         context, runtime, outdated = self._context, self._runtime(), self._allocation.outdated
         if runtime is None:
             raise RuntimeDriverError(f"the runtime {context.runtime_name} can no longer resize pods")
-        live = [one for one in observed.containers if one.id in outdated and one.state is not ContainerState.EXITED]
-        before = {one.name: outdated[one.id] for one in live}
+        live = [
+            container
+            for container in observed.containers
+            if container.id in outdated and container.state is not ContainerState.EXITED
+        ]
+        before = {container.name: outdated[container.id] for container in live}
         if POD_LEVEL in outdated:
             before[POD_LEVEL] = outdated[POD_LEVEL]
         actual = with_resources(pod, self._allocation.resources | before)

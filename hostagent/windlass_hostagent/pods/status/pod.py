@@ -51,7 +51,9 @@ def build_status(
     status |= generation
     if cause and cause.is_rejection:
         if before.get("conditions"):
-            status["conditions"] = [one for one in before["conditions"] if one["type"] not in conditions.OWNED]
+            status["conditions"] = [
+                condition for condition in before["conditions"] if condition["type"] not in conditions.OWNED
+            ]
         return {**status, "phase": "Failed", "reason": cause.reason, "message": cause.message}
     observed = _with_reset_waiting(observed) if observed.reset and not ending else observed
     init, apps, ephemeral = _container_statuses(pod, observed, node)
@@ -78,7 +80,9 @@ def build_status(
     status.update(
         # The kubelet, too, fails a pending pod only after it has built the conditions.
         phase="Failed" if ending and phase == "Pending" else phase,
-        conditions=_merge_conditions([generation | one for one in built], before.get("conditions") or (), now),
+        conditions=_merge_conditions(
+            [generation | condition for condition in built], before.get("conditions") or (), now
+        ),
         containerStatuses=sorted_by_name(apps),
         hostIP=node.host_ips[0],
         hostIPs=[{"ip": ip} for ip in node.host_ips],
@@ -94,7 +98,11 @@ def build_status(
 
 def _with_reset_waiting(observed: PodObservation) -> PodObservation:
     """Show the containers that wait for their turn in a restart of all containers."""
-    names = [one.name for one in observed.containers if one.id in observed.reset and one is observed.latest(one.name)]
+    names = [
+        container.name
+        for container in observed.containers
+        if container.id in observed.reset and container is observed.latest(container.name)
+    ]
     return observed._replace(waiting={**dict.fromkeys(names, Waiting(RESTARTING_ALL)), **observed.waiting})
 
 
@@ -123,8 +131,10 @@ def _merge_conditions(built: Sequence[Obj], existing: Sequence[Obj], now: str) -
     over = set(conditions.RESIZING).difference(condition["type"] for condition in built)
     merged = conditions.merge(built, [condition for condition in existing if condition["type"] not in over], now)
     return [
-        {**one, "lastProbeTime": one["lastTransitionTime"]} if one["type"] in conditions.RESIZING else one
-        for one in merged
+        {**condition, "lastProbeTime": condition["lastTransitionTime"]}
+        if condition["type"] in conditions.RESIZING
+        else condition
+        for condition in merged
     ]
 
 

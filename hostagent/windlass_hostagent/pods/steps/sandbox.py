@@ -60,7 +60,9 @@ def sandbox_config(
         runtime_handler=runtime_handler,
         cgroup_parent=cgroup_parent(pod, options.cgroup_root),
         resources=pod_resources(pod, options.max_pids),
-        privileged=any((one.get("securityContext") or {}).get("privileged") for one in declared_containers(spec)),
+        privileged=any(
+            (container.get("securityContext") or {}).get("privileged") for container in declared_containers(spec)
+        ),
     )
 
 

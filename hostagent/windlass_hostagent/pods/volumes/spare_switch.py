@@ -66,7 +66,9 @@ class SpareSwitch:
         copies = await in_own_thread(spare.copies)
         switched = []
         for container in pod["spec"]["containers"]:
-            targets = [one["mountPath"] for one in container.get("volumeMounts") or () if one["name"] == spare.volume]
+            targets = [
+                mount["mountPath"] for mount in container.get("volumeMounts") or () if mount["name"] == spare.volume
+            ]
             if not targets or container["name"] not in running:
                 continue
             status = await self._runtime.container_status(running[container["name"]])
@@ -102,8 +104,8 @@ class SpareSwitch:
 
 def _running_containers(pod: Obj) -> dict[str, str]:
     statuses = (pod.get("status") or {}).get("containerStatuses") or ()
-    running = (one for one in statuses if "running" in one.get("state", ()) and one.get("containerID"))
-    return {one["name"]: one["containerID"].partition("://")[2] for one in running}
+    running = (status for status in statuses if "running" in status.get("state", ()) and status.get("containerID"))
+    return {status["name"]: status["containerID"].partition("://")[2] for status in running}
 
 
 def _works_in_removed_directory(status: ContainerStatus) -> bool:

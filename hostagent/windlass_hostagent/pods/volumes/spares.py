@@ -64,7 +64,7 @@ class Spare:
 
 def spares_of(entry: PodVolumes, pod_directory: Path) -> list[Spare]:
     """Return the spares of a pod whose volumes are published."""
-    published = {name: Path(one.published.path) for name, one in entry.volumes.items() if one.published}
+    published = {name: Path(volume.published.path) for name, volume in entry.volumes.items() if volume.published}
     return [
         Spare(volume, published[volume], published[archive], pod_directory / SPARES / volume)
         for volume, archive in spare_volumes(entry.pod).items()

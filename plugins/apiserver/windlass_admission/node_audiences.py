@@ -29,7 +29,9 @@ def _is_projected(pod: ObjView, audience: str) -> bool:
         source for volume in pod["spec"].get("volumes", ()) for source in volume.get("projected", {}).get("sources", ())
     )
     return any(
-        one["serviceAccountToken"].get("audience", "") == audience for one in sources if "serviceAccountToken" in one
+        source["serviceAccountToken"].get("audience", "") == audience
+        for source in sources
+        if "serviceAccountToken" in source
     )
 
 

@@ -196,5 +196,5 @@ def _is_owned_by(metadata: ObjView, node: ObjView | None) -> bool:
     if node is None:
         return False
     owner = {"apiVersion": "v1", "kind": "Node", "name": node["metadata"]["name"], "uid": node["metadata"]["uid"]}
-    found = [{key: value for key, value in one.items() if value} for one in metadata.get("ownerReferences") or ()]
+    found = [{key: value for key, value in owner.items() if value} for owner in metadata.get("ownerReferences") or ()]
     return found == [{**owner, "controller": True}]

@@ -85,7 +85,9 @@ class DefaultTolerations:
             return
         tolerations = request.obj["spec"].setdefault("tolerations", [])
         # An empty key or effect in a toleration matches every key or effect.
-        covered = {one.get("key", "") for one in tolerations if one.get("effect", "") in ("", "NoExecute")}
+        covered = {
+            toleration.get("key", "") for toleration in tolerations if toleration.get("effect", "") in ("", "NoExecute")
+        }
         for key in NODE_LOST_TAINTS:
             if key not in covered and "" not in covered:
                 tolerations.append(

@@ -44,7 +44,7 @@ class StrictValidation:
             causes += _nomination_errors(request)
             _check_resize(request)
         if causes:
-            request.warnings[:] = [one for one in request.warnings if not isinstance(one, Tolerated)]
+            request.warnings[:] = [warning for warning in request.warnings if not isinstance(warning, Tolerated)]
             text = ", ".join(f"{cause.field}: {cause.message}" for cause in causes)
             details = ErrorDetails(group=request.group, kind=request.kind, name=request.name, causes=tuple(causes))
             raise InvalidError(f'{request.kind} "{request.name}" is invalid: {text} ({SETTING})', details=details)

@@ -36,9 +36,9 @@ def is_simulated(pod: Part | None, reader: ObjectReader) -> bool:
     ):
         return False
     node = reader.get("nodes", "", pod["spec"].get("nodeName") or "") or {}
-    runtimes = [one.get("containerID") for one in pod["status"].get("containerStatuses") or ()]
+    runtimes = [status.get("containerID") for status in pod["status"].get("containerStatuses") or ()]
     runtimes.append(((node.get("status") or {}).get("nodeInfo") or {}).get("containerRuntimeVersion"))
-    return any((one or "").startswith("hollow://") for one in runtimes)
+    return any((container_id or "").startswith("hollow://") for container_id in runtimes)
 
 
 def is_simulated_endpoint(endpoint: Part, reader: ObjectReader) -> bool:
@@ -62,7 +62,7 @@ def address_of(reference: Part, reader: ObjectReader) -> str:
         raise ServiceError("ServiceNotFound", f'service "{name}" not found in namespace "{namespace}"')
     if found["spec"].get("type") == "ExternalName":
         return f"{found['spec']['externalName']}:{number}"
-    port = next((one for one in found["spec"].get("ports") or () if one["port"] == number), None)
+    port = next((port for port in found["spec"].get("ports") or () if port["port"] == number), None)
     if port is None:
         raise ServiceError("ServicePortError", f'service "{name}" in namespace "{namespace}" has no port {number}')
     endpoints = list(_endpoints(reader, namespace, name, port.get("name") or ""))
@@ -74,15 +74,15 @@ def address_of(reference: Part, reader: ObjectReader) -> str:
 
 
 def _endpoints(reader: ObjectReader, namespace: str, service: str, port_name: str) -> Iterator[tuple[str, Part]]:
-    for one in reader.list(SLICES, namespace):
-        if labels_of(one).get("kubernetes.io/service-name") != service:
+    for endpoint_slice in reader.list(SLICES, namespace):
+        if labels_of(endpoint_slice).get("kubernetes.io/service-name") != service:
             continue
         ports = [
             port["port"]
-            for port in one.get("ports") or ()
+            for port in endpoint_slice.get("ports") or ()
             if (port.get("name") or "") == port_name and 0 < (port.get("port") or 0) < 65536
         ]
-        for endpoint in one.get("endpoints") or ():
+        for endpoint in endpoint_slice.get("endpoints") or ():
             if (endpoint.get("conditions") or {}).get("ready") is not False:
                 host = endpoint["addresses"][0]
                 yield from ((f"[{host}]:{port}" if ":" in host else f"{host}:{port}", endpoint) for port in ports)

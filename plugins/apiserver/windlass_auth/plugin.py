@@ -1,4 +1,6 @@
-"""The plugin `windlass-auth` of the whole: the core's authenticators and authorizers, and those of Kubernetes.
+"""The plugin `windlass-auth` of the full distribution.
+
+It has the core's authenticators and authorizers, and those of Kubernetes.
 
 It takes the place of `windlass.auth.essential`, so that one name blocks all of them.
 """

@@ -38,7 +38,7 @@ async def check_user(request: ApiRequest, registry: Registry, pod: ObjView, cont
     spec = pod["spec"]
     earlier = spec.get("ephemeralContainers") or ()
     containers = (*spec["containers"], *(spec.get("initContainers") or ()), *earlier)
-    own = next(one for one in containers if one["name"] == container)
+    own = next(candidate for candidate in containers if candidate["name"] == container)
     context = {**(own.get("securityContext") or {}), **_ids(user)}
     effective = {**(spec.get("securityContext") or {}), **context}
     if effective.get("runAsNonRoot") and not context["runAsUser"]:

@@ -47,7 +47,10 @@ def _flatten(source: str, part: Part, side: str) -> Obj:
         "name": part.get("name"),
         "target": part.get("describedObject"),
         "metricName": identity.get("name"),
-        **{_amount_name(source, side, one): amounts.get(one, "0" if one == always else None) for one in AMOUNTS},
+        **{
+            _amount_name(source, side, amount): amounts.get(amount, "0" if amount == always else None)
+            for amount in AMOUNTS
+        },
         _selector_name(source): identity.get("selector"),
         "container": part.get("container"),
     }
@@ -66,7 +69,7 @@ def nested(metric: Part, side: str) -> Obj:
 def _nest(source: str, flat: Obj, side: str) -> Obj:
     if "metric" in flat or (side in flat and source != "object"):
         return flat
-    amounts = {one: flat[name] for one in AMOUNTS if (name := _amount_name(source, side, one)) in flat}
+    amounts = {amount: flat[name] for amount in AMOUNTS if (name := _amount_name(source, side, amount)) in flat}
     if side == "target":
         amounts["type"] = AMOUNTS[next(iter(amounts), "averageValue")]
         if source == "object" and "averageValue" in amounts and amounts.get("value") == "0":

@@ -53,7 +53,7 @@ def from_storage(newer: Obj) -> Obj:
                 first = next((metric for metric in found or () if _cpu_of(metric, where) is not None), None)
                 if first is not None:
                     older[part][f"{where}CPUUtilizationPercentage"] = _cpu_of(first, where)
-                found = [flattened(one, where) for one in found or () if one is not first or part == "status"]
+                found = [flattened(metric, where) for metric in found or () if metric is not first or part == "status"]
             elif field == "behavior":
                 found = recased(found, upper=True)
             if found:
@@ -89,7 +89,7 @@ def _parsed(field: str, text: str) -> Any:
     if field == "behavior":
         value = recased(value, upper=False)
     elif field in SIDES and isinstance(value, list):
-        value = [nested(one, SIDES[field]) if isinstance(one, dict) else one for one in value]
+        value = [nested(metric, SIDES[field]) if isinstance(metric, dict) else metric for metric in value]
     value, errors = decode_field(FIELDS[field], value, field) if value else (None, ())
     return None if any(error.reason == TYPE_INVALID or "selector" not in error.field for error in errors) else value
 

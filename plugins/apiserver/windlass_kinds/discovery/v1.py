@@ -106,11 +106,13 @@ def _abbreviated(items: list[str]) -> str:
 
 
 def _ports(obj: Obj, _now: datetime) -> str:
-    return _abbreviated([str(one.get("port", one.get("name", "*"))) for one in obj.get("ports") or ()])
+    return _abbreviated([str(port.get("port", port.get("name", "*"))) for port in obj.get("ports") or ()])
 
 
 def _endpoints(obj: Obj, _now: datetime) -> str:
-    return _abbreviated([address for one in obj.get("endpoints") or () for address in one.get("addresses") or ()])
+    return _abbreviated(
+        [address for endpoint in obj.get("endpoints") or () for address in endpoint.get("addresses") or ()]
+    )
 
 
 class EndpointSliceStrategy(Strategy):
@@ -142,7 +144,7 @@ class EndpointSliceStrategy(Strategy):
             found.append(too_many("endpoints", len(endpoints), MAX_ENDPOINTS))
         if len(ports) > MAX_PORTS:
             found.append(too_many("ports", len(ports), MAX_PORTS))
-        found += duplicates("ports", (one.get("name", "") for one in ports), "name")
+        found += duplicates("ports", (port.get("name", "") for port in ports), "name")
         for index, endpoint in enumerate(endpoints[:MAX_ENDPOINTS]):
             found += _validate_addresses(endpoint, obj.get("addressType", ""), f"endpoints[{index}].addresses")
             for field, hints in (endpoint.get("hints") or {}).items():

@@ -70,7 +70,9 @@ class RuntimeClassStrategy(Strategy):
             for error in validate_resource_requirements(overhead, frozenset(), "overhead")
         ]
         tolerations = scheduling.get("tolerations") or []
-        found += duplicates("scheduling.tolerations", (tuple(map(one.get, TOLERATED)) for one in tolerations))
+        found += duplicates(
+            "scheduling.tolerations", (tuple(map(toleration.get, TOLERATED)) for toleration in tolerations)
+        )
         found += validate_labels(scheduling.get("nodeSelector") or {}, "scheduling.nodeSelector")
         return found + validate_tolerations(tolerations, "scheduling.tolerations")
 

@@ -147,7 +147,7 @@ def _bring_back(restore: Restore, claim: Obj, released: list[Obj]) -> None:
     """Give a deleted claim the last volume that it had, of those that still exist."""
     newer = [volume for volume in released if restore.backup.counterpart(PERSISTENTVOLUMES, volume) is None]
     own = restore.objects.get(PERSISTENTVOLUMES, _volume_name(claim))
-    volume = max(newer, key=lambda one: one["metadata"].get("creationTimestamp", ""), default=own)
+    volume = max(newer, key=lambda candidate: candidate["metadata"].get("creationTimestamp", ""), default=own)
     if volume is None:
         return
     name = restore.name_of(claim)

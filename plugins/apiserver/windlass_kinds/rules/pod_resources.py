@@ -97,7 +97,7 @@ def reserved_spec(pod: Mapping[str, Any]) -> Mapping[str, Any]:
         return container if actual is None else _with_actual(container, actual, is_infeasible=is_infeasible)
 
     containers = [reserved(container) for container in spec["containers"]]
-    init = [reserved(one) for one in spec.get("initContainers") or ()]
+    init = [reserved(container) for container in spec.get("initContainers") or ()]
     if spec.get("resources") and status.get("resources"):
         spec = _with_actual(spec, _pod_level_status(spec, status), is_infeasible=is_infeasible)
     if containers == spec["containers"] and init == (spec.get("initContainers") or []):

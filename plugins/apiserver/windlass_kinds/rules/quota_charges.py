@@ -85,7 +85,8 @@ def pending_charges(quota: Mapping[str, Any]) -> list[Pending]:
     try:
         listed = json.loads(text) if text else {}
         return [
-            Pending(key, (one["g"], one["r"]), dict(one["u"]), float(one["t"])) for key, one in sorted(listed.items())
+            Pending(key, (entry["g"], entry["r"]), dict(entry["u"]), float(entry["t"]))
+            for key, entry in sorted(listed.items())
         ]
     except (ValueError, KeyError, TypeError, AttributeError):
         return []
@@ -94,7 +95,10 @@ def pending_charges(quota: Mapping[str, Any]) -> list[Pending]:
 def with_pending(quota: Obj, charges: Iterable[Pending]) -> Obj:
     """Return the quota with these charges in its annotation. Only the newest MAX_PENDING are kept."""
     kept = sorted(charges, key=lambda charge: charge.made)[-MAX_PENDING:]
-    listed = {one.key: {"g": one.sort[0], "r": one.sort[1], "u": one.used, "t": round(one.made, 3)} for one in kept}
+    listed = {
+        pending.key: {"g": pending.sort[0], "r": pending.sort[1], "u": pending.used, "t": round(pending.made, 3)}
+        for pending in kept
+    }
     metadata = dict(quota["metadata"])
     annotations = {key: text for key, text in (metadata.get("annotations") or {}).items() if key != PENDING}
     if listed:
@@ -127,7 +131,9 @@ def charge(quota: Obj, request: ChargeRequest) -> Obj | None:
         parts = (("requested", delta), ("used", used), ("limited", hard))
         shown = (f"{word}: {','.join(f'{name}={of[name]}' for name in exceeded)}" for word, of in parts)
         raise QuotaExceededError(f"exceeded quota: {name}, {', '.join(shown)}")
-    waiting = [one for one in pending_charges(quota) if not one.is_over(request.now) and one.key != request.key]
+    waiting = [
+        pending for pending in pending_charges(quota) if not pending.is_over(request.now) and pending.key != request.key
+    ]
     waiting.append(Pending(request.key, request.sort, delta, request.now.timestamp()))
     return with_pending({**quota, "status": {**status, "used": after}}, waiting)
 
@@ -150,7 +156,9 @@ def refund(quota: Obj, key: str) -> Obj | None:
     used = status.get("used") or {}
     less = minus(used, {name: text for name, text in found.used.items() if name in used})
     left = {name: text if compare(text, "0") > 0 else "0" for name, text in less.items()}
-    return with_pending({**quota, "status": {**status, "used": left}}, (one for one in waiting if one is not found))
+    return with_pending(
+        {**quota, "status": {**status, "used": left}}, (pending for pending in waiting if pending is not found)
+    )
 
 
 class Sum:

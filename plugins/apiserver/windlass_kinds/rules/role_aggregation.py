@@ -9,7 +9,9 @@ from windlass.apimachinery.selectors import from_label_selector
 
 def aggregated_rules(role: Mapping[str, Any], roles: Iterable[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
     """Return the rules of all ClusterRoles that a role's selectors select, each once, in the order of names."""
-    selectors = [from_label_selector(one) for one in role["aggregationRule"].get("clusterRoleSelectors") or ()]
+    selectors = [
+        from_label_selector(selector) for selector in role["aggregationRule"].get("clusterRoleSelectors") or ()
+    ]
     chosen = {
         other["metadata"]["name"]: other.get("rules") or ()
         for other in roles

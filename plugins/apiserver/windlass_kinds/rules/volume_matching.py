@@ -126,7 +126,7 @@ def _name(volume: Mapping[str, Any]) -> str:
 def default_class(classes: Iterable[Obj], is_default: Any) -> Obj | None:
     """Return the default StorageClass. If several are marked, the newest wins, then the first by name."""
     marked = sorted((storage_class for storage_class in classes if is_default(storage_class)), key=_name)
-    return max(marked, key=lambda one: str(one["metadata"].get("creationTimestamp") or ""), default=None)
+    return max(marked, key=lambda candidate: str(candidate["metadata"].get("creationTimestamp") or ""), default=None)
 
 
 def content_to_restore(contents: Iterable[Obj], name: str) -> Obj | None:

@@ -30,9 +30,12 @@ class CompiledMutations:
     def __init__(self, spec: Part) -> None:
         environment = Environment(variables_of(dict(spec)))
         self._variables = {
-            one["name"]: environment.declare(one["name"], one["expression"]) for one in spec.get("variables") or ()
+            variable["name"]: environment.declare(variable["name"], variable["expression"])
+            for variable in spec.get("variables") or ()
         }
-        self._conditions = [environment.compile(one["expression"]) for one in spec.get("matchConditions") or ()]
+        self._conditions = [
+            environment.compile(condition["expression"]) for condition in spec.get("matchConditions") or ()
+        ]
         self._mutations: list[Program] = []
         for mutation in spec["mutations"]:
             patch = mutation[PATCH_FIELDS[mutation["patchType"]]]

@@ -68,7 +68,9 @@ class MutatingAdmissionPolicies:
 
     async def _reinvoke(self, invocations: list[_Invocation], request: AdmissionRequest) -> bool:
         before = request.obj
-        still_matching = [one for one in invocations if _matches(one.policy, one.binding, request)]
+        still_matching = [
+            invocation for invocation in invocations if _matches(invocation.policy, invocation.binding, request)
+        ]
         for invocation in still_matching:
             await self._invoke(invocation, request)
         return request.obj is not before
@@ -114,7 +116,7 @@ async def _step(function: Callable[[], T]) -> T:
 
 def _invocations(request: AdmissionRequest) -> Iterator[_Invocation]:
     bindings = sorted(
-        request.reader.list(BINDINGS), key=lambda one: (one["spec"]["policyName"], one["metadata"]["name"])
+        request.reader.list(BINDINGS), key=lambda binding: (binding["spec"]["policyName"], binding["metadata"]["name"])
     )
     for binding in bindings:
         policy = request.reader.get(POLICIES, "", binding["spec"]["policyName"])

@@ -42,7 +42,9 @@ def validate_failure_policy(spec: Spec, path: str) -> Errors:
 
 def _validate_exit_codes(codes: Spec, pod_spec: Spec, path: str) -> Errors:
     values, name = codes.get("values") or [], codes.get("containerName")
-    known = {one.get("name") for field in ("containers", "initContainers") for one in pod_spec.get(field) or ()}
+    known = {
+        container.get("name") for field in ("containers", "initContainers") for container in pod_spec.get(field) or ()
+    }
     if name is not None and name not in known:
         yield invalid(f"{path}.containerName", name, "must be the name of a container or an init container")
     if not values:

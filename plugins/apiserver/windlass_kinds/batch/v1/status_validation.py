@@ -17,7 +17,7 @@ Errors = Iterator[FieldError]
 
 
 def _conditions(status: Mapping[str, Any]) -> set[str]:
-    return {one.get("type") for one in status.get("conditions") or () if one.get("status") == "True"}
+    return {condition.get("type") for condition in status.get("conditions") or () if condition.get("status") == "True"}
 
 
 def validate_job_status(job: Job) -> Errors:
@@ -49,7 +49,10 @@ def _validate_indexes(spec: Mapping[str, Any], status: Mapping[str, Any]) -> Err
             intervals += parse_intervals(status.get(name) or "", spec.get("completions") or 0)
         except ValueError as error:
             yield invalid(f"status.{name}", status[name], str(error))
-    if any(one.stop > other.start for one, other in pairwise(sorted(intervals, key=lambda one: one.start))):
+    if any(
+        earlier.stop > other.start
+        for earlier, other in pairwise(sorted(intervals, key=lambda interval: interval.start))
+    ):
         yield invalid("status.failedIndexes", status["failedIndexes"], "must not overlap with completedIndexes")
 
 

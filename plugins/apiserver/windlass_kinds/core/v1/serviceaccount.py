@@ -35,7 +35,7 @@ class ServiceAccountStrategy(Strategy):
     def default(self, obj: Obj) -> None:
         """Keep only the name of each reference to a Secret."""
         if obj.get("secrets"):
-            obj["secrets"] = [{"name": one["name"]} if one.get("name") else {} for one in obj["secrets"]]
+            obj["secrets"] = [{"name": secret["name"]} if secret.get("name") else {} for secret in obj["secrets"]]
 
 
 KINDS = (

@@ -139,7 +139,7 @@ def _hosts(obj: Obj, _now: datetime) -> str:
 
 def _address(obj: Obj, _now: datetime) -> str:
     found = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
-    return ",".join(sorted({one.get("ip") or one.get("hostname") or "" for one in found} - {""}))
+    return ",".join(sorted({entry.get("ip") or entry.get("hostname") or "" for entry in found} - {""}))
 
 
 class IngressStrategy(Strategy):
@@ -204,8 +204,8 @@ def _validate_rule(rule: Mapping[str, Any], path: str) -> list[FieldError]:
     paths = rule["http"].get("paths") or []
     if not paths:
         found.append(required(f"{path}.http.paths"))
-    for index, one in enumerate(paths):
-        found += _validate_path(one, f"{path}.http.paths[{index}]")
+    for index, http_path in enumerate(paths):
+        found += _validate_path(http_path, f"{path}.http.paths[{index}]")
     return found
 
 

@@ -161,7 +161,7 @@ def prune_status(status: Obj, old: Obj) -> None:
 def validate_claim_status(status: Obj, requests: Collection[str]) -> list[FieldError]:
     """Check a status. `requests` are the names of the claim's requests."""
     consumers, reported = status.get("reservedFor") or (), status.get("devices") or ()
-    found = duplicates("status.reservedFor", (one["uid"] for one in consumers), "uid")
+    found = duplicates("status.reservedFor", (consumer["uid"] for consumer in consumers), "uid")
     found += duplicates("status.devices", map(_identity, reported))
     if "allocation" in status:
         found += _validate_allocation(status["allocation"], requests, "status.allocation")
@@ -201,7 +201,7 @@ def validate_status_change(new: Obj, old: Obj) -> list[FieldError]:
     found = []
     if "allocation" in status and "allocation" in before:
         found += immutable("status.allocation", status["allocation"], before["allocation"])
-    is_added = any(one not in before.get("reservedFor", ()) for one in status.get("reservedFor", ()))
+    is_added = any(consumer not in before.get("reservedFor", ()) for consumer in status.get("reservedFor", ()))
     if is_added and old["metadata"].get("deletionTimestamp"):
         found.append(forbidden("status.reservedFor", "new entries may not be added while `deletionTimestamp` is set"))
     return found

@@ -127,8 +127,10 @@ def default_counts(devices: Obj) -> None:
 def request_names(devices: Obj) -> set[str]:
     """Return the names by which a claim's requests and their alternatives can be referred to."""
     requests = devices.get("requests") or ()
-    alternatives = (f"{one['name']}/{other['name']}" for one in requests for other in one.get("firstAvailable") or ())
-    return {*(one["name"] for one in requests), *alternatives}
+    alternatives = (
+        f"{request['name']}/{other['name']}" for request in requests for other in request.get("firstAvailable") or ()
+    )
+    return {*(request["name"] for request in requests), *alternatives}
 
 
 def validate_references(holder: Obj, known: Collection[str], path: str) -> list[FieldError]:
@@ -141,7 +143,7 @@ def validate_references(holder: Obj, known: Collection[str], path: str) -> list[
 
 def validate_devices(devices: Obj, path: str) -> list[FieldError]:
     """Check a DeviceClaim."""
-    found = duplicates(f"{path}.requests", (one["name"] for one in devices.get("requests") or ()), "name")
+    found = duplicates(f"{path}.requests", (request["name"] for request in devices.get("requests") or ()), "name")
     for place, request in _items(devices, "requests", path):
         found += _validate_request(request, place)
     for place, demand in _demands(devices, path):
@@ -164,7 +166,9 @@ def _validate_attribute(constraint: Obj, path: str) -> list[FieldError]:
 def _validate_request(request: Obj, path: str) -> list[FieldError]:
     if ("exactly" in request) == ("firstAvailable" in request):
         return [required(path, "exactly one of `exactly` or `firstAvailable` is required")]
-    return duplicates(f"{path}.firstAvailable", (one["name"] for one in request.get("firstAvailable", ())), "name")
+    return duplicates(
+        f"{path}.firstAvailable", (subrequest["name"] for subrequest in request.get("firstAvailable", ())), "name"
+    )
 
 
 def _validate_demand(demand: Obj, path: str) -> list[FieldError]:

@@ -114,7 +114,10 @@ def _validate_topologies(terms: Sequence[Mapping[str, Any]]) -> list[FieldError]
     found = []
     seen: list[dict[str, set[str]]] = [{}]  # an empty term is rejected too
     for place, term in enumerate(terms):
-        labels = {one.get("key"): set(one.get("values") or ()) for one in term.get("matchLabelExpressions") or ()}
+        labels = {
+            requirement.get("key"): set(requirement.get("values") or ())
+            for requirement in term.get("matchLabelExpressions") or ()
+        }
         if labels in seen:
             found.append(invalid(f"allowedTopologies[{place}]", term, "must not be empty or repeat an earlier term"))
         seen.append(labels)

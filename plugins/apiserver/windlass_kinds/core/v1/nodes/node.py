@@ -90,7 +90,7 @@ class NodeStrategy(Strategy):
     def validate_status(self, obj: Obj) -> list[FieldError]:
         """Also reject duplicate addresses."""
         addresses = (obj.get("status") or {}).get("addresses") or []
-        pairs = [(one.get("type"), one.get("address")) for one in addresses]
+        pairs = [(address.get("type"), address.get("address")) for address in addresses]
         first = {pair: index for index, pair in reversed(list(enumerate(pairs)))}
         repeated = [index for index, pair in enumerate(pairs) if first[pair] != index]
         return self.validate(obj) + [duplicate(f"status.addresses[{index}]", addresses[index]) for index in repeated]

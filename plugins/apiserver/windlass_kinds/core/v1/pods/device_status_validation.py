@@ -26,7 +26,7 @@ def validate_device_health(status: Obj, spec: Mapping[str, Any], path: str) -> I
             detail = "must be one of the container's requests, or one of its claims as `claim:NAME[/REQUEST]`"
             yield invalid(f"{place}.name", resource["name"], detail)
         devices = resource.get("resources") or ()
-        yield from duplicates(f"{place}.resources", (one["resourceID"] for one in devices), "resourceID")
+        yield from duplicates(f"{place}.resources", (device["resourceID"] for device in devices), "resourceID")
         for number, device in enumerate(devices):
             yield from _validate_device(device, f"{place}.resources[{number}]")
 
@@ -38,7 +38,7 @@ def validate_extended_claim(claim: Obj, spec: Mapping[str, Any], path: str) -> I
     mappings = claim.get("requestMappings") or ()
     if not mappings:
         yield required(path)
-    keys = (f"{one['containerName']} {one['resourceName']} {one['requestName']}" for one in mappings)
+    keys = (f"{mapping['containerName']} {mapping['resourceName']} {mapping['requestName']}" for mapping in mappings)
     yield from duplicates(path, keys)
     containers = _containers(spec)
     for index, mapping in enumerate(mappings):
@@ -52,7 +52,11 @@ def validate_extended_claim(claim: Obj, spec: Mapping[str, Any], path: str) -> I
 
 
 def _containers(spec: Mapping[str, Any]) -> dict[str, Obj]:
-    return {one["name"]: one for group in ("initContainers", "containers") for one in spec.get(group) or ()}
+    return {
+        container["name"]: container
+        for group in ("initContainers", "containers")
+        for container in spec.get(group) or ()
+    }
 
 
 def _resource_names(container: Obj) -> Iterator[str]:

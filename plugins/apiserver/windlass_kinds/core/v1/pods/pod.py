@@ -188,7 +188,7 @@ class PodStrategy(Strategy):
 def _keep_observed_generations(status: Obj, before: Obj) -> None:
     if "observedGeneration" in before:
         status.setdefault("observedGeneration", before["observedGeneration"])
-    known = {one.get("type"): one.get("observedGeneration") for one in before.get("conditions") or ()}
+    known = {condition.get("type"): condition.get("observedGeneration") for condition in before.get("conditions") or ()}
     for condition in status.get("conditions") or ():
         if generation := known.get(condition.get("type")):
             condition.setdefault("observedGeneration", generation)

@@ -39,7 +39,7 @@ def summarize(pod: Obj) -> PodSummary:
     """Summarize a pod as kubectl does."""
     spec, status = pod.get("spec") or {}, pod.get("status") or {}
     init = spec.get("initContainers")
-    sidecars = {one.get("name") for one in init if is_sidecar(one)} if init else set()
+    sidecars = {container.get("name") for container in init if is_sidecar(container)} if init else set()
     total = len(spec.get("containers") or []) + len(sidecars)
     reason = status.get("reason") or status.get("phase") or ""
     if _condition(status, "PodScheduled").get("reason") == "SchedulingGated":

@@ -60,7 +60,7 @@ def _why_not_resizable(pod: Obj) -> str:
         return "windows pods cannot be resized"
     # A node that can resize reports the resources of each running container.
     statuses = (pod.get("status") or {}).get("containerStatuses") or ()
-    running = next((one for one in statuses if "running" in (one.get("state") or {})), None)
+    running = next((status for status in statuses if "running" in (status.get("state") or {})), None)
     if running is not None and "resources" not in running:
         return "Pod running on node without support for resize"
     return ""

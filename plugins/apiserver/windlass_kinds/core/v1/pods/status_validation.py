@@ -20,7 +20,7 @@ def validate_pod_status(pod: Pod) -> Iterator[FieldError]:
     """Check the addresses, the condition types, the nominated node, the containers' users and the claims."""
     status = pod.get("status") or {}
     for field in ("podIPs", "hostIPs"):
-        yield from _validate_addresses([one.get("ip") or "" for one in status.get(field) or ()], f"status.{field}")
+        yield from _validate_addresses([entry.get("ip") or "" for entry in status.get(field) or ()], f"status.{field}")
     if status.get("hostIPs") and status["hostIPs"][0].get("ip") != status.get("hostIP"):
         yield invalid("status.hostIPs[0].ip", status["hostIPs"][0].get("ip"), "must be equal to `hostIP`")
     for index, condition in enumerate(status.get("conditions") or ()):
@@ -28,11 +28,13 @@ def validate_pod_status(pod: Pod) -> Iterator[FieldError]:
         yield from invalid_each(f"status.conditions[{index}].type", name, names.validate_qualified_name(name))
     yield from checks.dns_subdomain(status.get("nominatedNodeName"), "status.nominatedNodeName")
     for field in STATUS_FIELDS:
-        for index, one in enumerate(status.get(field) or ()):
-            if "user" in one:
-                yield from _validate_user(one["user"].get("linux") or {}, f"status.{field}[{index}].user.linux")
-            if "allocatedResourcesStatus" in one:
-                yield from validate_device_health(one, pod["spec"], f"status.{field}[{index}]")
+        for index, container_status in enumerate(status.get(field) or ()):
+            if "user" in container_status:
+                yield from _validate_user(
+                    container_status["user"].get("linux") or {}, f"status.{field}[{index}].user.linux"
+                )
+            if "allocatedResourcesStatus" in container_status:
+                yield from validate_device_health(container_status, pod["spec"], f"status.{field}[{index}]")
     if extended := status.get("extendedResourceClaimStatus"):
         yield from validate_extended_claim(extended, pod["spec"], "status.extendedResourceClaimStatus")
     if claims := status.get("resourceClaimStatuses"):
@@ -46,7 +48,7 @@ def _validate_user(user: Mapping[str, Any], path: str) -> Iterator[FieldError]:
 
 def _validate_claims(statuses: Sequence[Obj], claims: Sequence[Obj], path: str) -> Iterator[FieldError]:
     known = {claim.get("name") for claim in claims}
-    yield from duplicates(path, (one.get("name") for one in statuses), "name")
+    yield from duplicates(path, (claim_status.get("name") for claim_status in statuses), "name")
     for index, one in enumerate(statuses):
         if (name := one.get("name")) not in known:
             yield invalid(f"{path}[{index}].name", name, "must match the name of an entry in `spec.resourceClaims`")
@@ -68,7 +70,10 @@ def validate_state_transitions(new: Pod, old: Pod) -> Iterator[FieldError]:
     after = new.get("status") or {}
     before = old.get("status") or {}
     for field in STATUS_FIELDS:
-        results = {one.get("name"): _terminated(one, "state") for one in before.get(field) or ()}
+        results = {
+            container_status.get("name"): _terminated(container_status, "state")
+            for container_status in before.get(field) or ()
+        }
         for index, one in enumerate(after.get(field) or ()):
             result = results.get(one.get("name"))
             if result is None or _terminated(one, "state") is not None or _terminated(one, "lastState") is not None:
@@ -79,7 +84,7 @@ def validate_state_transitions(new: Pod, old: Pod) -> Iterator[FieldError]:
 
 
 def _may_restart(spec: Pod, name: str, exit_code: int) -> bool:
-    container: Obj = next((one for one in all_containers(spec) if one.get("name") == name), {})
+    container: Obj = next((container for container in all_containers(spec) if container.get("name") == name), {})
     policy = policy_after(spec, container, exit_code)
     return policy == "Always" or (policy == "OnFailure" and exit_code != 0) or can_restart_all(spec)
 

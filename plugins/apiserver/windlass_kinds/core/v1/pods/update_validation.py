@@ -96,8 +96,9 @@ def _without_changeable(spec: Mapping[str, Any], old: Mapping[str, Any]) -> dict
 def _node_affinity_narrowed(spec: Mapping[str, Any], old: Mapping[str, Any]) -> bool:
     """Return whether the required node affinity was empty, or has only gained requirements at the ends of its terms."""
     after, before = (
-        (((one.get("affinity") or {}).get("nodeAffinity") or {}).get(REQUIRED) or {}).get("nodeSelectorTerms") or []
-        for one in (spec, old)
+        (((pod_spec.get("affinity") or {}).get("nodeAffinity") or {}).get(REQUIRED) or {}).get("nodeSelectorTerms")
+        or []
+        for pod_spec in (spec, old)
     )
     return not before or (
         len(after) == len(before)

@@ -106,7 +106,9 @@ def container_columns(template_path: str, *, priority: int = 1) -> tuple[Column,
     """Return the columns with the names and the images of a template's containers."""
 
     def joined(obj: Obj, field: str) -> str:
-        return ",".join(one.get(field) or "" for one in value_at(obj, f"{template_path}.spec").get("containers") or ())
+        return ",".join(
+            container.get(field) or "" for container in value_at(obj, f"{template_path}.spec").get("containers") or ()
+        )
 
     return (
         Column(

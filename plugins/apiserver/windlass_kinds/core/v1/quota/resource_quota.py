@@ -90,7 +90,9 @@ def _validate_scopes(spec: Obj) -> list[FieldError]:
         if scope not in SCOPES:
             found.append(invalid(path, scopes, "unsupported scope"))
         found += _validate_scope_resources(spec, scope, path, scopes)
-    selected = [one.get("scopeName") for one in (spec.get("scopeSelector") or {}).get("matchExpressions") or ()]
+    selected = [
+        requirement.get("scopeName") for requirement in (spec.get("scopeSelector") or {}).get("matchExpressions") or ()
+    ]
     for pair in ({BEST_EFFORT, NOT_BEST_EFFORT}, {TERMINATING, NOT_TERMINATING}):
         for place, listed in ((path, scopes), ("spec.scopeSelector.matchExpressions", selected)):
             if pair <= set(listed):
@@ -185,8 +187,8 @@ class ResourceQuotaStrategy(Strategy):
         spec, status = obj.get("spec") or {}, obj.get("status") or {}
         found = validate_amounts(spec.get("hard"), "spec.hard")
         found += _validate_scopes(spec)
-        for one in (spec.get("scopeSelector") or {}).get("matchExpressions") or ():
-            found += _validate_requirement(spec, one)
+        for requirement in (spec.get("scopeSelector") or {}).get("matchExpressions") or ():
+            found += _validate_requirement(spec, requirement)
         for field in ("hard", "used"):
             found += validate_amounts(status.get(field), f"status.{field}")
         return found

@@ -60,8 +60,8 @@ def validate_app_protocols(ports: Sequence[Mapping[str, Any]], path: str) -> lis
     """Check the `appProtocol` of each port."""
     return [
         error
-        for index, one in enumerate(ports)
-        if (name := one.get("appProtocol")) is not None
+        for index, port in enumerate(ports)
+        if (name := port.get("appProtocol")) is not None
         for error in invalid_each(f"{path}[{index}].appProtocol", name, validate_qualified_name(name))
     ]
 
@@ -132,7 +132,7 @@ class EndpointsStrategy(Strategy):
             if not subset.get("addresses") and not subset.get("notReadyAddresses"):
                 found.append(required(path, "must specify `addresses` or `notReadyAddresses`"))
             if len(ports) > 1:
-                found += [required(f"{path}.ports[{n}].name") for n, one in enumerate(ports) if not one.get("name")]
+                found += [required(f"{path}.ports[{n}].name") for n, port in enumerate(ports) if not port.get("name")]
             found += validate_app_protocols(ports, f"{path}.ports")
             for field in ("addresses", "notReadyAddresses"):
                 for n, address in enumerate(subset.get(field) or ()):

@@ -185,14 +185,14 @@ def _external(obj: Obj, _now: datetime) -> str:
         return str(spec.get("externalName", ""))
     ingress = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     balanced = spec.get("type") == "LoadBalancer"
-    addresses = [one.get("ip") or one.get("hostname") or "" for one in ingress] if balanced else []
+    addresses = [entry.get("ip") or entry.get("hostname") or "" for entry in ingress] if balanced else []
     return ",".join([*addresses, *(spec.get("externalIPs") or ())]) or ("<pending>" if balanced else NONE)
 
 
 def _ports(obj: Obj, _now: datetime) -> str:
     listed = [
-        f"{one['port']}{':' + str(one['nodePort']) if one.get('nodePort') else ''}/{one.get('protocol', 'TCP')}"
-        for one in _spec(obj).get("ports") or ()
+        f"{port['port']}{':' + str(port['nodePort']) if port.get('nodePort') else ''}/{port.get('protocol', 'TCP')}"
+        for port in _spec(obj).get("ports") or ()
     ]
     return ",".join(listed) or NONE
 
@@ -227,8 +227,8 @@ class ServiceStrategy(Strategy):
         spec = obj.setdefault("spec", {})
         for name, value in (("type", "ClusterIP"), ("sessionAffinity", "None")):
             spec.setdefault(name, value)
-        for one in spec.get("ports") or ():
-            one["targetPort"] = one.get("targetPort") or one["port"]
+        for port in spec.get("ports") or ():
+            port["targetPort"] = port.get("targetPort") or port["port"]
         _default_affinity(spec)
         _default_traffic_fields(spec)
         for ingress in ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ():

@@ -49,8 +49,8 @@ def keep_allocated(after: Obj, before: Spec) -> None:
     if has_health_check(before) and has_health_check(after) and before.get("healthCheckNodePort"):
         after["healthCheckNodePort"] = after.get("healthCheckNodePort") or before["healthCheckNodePort"]
     if all(has_node_ports(spec) and _allocates_node_ports(spec) for spec in (after, before)):
-        known = {one.get("name") or "": one.get("nodePort") for one in before.get("ports") or ()}
-        used = {one.get("nodePort") for one in after.get("ports") or ()}
+        known = {port.get("name") or "": port.get("nodePort") for port in before.get("ports") or ()}
+        used = {port.get("nodePort") for port in after.get("ports") or ()}
         for one in after.get("ports") or ():
             if not one.get("nodePort") and (number := known.get(one.get("name") or "")) and number not in used:
                 one["nodePort"] = number
@@ -82,8 +82,8 @@ def drop_unused(after: Obj, before: Spec) -> None:
                 del after[name]
     if before.get("clusterIP") and not after.get("clusterIP") and after.get("clusterIPs") == before.get("clusterIPs"):
         after.pop("clusterIPs", None)
-    numbers = {None, 0, *(one.get("nodePort") for one in before.get("ports") or ())}
+    numbers = {None, 0, *(port.get("nodePort") for port in before.get("ports") or ())}
     ports = after.get("ports") or ()
-    if has_node_ports(before) and not has_node_ports(after) and all(one.get("nodePort") in numbers for one in ports):
+    if has_node_ports(before) and not has_node_ports(after) and all(port.get("nodePort") in numbers for port in ports):
         for one in ports:
             one.pop("nodePort", None)

@@ -73,7 +73,7 @@ def validate_service_update(new: Spec, old: Spec) -> list[FieldError]:
         return found
     for name in ("clusterIPs",) if old["clusterIP"] == HEADLESS else ("clusterIPs", "ipFamilies"):
         after, before = new.get(name) or [], old.get(name) or []
-        if any(one != other for one, other in zip(after, before, strict=False)):
+        if any(value != other for value, other in zip(after, before, strict=False)):
             found.append(invalid(f"spec.{name}[0]", after, "may not change once set"))
         elif len(after) < len(before) and new.get("ipFamilyPolicy") != "SingleStack":
             found.append(invalid(f"spec.{name}", after, "set `ipFamilyPolicy` to SingleStack to release an address"))
@@ -126,20 +126,20 @@ def _validate_ports(spec: Spec) -> list[FieldError]:
     ports = spec.get("ports") or []
     seen_names: set[str] = set()
     seen_ports: set[tuple[int, str]] = set()
-    for index, one in enumerate(ports):
-        path, name = f"spec.ports[{index}]", one.get("name") or ""
+    for index, port in enumerate(ports):
+        path, name = f"spec.ports[{index}]", port.get("name") or ""
         if name:
             found += invalid_each(f"{path}.name", name, names.validate_dns1123_label(name))
         elif len(ports) > 1:
             found.append(required(f"{path}.name"))
         if name and name in seen_names:
             found.append(duplicate(f"{path}.name", name))
-        pair = (one.get("port", 0), one.get("protocol", "TCP"))
+        pair = (port.get("port", 0), port.get("protocol", "TCP"))
         if pair in seen_ports:
             found.append(duplicate(path, {"port": pair[0], "protocol": pair[1]}))
         seen_names.add(name)
         seen_ports.add(pair)
-        found += _validate_target(one.get("targetPort", 1), f"{path}.targetPort")
+        found += _validate_target(port.get("targetPort", 1), f"{path}.targetPort")
     return found + _validate_node_ports(spec)
 
 
@@ -152,11 +152,11 @@ def _validate_target(target: int | str, path: str) -> list[FieldError]:
 def _validate_node_ports(spec: Spec) -> list[FieldError]:
     found: list[FieldError] = []
     seen: set[tuple[int, str]] = set()
-    for index, one in enumerate(spec.get("ports") or []):
-        path, number = f"spec.ports[{index}].nodePort", one.get("nodePort")
+    for index, port in enumerate(spec.get("ports") or []):
+        path, number = f"spec.ports[{index}].nodePort", port.get("nodePort")
         if not number:
             continue
-        pair = (number, one.get("protocol", "TCP"))
+        pair = (number, port.get("protocol", "TCP"))
         if spec.get("type") == "ClusterIP":
             found.append(forbidden(path, f"may not be used when `type` is '{spec.get('type')}'"))
         elif pair in seen:

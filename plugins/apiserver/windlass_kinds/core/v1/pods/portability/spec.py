@@ -207,7 +207,7 @@ def _validate_label_keys(spec: Spec, path: str) -> Errors:
         selector = term.get("labelSelector") or {}
         used = [
             *(selector.get("matchLabels") or ()),
-            *(one.get("key") for one in selector.get("matchExpressions") or ()),
+            *(requirement.get("key") for requirement in selector.get("matchExpressions") or ()),
         ]
         for index, key in enumerate(term.get("matchLabelKeys") or ()):
             if used.count(key) > 1:

@@ -50,7 +50,11 @@ def revisions_of(scope: Scope, workload: Obj) -> dict[int, Revision]:
         for obj in scope.items(REPLICASETS if is_deployment else CONTROLLERREVISIONS, selector)
         if (get_controller_of(obj) or {}).get("uid") == workload["metadata"]["uid"]
     ]
-    return {revision.number: revision for revision in sorted(revisions, key=lambda one: one.number) if revision.number}
+    return {
+        revision.number: revision
+        for revision in sorted(revisions, key=lambda revision: revision.number)
+        if revision.number
+    }
 
 
 def _of_replica_set(replica_set: Obj) -> Revision:

@@ -28,7 +28,11 @@ def pod_sections(pod: Obj) -> Obj:
     status = {key: value for key, value in pod.get("status", {}).items() if not key.endswith("ontainerStatuses")}
     containers = {key: spec.get(key) for key in CONTAINER_LISTS}
     spec = {key: value for key, value in spec.items() if key not in containers}
-    addresses = {"podIPs": [one["ip"] for one in status.get("podIPs") or ()] or None, "podIP": None, "hostIPs": None}
+    addresses = {
+        "podIPs": [entry["ip"] for entry in status.get("podIPs") or ()] or None,
+        "podIP": None,
+        "hostIPs": None,
+    }
     return {**containers, "spec": spec, "status": status | addresses}
 
 
@@ -41,7 +45,9 @@ def pod_template(template: Obj) -> Obj:
 
 def _pod_spec(spec: Obj, statuses: Mapping[str, Obj]) -> Obj:
     containers = {
-        key: Verbatim({one["name"]: _container(one, statuses.get(one["name"], {})) for one in spec[key]})
+        key: Verbatim(
+            {container["name"]: _container(container, statuses.get(container["name"], {})) for container in spec[key]}
+        )
         for key in CONTAINER_LISTS
         if spec.get(key)
     }

@@ -51,7 +51,7 @@ class ServiceSelection:
         name = node["metadata"]["name"]
         if self._nodes.get("", name) is not None and name not in self._missing_nodes:
             return []
-        self._missing_nodes = {one for one in self._missing_nodes - {name} if self._pods.count(NODE_INDEX, one)}
+        self._missing_nodes = {node for node in self._missing_nodes - {name} if self._pods.count(NODE_INDEX, node)}
         return self.services_with_pods_on(node)
 
     def services_with_pods_on(self, node: Obj) -> list[str]:

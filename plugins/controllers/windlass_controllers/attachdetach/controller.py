@@ -101,7 +101,11 @@ class AttachDetachController(KeyedController):
         The watch event of each write triggers the following step.
         """
         volume = self._volumes.get("", name)
-        attachments = [one for one in self._attachments.by_index(VOLUME_INDEX, name) if is_managed(one, volume)]
+        attachments = [
+            attachment
+            for attachment in self._attachments.by_index(VOLUME_INDEX, name)
+            if is_managed(attachment, volume)
+        ]
         if volume is not None and not self._is_attachable(volume, attachments):
             volume = None
         if volume is None and not attachments:
@@ -159,7 +163,10 @@ class AttachDetachController(KeyedController):
 
     def _record_errors(self, name: str, users: list[Obj], attachments: list[Obj]) -> None:
         """Show each new error of the attacher on the pods that wait for it."""
-        errors = {one["spec"]["nodeName"]: (one.get("status") or {}).get("attachError") for one in attachments}
+        errors = {
+            attachment["spec"]["nodeName"]: (attachment.get("status") or {}).get("attachError")
+            for attachment in attachments
+        }
         reported, current = self._errors.get(name, set()), set()
         for pod in users:
             if error := errors.get(pod["spec"].get("nodeName")):

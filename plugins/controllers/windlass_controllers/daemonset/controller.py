@@ -36,7 +36,9 @@ class DaemonSetController(WorkloadController):
         if node is not None:
             self._node_facts[name] = node["metadata"].get("labels"), (node.get("spec") or {}).get("taints")
         return (
-            [] if self._node_facts.get(name) == before else [key for one in self._sets.list() for key in own_key(one)]
+            []
+            if self._node_facts.get(name) == before
+            else [key for daemon_set in self._sets.list() for key in own_key(daemon_set)]
         )
 
     async def _sync(self, key: str, daemon_set: Obj) -> float | None:

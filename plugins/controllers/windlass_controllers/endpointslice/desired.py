@@ -141,7 +141,9 @@ def trigger_time(
         for pod in pods
         if phase_of(pod) == "Running" and listed.get(pod["metadata"]["uid"]) != is_ready(pod)
     )
-    return min((one["lastTransitionTime"] for one in changed if one.get("lastTransitionTime")), default="")
+    return min(
+        (condition["lastTransitionTime"] for condition in changed if condition.get("lastTransitionTime")), default=""
+    )
 
 
 def with_trigger_time(metadata: Mapping[str, Any], time: str) -> Obj:

@@ -101,7 +101,12 @@ def plan_slices(owner: SliceOwner, desired: Desired, existing: Sequence[Obj], fa
     for key in sorted({*groups, *desired}, key=str):
         _plan_group(owner, key, list(desired.get(key, ())), groups.get(key, []), plan)
     for family in families:
-        _keep_placeholder(owner, family, [one for one in existing if one["addressType"] == family], plan)
+        _keep_placeholder(
+            owner,
+            family,
+            [endpoint_slice for endpoint_slice in existing if endpoint_slice["addressType"] == family],
+            plan,
+        )
     _reuse_obsolete(owner, plan)
     return plan
 
@@ -109,9 +114,12 @@ def plan_slices(owner: SliceOwner, desired: Desired, existing: Sequence[Obj], fa
 def _reuse_obsolete(owner: SliceOwner, plan: SlicePlan) -> None:
     """Turn a create and a delete into one update, so that no client sees both slices."""
     # The garbage collector is about to delete the slices of an earlier owner with the same name.
-    obsolete = [one for one in plan.delete if is_owned_by(one, owner.obj)]
+    obsolete = [endpoint_slice for endpoint_slice in plan.delete if is_owned_by(endpoint_slice, owner.obj)]
     for old in obsolete:
-        new = next((one for one in plan.create if one["addressType"] == old["addressType"]), None)
+        new = next(
+            (endpoint_slice for endpoint_slice in plan.create if endpoint_slice["addressType"] == old["addressType"]),
+            None,
+        )
         if new is not None:
             plan.create.remove(new)
             plan.delete.remove(old)

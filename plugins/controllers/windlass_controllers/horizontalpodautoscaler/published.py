@@ -103,7 +103,9 @@ def parse_metric(text: str, query: MetricQuery) -> tuple[float | None, bool]:
     """Return the sum of a metric's selected series, and whether it is a counter. Raises ValueError for invalid text."""
     selector = from_label_selector(query.selector or {})
     for family in text_string_to_metric_families(text):
-        chosen = [one.value for one in family.samples if one.name == query.name and selector.matches(one.labels)]
+        chosen = [
+            sample.value for sample in family.samples if sample.name == query.name and selector.matches(sample.labels)
+        ]
         if chosen:
             return sum(chosen), family.type == "counter"
     return None, False

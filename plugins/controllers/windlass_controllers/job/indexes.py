@@ -66,7 +66,7 @@ def parse_indexes(text: str | None, completions: int) -> IndexSet:
 
 def format_indexes(indexes: Iterable[int]) -> str:
     """Format a set as ranges. Two consecutive indexes are listed separately, as in Kubernetes."""
-    intervals = indexes.intervals if isinstance(indexes, IndexSet) else (range(one, one + 1) for one in indexes)
+    intervals = indexes.intervals if isinstance(indexes, IndexSet) else (range(index, index + 1) for index in indexes)
     runs = IndexSet(intervals).intervals  # `add` does not join neighbours
     return ",".join(f"{run[0]}-{run[-1]}" if len(run) > 2 else ",".join(map(str, run)) for run in runs)
 

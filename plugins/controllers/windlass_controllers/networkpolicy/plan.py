@@ -55,7 +55,13 @@ def plan_policy(
     """Return the writes. `existing` are the policy's current slices."""
     metadata = policy["metadata"]
     peers = {peer.name: peer for peer in all_pod_peers(policy)}
-    plan = SlicePlan(delete=[one for one in existing if one["metadata"]["labels"].get(PEER_LABEL) not in peers])
+    plan = SlicePlan(
+        delete=[
+            endpoint_slice
+            for endpoint_slice in existing
+            if endpoint_slice["metadata"]["labels"].get(PEER_LABEL) not in peers
+        ]
+    )
     known = list(pods)
     for name, peer in sorted(peers.items()):
         selection = PeerSelection(peer, metadata["namespace"], namespaces)
@@ -66,7 +72,11 @@ def plan_policy(
                 if addresses:
                     desired.setdefault((family, _ports_of(peer, pod)), []).append(_endpoint(pod, addresses))
         owner = SliceOwner(policy, {MANAGED_BY: MANAGER, POLICY_LABEL: metadata["uid"], PEER_LABEL: name})
-        mine = [one for one in existing if one["metadata"]["labels"].get(PEER_LABEL) == name]
+        mine = [
+            endpoint_slice
+            for endpoint_slice in existing
+            if endpoint_slice["metadata"]["labels"].get(PEER_LABEL) == name
+        ]
         part = plan_slices(owner, desired, mine, ())
         plan.create += part.create
         plan.update += part.update

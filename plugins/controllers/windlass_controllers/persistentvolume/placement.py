@@ -49,7 +49,10 @@ def _is_schedulable(node: ObjView) -> bool:
 
 def _is_allowed(labels: Mapping[str, str], terms: Sequence[ObjView]) -> bool:
     return not terms or any(
-        all(labels.get(one["key"]) in one["values"] for one in term.get("matchLabelExpressions") or ())
+        all(
+            labels.get(requirement["key"]) in requirement["values"]
+            for requirement in term.get("matchLabelExpressions") or ()
+        )
         for term in terms
     )
 

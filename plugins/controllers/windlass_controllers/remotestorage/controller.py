@@ -100,7 +100,7 @@ class RemoteStorageController(KeyedController):
         keys = []
         for handle in _volume_handle(volume):
             keys.append(_key(PERSISTENTVOLUMES, volume))
-            keys += [_key(VOLUMESNAPSHOTCONTENTS, one) for one in self._contents.by_index(HANDLE_INDEX, handle)]
+            keys += [_key(VOLUMESNAPSHOTCONTENTS, content) for content in self._contents.by_index(HANDLE_INDEX, handle)]
         return keys
 
     def _keys_of_claim(self, claim: Obj) -> list[str]:

@@ -28,7 +28,9 @@ class TokenController(KeyedController):
 
     def _secrets_of(self, account: Obj) -> list[str]:
         namespace, name = account["metadata"]["namespace"], account["metadata"]["name"]
-        secrets = [one for one in self._secrets.list(namespace) if annotations_of(one).get(ACCOUNT_NAME) == name]
+        secrets = [
+            secret for secret in self._secrets.list(namespace) if annotations_of(secret).get(ACCOUNT_NAME) == name
+        ]
         return [key for secret in secrets for key in own_key(secret)]
 
     async def reconcile(self, key: str) -> float | None:

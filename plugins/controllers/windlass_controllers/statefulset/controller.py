@@ -32,7 +32,12 @@ class StatefulSetController(WorkloadController):
         namespace, name = claim["metadata"]["namespace"], claim["metadata"]["name"]
         parts = name.split("-")[:-1]  # TEMPLATE-SET-ORDINAL, and both names may contain dashes
         named = (self._sets.get(namespace, "-".join(parts[start:])) for start in range(1, len(parts)))
-        return [key for one in named if one is not None and is_claim_of(one, name) for key in own_key(one)]
+        return [
+            key
+            for stateful_set in named
+            if stateful_set is not None and is_claim_of(stateful_set, name)
+            for key in own_key(stateful_set)
+        ]
 
     async def _sync(self, key: str, stateful_set: Obj) -> float | None:
         owned = await self._claim(stateful_set)

@@ -84,7 +84,11 @@ class VolumeSnapshotController(KeyedController):
     @staticmethod
     def _waiting(snapshots: Any) -> list[str]:
         """Return the keys of snapshots that have no content yet."""
-        waiting = [one for one in snapshots if not (one.get("status") or {}).get("boundVolumeSnapshotContentName")]
+        waiting = [
+            snapshot
+            for snapshot in snapshots
+            if not (snapshot.get("status") or {}).get("boundVolumeSnapshotContentName")
+        ]
         return [key for snapshot in waiting for key in own_key(snapshot)]
 
     async def reconcile(self, key: str) -> float | None:
@@ -205,7 +209,9 @@ class VolumeSnapshotController(KeyedController):
         elif (
             is_being_deleted(content) and has_sidecar and CONTENT_FINALIZER in finalizers and not may_have_copy(content)
         ):
-            await self._update_metadata(content, finalizers=[one for one in finalizers if one != CONTENT_FINALIZER])
+            await self._update_metadata(
+                content, finalizers=[finalizer for finalizer in finalizers if finalizer != CONTENT_FINALIZER]
+            )
         return None
 
     def _started_restores(self, content: Obj) -> list[Obj]:

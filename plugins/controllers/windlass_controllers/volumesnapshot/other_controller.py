@@ -35,7 +35,9 @@ class OtherController:
 
     def is_running(self) -> bool:
         """Return whether the controller runs. One that is installed but cannot start does not count."""
-        return any(one.by_index(NAME, NAME) for one in self._workloads) or any(map(self._is_held, self._leases.list()))
+        return any(informer.by_index(NAME, NAME) for informer in self._workloads) or any(
+            map(self._is_held, self._leases.list())
+        )
 
     def _is_held(self, lease: Obj) -> bool:
         spec = lease.get("spec") or {}

@@ -55,7 +55,11 @@ def content_name(snapshot: Mapping[str, Any]) -> str:
 def choose_class(snapshot: Mapping[str, Any], driver: str, classes: Iterable[Obj]) -> Obj:
     """Return the snapshot's class, by name or as the driver's default. Raises NoSnapshotError."""
     name = snapshot["spec"].get("volumeSnapshotClassName")
-    candidates = [one for one in classes if (one["metadata"]["name"] == name if name else _is_default(one, driver))]
+    candidates = [
+        candidate
+        for candidate in classes
+        if (candidate["metadata"]["name"] == name if name else _is_default(candidate, driver))
+    ]
     if not candidates:
         raise NoSnapshotError(
             f'volumesnapshotclass.snapshot.storage.k8s.io "{name}" not found'

@@ -41,11 +41,15 @@ class HostRoutes:
     def overlapping(self, cidr: str, *, on_link: bool = False) -> list[Route]:
         """Return the specific routes that overlap a range; with `on_link`, only those without a gateway."""
         network = ipaddress.ip_network(cidr)
-        return [one for one in self.specific if overlaps(one.network, network) and not (on_link and one.gateway)]
+        return [
+            route for route in self.specific if overlaps(route.network, network) and not (on_link and route.gateway)
+        ]
 
     def free(self, cidr: str, *, on_link: bool = False) -> list[Network]:
         """Return the parts of a range that `overlapping` routes do not cover."""
-        return subtract(ipaddress.ip_network(cidr), [one.network for one in self.overlapping(cidr, on_link=on_link)])
+        return subtract(
+            ipaddress.ip_network(cidr), [route.network for route in self.overlapping(cidr, on_link=on_link)]
+        )
 
     def vital_address_in(self, cidr: str) -> str:
         """Return an address of the host or of one of its gateways that is in a range, or ''."""
@@ -57,7 +61,9 @@ class HostRoutes:
         """Return nft expressions that match a packet which is about to leave by a default route."""
         routes = [route for route in self.defaults if route.network.version == version]
         word = NFT_FAMILIES[version]
-        return sorted({f"rt {word} nexthop {one.gateway}" if one.gateway else f"oif {one.link}" for one in routes})
+        return sorted(
+            {f"rt {word} nexthop {route.gateway}" if route.gateway else f"oif {route.link}" for route in routes}
+        )
 
 
 def overlaps(first: Network, other: Network) -> bool:

@@ -156,7 +156,9 @@ def _order(acme: client.ClientV2, hosts: tuple[str, ...]) -> Certificate:
     for authorization in order.authorizations:
         if authorization.body.status != messages.STATUS_PENDING:
             continue
-        offered = [one for one in authorization.body.challenges if isinstance(one.chall, challenges.HTTP01)]
+        offered = [
+            challenge for challenge in authorization.body.challenges if isinstance(challenge.chall, challenges.HTTP01)
+        ]
         if not offered:
             raise OrderError(f"no HTTP-01 challenge is offered for {authorization.body.identifier.value}")
         acme.answer_challenge(offered[0], offered[0].response(acme.net.key))

@@ -92,13 +92,20 @@ class AcmeController:
     def _request(self, secret: str) -> Request:
         """Return what all Ingresses that name a Secret request together, without the hosts of other namespaces."""
         ingresses = served_by_us(self._ingresses.by_index("acme-secret", secret), self._classes.list())
-        granted = [(one, host) for one in ingresses for host in requested(one)[secret] if self._check_host(one, host)]
+        granted = [
+            (ingress, host)
+            for ingress in ingresses
+            for host in requested(ingress)[secret]
+            if self._check_host(ingress, host)
+        ]
         hosts = tuple(sorted({host for _, host in granted}))
         return Request(secret, hosts, frozenset(_holder(ingress, host) for ingress, host in granted), ingresses)
 
     def _check_host(self, ingress: ObjView, host: str) -> bool:
         """Return whether an Ingress may have a certificate for a host, and warn if not."""
-        claimants = [rival for name in patterns_of(host) for rival in self._ingresses.by_index("acme-claimed", name)]
+        claimants = [
+            claimant for name in patterns_of(host) for claimant in self._ingresses.by_index("acme-claimed", name)
+        ]
         is_holder = bool(self._histories.count("acme-holder", _holder(ingress, host)))
         if conflicting := find_rival(ingress, host, claimants, is_holder=is_holder):
             message = f"host {host} gets no certificate, because Ingress {conflicting} of another namespace serves it"

@@ -131,7 +131,9 @@ class HostIntegration:
         Rules of legacy iptables have no generation.
         """
         generation = read_generation()
-        has_legacy = any(not one.endswith("-nft") for version in traffic.versions for one in iptables.backends(version))
+        has_legacy = any(
+            not backend.endswith("-nft") for version in traffic.versions for backend in iptables.backends(version)
+        )
         if self._opened == (generation, traffic) and not (force or has_legacy):
             return []
         problems = open_firewall(traffic)
@@ -157,7 +159,7 @@ class HostIntegration:
             trusted_links=["lo", NODE_LINK, self._bridge, self.encrypted_link, *local],
             closed_links={version: sorted(set(found) - bridges.keys()) for version, found in closed.items()},
             is_unbridged=self._is_unbridged(),
-            tunnel_peers=None if peers is None or self._mode != VXLAN else [one.addresses[0] for one in peers],
+            tunnel_peers=None if peers is None or self._mode != VXLAN else [peer.addresses[0] for peer in peers],
         )
 
     def _other_links(self, names: Sequence[str]) -> list[str]:

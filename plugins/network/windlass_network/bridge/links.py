@@ -66,7 +66,9 @@ def remove_former_addresses(netlink: Any, name: str, plan: NodePlan, cluster_cid
         return
     cluster = [ipaddress.ip_network(cidr, strict=False) for cidr in cluster_cidrs]
     for address in map(ipaddress.ip_interface, _addresses(netlink, index)):
-        if any(address.ip in network for network in cluster) and not any(address.ip in one for one in plan.ranges):
+        if any(address.ip in network for network in cluster) and not any(
+            address.ip in network for network in plan.ranges
+        ):
             netlink.addr("del", index=index, address=str(address.ip), prefixlen=address.network.prefixlen)
 
 

@@ -61,9 +61,10 @@ class Record:
         result = self.result or {}
         try:
             ips = tuple(
-                str(ipaddress.ip_interface(one["address"]).ip)
-                for one in result.get("ips") or ()
-                if one.get("interface") is None or result["interfaces"][one["interface"]]["name"] == SANDBOX_INTERFACE
+                str(ipaddress.ip_interface(entry["address"]).ip)
+                for entry in result.get("ips") or ()
+                if entry.get("interface") is None
+                or result["interfaces"][entry["interface"]]["name"] == SANDBOX_INTERFACE
             )
         except (LookupError, TypeError, ValueError, AttributeError) as error:
             raise NetworkDriverError(f"the CNI plugins returned an invalid result: {error!r}") from error

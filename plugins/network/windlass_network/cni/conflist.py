@@ -46,12 +46,15 @@ class Conflist:
     @property
     def bridge(self) -> str:
         """The bridge that pods are attached to, or '' if the list does not use the plugin `bridge`."""
-        return next((one.get("bridge", PLUGIN_DEFAULT_BRIDGE) for one in self.plugins if one["type"] == "bridge"), "")
+        return next(
+            (plugin.get("bridge", PLUGIN_DEFAULT_BRIDGE) for plugin in self.plugins if plugin["type"] == "bridge"), ""
+        )
 
     def on_bridge(self, name: str) -> "Conflist":
         """Return the list with another name for its bridge."""
         return replace(
-            self, plugins=[{**one, "bridge": name} if one["type"] == "bridge" else one for one in self.plugins]
+            self,
+            plugins=[{**plugin, "bridge": name} if plugin["type"] == "bridge" else plugin for plugin in self.plugins],
         )
 
     def programs(self) -> Iterator[str]:

@@ -87,8 +87,17 @@ class Backends:
             return self._of_host(ingress, spec.get("externalName") or "", number, (*via, key))
         if port:
             # A terminating pod bridges the moment until its Service's hold begins.
-            usable = _serving if wait_seconds_of(service) and not any(any(_ready(one)) for one in slices) else _ready
-            return [(address, found) for one in slices if (found := _number(one, port)) for address in usable(one)]
+            usable = (
+                _serving
+                if wait_seconds_of(service) and not any(any(_ready(endpoint_slice)) for endpoint_slice in slices)
+                else _ready
+            )
+            return [
+                (address, found)
+                for endpoint_slice in slices
+                if (found := _number(endpoint_slice, port))
+                for address in usable(endpoint_slice)
+            ]
         if spec.get("clusterIP") == "None" and not spec.get("ports") and isinstance(number, int):
             return [(address, number) for endpoint_slice in slices for address in _ready(endpoint_slice)]
         self._warn(ingress, "ServicePortNotFound", f"service {key} has no TCP port {wanted}")

@@ -63,7 +63,9 @@ def _wildcard_for(address: str) -> str:
 
 def _choose_addresses(wanted: Listen, master: int | None, *, ipv6: bool) -> Listen:
     listeners = [
-        one for one in _read_listeners((wanted.http_port, wanted.https_port), master) if ipv6 or ":" not in one.address
+        listener
+        for listener in _read_listeners((wanted.http_port, wanted.https_port), master)
+        if ipv6 or ":" not in listener.address
     ]
     free = [] if allows_wildcard(listeners) else free_addresses(listeners, _host_addresses(ipv6=ipv6))
     if free:

@@ -256,7 +256,11 @@ def default_class(classes: Sequence[ObjView]) -> str:
 
 def served_by_us(ingresses: Sequence[ObjView], classes: Sequence[ObjView]) -> list[ObjView]:
     """Return the Ingresses whose class is ours, oldest first; without a class, those of the default one."""
-    ours = {one["metadata"]["name"] for one in classes if (one.get("spec") or {}).get("controller") == CONTROLLER}
+    ours = {
+        ingress_class["metadata"]["name"]
+        for ingress_class in classes
+        if (ingress_class.get("spec") or {}).get("controller") == CONTROLLER
+    }
     default = default_class(classes)
     found = []
     for ingress in ingresses:

@@ -48,7 +48,9 @@ def in_matching_order(locations: Iterable[Location]) -> list[Location]:
     """
     ordered: list[Location] = []
     prefixes: list[str] = []
-    for location in sorted(locations, key=lambda one: (-len(one.path), not one.access.is_restricted, one.path)):
+    for location in sorted(
+        locations, key=lambda location: (-len(location.path), not location.access.is_restricted, location.path)
+    ):
         prefix = (literal_prefix(location.path) if location.pattern else location.path).lower()
         position = len(ordered)
         if location.access.is_restricted:

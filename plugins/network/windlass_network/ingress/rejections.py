@@ -36,7 +36,9 @@ class Rejections:
             return plan
         versions, certificates = set(_versions(cluster, plan).values()), set(plan.certificates.values())
         self._ingresses = {version: error for version, error in self._ingresses.items() if version in versions}
-        self._certificates = {one: error for one, error in self._certificates.items() if one in certificates}
+        self._certificates = {
+            certificate: error for certificate, error in self._certificates.items() if certificate in certificates
+        }
         rejected = {key: error for (key, _, _), error in self._ingresses.items()}
         return plan_ingress(replace(cluster, rejected=rejected), self._read)
 

@@ -47,7 +47,11 @@ def _connections(ports: Collection[int]) -> set[tuple[str, str]]:
 
 def limit_old_workers(members: Iterable[Member], limit: int = MAX_OLD_WORKERS) -> None:
     """Terminate the oldest of the old workers beyond the limit, and with them their connections."""
-    old = sorted((one.pid for one in members if one.title.startswith(OLD_WORKER_TITLE)), key=_start_time, reverse=True)
+    old = sorted(
+        (process.pid for process in members if process.title.startswith(OLD_WORKER_TITLE)),
+        key=_start_time,
+        reverse=True,
+    )
     for pid in old[limit:]:
         log.warning("nginx_old_worker_terminated", pid=pid, limit=limit)
         with suppress(ProcessLookupError):

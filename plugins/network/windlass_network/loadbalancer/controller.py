@@ -206,7 +206,9 @@ class LoadBalancerController:
 
     def _holders(self, ip: str) -> dict[str, Obj]:
         """Return the Services that have an address. One that was edited counts as it was, until it is reconciled."""
-        return {key_of(one): one for one in self._services.by_index("balancer-ip", ip)} | self._allocated.get(ip, {})
+        return {
+            key_of(service): service for service in self._services.by_index("balancer-ip", ip)
+        } | self._allocated.get(ip, {})
 
     def _sharers(self, addresses: Sequence[str]) -> dict[str, Obj]:
         """Return the Services that one node must announce together. Dual-stack Services can link several addresses."""
@@ -234,7 +236,9 @@ class LoadBalancerController:
         serving = sorted(
             (node for node in nodes if node["metadata"]["name"] in eligible), key=lambda n: n["metadata"]["name"]
         )
-        balancers = [one for one in self._services.by_index("balancer", "ours") if not self._is_third_party(one)]
+        balancers = [
+            service for service in self._services.by_index("balancer", "ours") if not self._is_third_party(service)
+        ]
         try:
             check_ports(service, balancers, self._reserved_ports(service, nodes))
             addresses = choose_node_addresses(service, serving)

@@ -42,7 +42,10 @@ def parse_pool(text: str) -> Pool:
         first, last = network[0], network[-1]
     if first.version != last.version or int(first) > int(last):
         raise ValueError(f"{text} is not a valid range: expected FIRST-LAST in one IP family, lowest address first")
-    if any(one.is_loopback or one.is_link_local or one.is_multicast or one.is_unspecified for one in (first, last)):
+    if any(
+        address.is_loopback or address.is_link_local or address.is_multicast or address.is_unspecified
+        for address in (first, last)
+    ):
         raise ValueError(f"{text}: a pool must not contain loopback, link-local, multicast or unspecified addresses")
     return Pool(first.version, int(first), int(last))
 
@@ -79,7 +82,9 @@ def balancer_ips(service: ObjView) -> list[str]:
 def node_ips(node: ObjView) -> list[str]:
     """Return a node's own addresses, which may lie in a pool."""
     return [
-        one["address"] for one in (node.get("status") or {}).get("addresses") or () if one.get("type") != "Hostname"
+        entry["address"]
+        for entry in (node.get("status") or {}).get("addresses") or ()
+        if entry.get("type") != "Hostname"
     ]
 
 

@@ -262,7 +262,11 @@ class NftablesProxy:
     async def degradations(self) -> Sequence[Degradation]:
         """Report host networks that overlap a Service range."""
         cidrs = self._config.service_cidrs if self._config is not None else ()
-        return [one for cidr in cidrs for one in overlap_degradations("Service", cidr, self._host.overlapping(cidr))]
+        return [
+            degradation
+            for cidr in cidrs
+            for degradation in overlap_degradations("Service", cidr, self._host.overlapping(cidr))
+        ]
 
     async def teardown(self) -> None:
         """Remove table and routes, unless another agent here still uses them."""

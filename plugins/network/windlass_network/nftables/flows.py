@@ -48,7 +48,11 @@ def removed_routes(before: Sequence[Frontend], now: Sequence[Frontend]) -> set[R
 
 def _routes(frontends: Sequence[Frontend]) -> set[Route]:
     connected = (frontend for frontend in frontends if frontend.protocol not in UDP_PROTOCOLS)
-    return {(one.protocol, one.address, one.port, end.address) for one in connected for end in one.endpoints}
+    return {
+        (frontend.protocol, frontend.address, frontend.port, end.address)
+        for frontend in connected
+        for end in frontend.endpoints
+    }
 
 
 class UdpFrontends:

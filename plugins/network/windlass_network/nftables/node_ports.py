@@ -90,6 +90,10 @@ def _taken_addresses(frontend: Frontend, listeners: Collection[Place]) -> list[s
     """Return the addresses of the listeners that a frontend would take connections from. `::` accepts IPv4 too."""
     if frontend.address and not frontend.on_node:
         return []
-    same = {one.address for one in listeners if (one.protocol, one.port) == (frontend.protocol, frontend.port)}
+    same = {
+        listener.address
+        for listener in listeners
+        if (listener.protocol, listener.port) == (frontend.protocol, frontend.port)
+    }
     reached = {address for address in same if address == "::" or family_of(address) == frontend.family}
     return sorted(address for address in reached if address in WILDCARDS or frontend.address in {"", address})

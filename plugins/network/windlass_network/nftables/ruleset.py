@@ -61,7 +61,10 @@ class AffinityChain:
 
     def members(self) -> list[tuple[str, Endpoint]]:
         """Return a name per endpoint."""
-        return [(f"{self.name}-{short_name(f'{one.address} {one.port}')}", one) for one in self.endpoints]
+        return [
+            (f"{self.name}-{short_name(f'{endpoint.address} {endpoint.port}')}", endpoint)
+            for endpoint in self.endpoints
+        ]
 
 
 @dataclass(slots=True)

@@ -152,7 +152,9 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
             found += builder.cluster(_of_family(inside, family))
             found += builder.external(_of_family(outside, family), ())
             found += builder.external(_of_family(balanced, family), sources)
-            found += [replace(one, on_node=True) for one in builder.external(_of_family(own, family), sources)]
+            found += [
+                replace(frontend, on_node=True) for frontend in builder.external(_of_family(own, family), sources)
+            ]
             found += builder.node_port()
             found += builder.host_port(host_address)
     if state.is_held:

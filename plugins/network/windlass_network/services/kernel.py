@@ -30,7 +30,9 @@ def route_services(netlink: Any, cidrs: Sequence[str], sources: Sequence[str], h
         network = ipaddress.ip_network(cidr)
         source = next((ip for ip in sources if ipaddress.ip_address(ip).version == network.version), None)
         # IPv6 has no default table, and a rejecting route, such as another network driver's, ends the lookup.
-        rejected = any(overlaps(one, network) and (one.prefixlen or not host.defaults) for one in host.rejected)
+        rejected = any(
+            overlaps(rejected, network) and (rejected.prefixlen or not host.defaults) for rejected in host.rejected
+        )
         table = MAIN_TABLE if network.version == 6 or rejected else DEFAULT_TABLE
         for part in host.free(cidr) if table == MAIN_TABLE else [network]:
             route = {"dst": str(part), "oif": LOOPBACK, "priority": METRIC, "proto": SERVICE_ROUTES, "table": table}

@@ -110,7 +110,11 @@ class UserspaceProxy:
     async def degradations(self) -> Sequence[Degradation]:
         """Report host networks that overlap a Service range."""
         cidrs = self._config.service_cidrs if self._config is not None else ()
-        return [one for cidr in cidrs for one in overlap_degradations("Service", cidr, self._host.overlapping(cidr))]
+        return [
+            degradation
+            for cidr in cidrs
+            for degradation in overlap_degradations("Service", cidr, self._host.overlapping(cidr))
+        ]
 
     async def teardown(self) -> None:
         """Stop forwarding and remove the routes, unless another agent here uses them."""

@@ -90,7 +90,7 @@ class KernelDevice:
     def sessions(self) -> dict[str, Session]:
         """See `Device`. A peer with many ranges continues in the next message, where it has only its key."""
         with WireGuard() as wireguard:
-            peers = [one for part in wireguard.info(self._name) for one in part.get_attr("WGDEVICE_A_PEERS") or ()]
+            peers = [peer for part in wireguard.info(self._name) for peer in part.get_attr("WGDEVICE_A_PEERS") or ()]
         return {
             peer.get_attr("WGPEER_A_PUBLIC_KEY").decode(): Session(
                 Endpoint(found["addr"], found["port"]) if (found := peer.get_attr("WGPEER_A_ENDPOINT")) else None,
@@ -146,15 +146,17 @@ class UserspaceDevice:
                 values = peers[base64.b64encode(bytes.fromhex(value)).decode()] = {}
             values[name] = value
         return {
-            key: Session(_endpoint(one.get("endpoint", "")), int(one["rx_bytes"]), int(one["last_handshake_time_sec"]))
-            for key, one in peers.items()
+            key: Session(
+                _endpoint(peer.get("endpoint", "")), int(peer["rx_bytes"]), int(peer["last_handshake_time_sec"])
+            )
+            for key, peer in peers.items()
         }
 
     def set_peer(self, key: str, endpoint: Endpoint | None = None, ranges: Sequence[str] | None = None) -> None:
         """See `Device`."""
         lines = ["set=1", f"public_key={_hex(key)}", *([f"endpoint={endpoint}"] if endpoint else [])]
         if ranges is not None:
-            lines += ["replace_allowed_ips=true", *(f"allowed_ip={one}" for one in ranges)]
+            lines += ["replace_allowed_ips=true", *(f"allowed_ip={network}" for network in ranges)]
             lines.append(f"persistent_keepalive_interval={KEEPALIVE_SECONDS}")
         self._call(lines)
 

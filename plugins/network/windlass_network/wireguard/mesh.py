@@ -109,9 +109,9 @@ class Mesh:
         taken = {own.address, *(peer.address for peer in self.peers)}
         on_link = [route.network for route in host.specific if not route.gateway]
         servers = [
-            one
-            for one in config.api_addresses
-            if one not in taken and any(ipaddress.ip_address(one) in lan for lan in on_link)
+            address
+            for address in config.api_addresses
+            if address not in taken and any(ipaddress.ip_address(address) in lan for lan in on_link)
         ]
         ranges = config.cluster_cidrs, config.service_cidrs
         wanted = ruleset.ruleset(
@@ -199,14 +199,16 @@ class Mesh:
         for peer in self.peers:
             path, session = self._paths.get(peer.name, Path()), self._sessions.get(peer.report.key, Session())
             relay = peer.relay or "a relay" if path.working and path.working.is_relayed else ""
-            tried = [str(one) for one in peer.candidates if one.port == peer.report.port]
+            tried = [str(candidate) for candidate in peer.candidates if candidate.port == peer.report.port]
             found.append(Tunnel(peer.name, path.is_up(now), str(path.working or ""), relay, session.handshake, tried))
         return sorted(found)
 
     def _save(self, now: float) -> None:
         """Write the tunnels for `status` and `doctor`. A handshake alone waits a while, to spare the disk."""
         tunnels, (saved_at, saved) = self.tunnels(now), self._saved
-        is_same = [one._replace(handshake=0) for one in tunnels] == [one._replace(handshake=0) for one in saved]
+        is_same = [tunnel._replace(handshake=0) for tunnel in tunnels] == [
+            tunnel._replace(handshake=0) for tunnel in saved
+        ]
         if saved_at == -math.inf or (tunnels != saved and (not is_same or now - saved_at >= SAVE_SECONDS)):
             try:
                 write_atomically(self._site.directory / TUNNELS, json.dumps(tunnels))
@@ -236,14 +238,14 @@ def _own_addresses(site: Site, servers: Sequence[str]) -> list[str]:
     for target in (*servers, "192.0.2.1"):  # a documentation address; nothing is sent
         with (
             suppress(OSError),
-            socket.socket(socket.AF_INET6 if ":" in target else socket.AF_INET, socket.SOCK_DGRAM) as one,
+            socket.socket(socket.AF_INET6 if ":" in target else socket.AF_INET, socket.SOCK_DGRAM) as probe,
         ):
-            one.connect((target, site.port))
-            found.append(one.getsockname()[0])
+            probe.connect((target, site.port))
+            found.append(probe.getsockname()[0])
     return [
-        one
-        for one in dict.fromkeys(found)
-        if not (ipaddress.ip_address(one).is_loopback or (site.is_private and one == site.config.node_ip))
+        address
+        for address in dict.fromkeys(found)
+        if not (ipaddress.ip_address(address).is_loopback or (site.is_private and address == site.config.node_ip))
     ]
 
 

@@ -188,7 +188,10 @@ class Encryption:
         assert self._mesh is not None
         assert self.access is not None
         ready = {node["metadata"]["name"] for node in self.access.nodes.list() if _is_ready(node)}
-        missing = ready - {self._node["metadata"]["name"], *(one.peer for one in self._mesh.tunnels(now) if one.is_up)}
+        missing = ready - {
+            self._node["metadata"]["name"],
+            *(tunnel.peer for tunnel in self._mesh.tunnels(now) if tunnel.is_up),
+        }
         return f"it has no tunnel to {', '.join(sorted(missing)[:5])}" if missing else ""
 
     async def _publish(self, access: NodeAccess) -> None:

@@ -80,9 +80,9 @@ class Path:
 
     def _search(self, now: float, *, is_new: bool) -> Step:
         """Try the next path. The one that worked comes first for a new key, and last after it has fallen silent."""
-        others = [one for one in self.options if one and one != self.working]
+        others = [option for option in self.options if option and option != self.working]
         if self.working and not is_new and self.attempts == 0:
-            others.sort(key=lambda one: not one.is_relayed)
+            others.sort(key=lambda option: not option.is_relayed)
         cycle = [self.working, *others] if self.working else others
         turn = self.attempts + (self.heard_at > -math.inf)
         self.attempts, self.received_bytes = self.attempts + 1, 0

@@ -93,7 +93,11 @@ def plan_peers(
     members = [member for member in members if not _hides_a_node(member, members, cluster_cidrs)]
     peers = list(_without_conflicts(own, members, host))
     relays = [peer for peer in peers if peer.is_relay]
-    public = [one for one in api_addresses if _is_unicast(one) and all(one != member.address for member in members)]
+    public = [
+        address
+        for address in api_addresses
+        if _is_unicast(address) and all(address != member.address for member in members)
+    ]
     inside = [INTERNAL, *(network for member in (own, *peers) for network in member.ranges)]
     inside += [ipaddress.ip_network(peer.address) for peer in peers if peer.address and peer.report.is_private]
 
@@ -102,7 +106,9 @@ def plan_peers(
         return endpoint.address not in host.addresses and not any(address in network for network in inside)
 
     def completed(peer: Member) -> Member:
-        common = (one.name for one in relays if one.name in own.report.relays and one.name in peer.report.relays)
+        common = (
+            relay.name for relay in relays if relay.name in own.report.relays and relay.name in peer.report.relays
+        )
         candidates = dict.fromkeys(_candidates(own, peer, relays, host, public))
         is_direct = peer.name in own.report.relays or (own.is_relay and own.name in peer.report.relays)
         relay = "" if is_direct else min(common, default="")
@@ -137,7 +143,7 @@ def _without_conflicts(own: Member, members: Sequence[Member], host: HostRoutes)
         # The host keeps its own gateway, although a machine in another LAN has the same address.
         is_routed = member.address and member.address not in taken and not host.vital_address_in(member.address)
         is_routed = is_routed and not any(
-            ipaddress.ip_address(member.address) in one for one in (INTERNAL, *everywhere)
+            ipaddress.ip_address(member.address) in network for network in (INTERNAL, *everywhere)
         )
         taken |= {report.key, member.address, member.relay_address}
         ranges += member.ranges
@@ -152,7 +158,9 @@ def _candidates(
     if peer.report.is_private:  # its LAN's addresses mean something else in another LAN, and nothing on the internet
         networks = [route.network for route in host.specific]
         parsed = map(ipaddress.ip_address, published)
-        published = [str(one) for one in parsed if one.is_global or any(one in network for network in networks)]
+        published = [
+            str(address) for address in parsed if address.is_global or any(address in network for network in networks)
+        ]
     # The address at which the API is reached may be the public one of a cloud server, which no link of it has.
     public = api_addresses if peer.is_control_plane else []
     for address in [*public, *published] if own.report.is_private else [*published, *public]:

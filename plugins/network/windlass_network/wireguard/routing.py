@@ -83,7 +83,9 @@ def plan_routes(
             continue
         limit = mtu - RELAY_OVERHEAD if peer.name in relayed else 0
         yield from (
-            Route(CLUSTER_TABLE, str(one), sources[one.version], limit) for one in peer.ranges if one.version in sources
+            Route(CLUSTER_TABLE, str(network), sources[network.version], limit)
+            for network in peer.ranges
+            if network.version in sources
         )
         if peer.address and own.address and (":" in peer.address) == (":" in own.address):
             table = CLUSTER_TABLE if peer.report.is_private else MACHINES_TABLE
@@ -116,9 +118,9 @@ def plan_rules(
             and not (address.is_loopback or address.is_link_local)
         ):
             yield bypass._replace(src=str(address), src_len=bits)
-    for network in (one for one in own.ranges if one.version == version):
+    for network in (network for network in own.ranges if network.version == version):
         yield Rule(bypass.family, PODS, FR_ACT_TO_TBL, MACHINES_TABLE, str(network.network_address), network.prefixlen)
-    for text in (one for one in hidden if ipaddress.ip_address(one).version == version):
+    for text in (address for address in hidden if ipaddress.ip_address(address).version == version):
         yield Rule(
             bypass.family, PODS, FR_ACT_TO_TBL, MACHINES_TABLE, dst=text, dst_len=bits, ip_proto=socket.IPPROTO_TCP
         )
@@ -160,13 +162,13 @@ def sync_routes(netlink: Any, index: int, wanted: Collection[Route]) -> None:
     """Install exactly these routes through a link."""
     present = {
         Route(
-            one.get("table"),
-            f"{one.get('dst')}/{one['dst_len']}",
-            one.get("prefsrc"),
-            one.get(("metrics", "mtu")) or 0,
+            route.get("table"),
+            f"{route.get('dst')}/{route['dst_len']}",
+            route.get("prefsrc"),
+            route.get(("metrics", "mtu")) or 0,
         )
         for family in FAMILIES.values()
-        for one in netlink.get_routes(family=family, proto=PROTOCOL, oif=index)
+        for route in netlink.get_routes(family=family, proto=PROTOCOL, oif=index)
     }
     for route in set(wanted) - present:
         options = {"metrics": {"mtu": route.mtu}} if route.mtu else {}

@@ -24,7 +24,9 @@ def access_variables(locations: Sequence[Location]) -> Iterator[str]:
     """Yield what the `http` block needs for the access control of the locations."""
     yield 'map $server_addr $own_address { "~:" "[$server_addr]"; default $server_addr; }'
     yield from _range_variables(locations)
-    for zone, limits in {_zone(one): one.limits for one in locations if _is_counted(one.limits)}.items():
+    for zone, limits in {
+        _zone(location): location.limits for location in locations if _is_counted(location.limits)
+    }.items():
         key = "$binary_remote_addr"
         if limits.exempt:
             # An empty key is not counted.
@@ -43,7 +45,11 @@ def _is_counted(limits: Limits) -> bool:
 
 def _range_variables(locations: Sequence[Location]) -> Iterator[str]:
     """Yield each list of source ranges once, however many locations use it."""
-    lists = (ranges for one in locations for ranges in (one.access.allow, one.access.deny, one.limits.exempt))
+    lists = (
+        ranges
+        for location in locations
+        for ranges in (location.access.allow, location.access.deny, location.limits.exempt)
+    )
     for ranges in dict.fromkeys(filter(None, lists)):
         yield from block(f"geo {_is_in(ranges)}", (f"{cidr} 1;" for cidr in ranges.split()))
 

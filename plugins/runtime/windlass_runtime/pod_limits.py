@@ -73,7 +73,9 @@ class PodLimits:
         """Set the CPU weights of the cgroups above the pods' cgroups. Raises RuntimeDriverError."""
         if not self.is_permitted:
             return
-        weights = {pod_cgroups.docker_parent(path, systemd=self._systemd): one for path, one in cpu_millis.items()}
+        weights = {
+            pod_cgroups.docker_parent(path, systemd=self._systemd): millis for path, millis in cpu_millis.items()
+        }
         if self._systemd:
             with suppress(NoSystemBusError):  # then `create` writes the files too
                 await self._slices.set_weights(weights)

@@ -192,5 +192,7 @@ def _explanation(body: bytes) -> str:
     with suppress(ValueError, KeyError):
         found = go_json.decode(body, {"details": str, "errors": [{"code": str, "message": str}]})
         # Docker Hub's token service has `details` instead of `errors`.
-        return quoted(found.get("details") or "; ".join(one.get("message") or one["code"] for one in found["errors"]))
+        return quoted(
+            found.get("details") or "; ".join(error.get("message") or error["code"] for error in found["errors"])
+        )
     return ""

@@ -164,4 +164,6 @@ def hosts_file(settings: RegistrySettings, registry: str) -> str:
 
     *mirrors, own = settings.endpoints(registry)
     # containerd 1.6 ignores a file without a `host` table.
-    return tomli_w.dumps({"server": own.api_url, **host(own), "host": {one.api_url: host(one) for one in mirrors}})
+    return tomli_w.dumps(
+        {"server": own.api_url, **host(own), "host": {mirror.api_url: host(mirror) for mirror in mirrors}}
+    )

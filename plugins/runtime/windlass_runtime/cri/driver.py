@@ -430,7 +430,9 @@ class CriDriver:
     async def container_stats(self) -> Sequence[ContainerStats]:
         """Measure every running container."""
         containers = await self._inventory.containers()
-        return await self._stats.read([one for one in containers if one.state is ContainerState.RUNNING])
+        return await self._stats.read(
+            [container for container in containers if container.state is ContainerState.RUNNING]
+        )
 
     async def pull_image(self, image: str, auth: RegistryAuth | None = None) -> str:
         """Pull from the image's registry."""

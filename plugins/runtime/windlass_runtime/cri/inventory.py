@@ -130,7 +130,9 @@ class Inventory:
         self._containers[listed.id] = status
 
         async def is_running() -> bool:
-            return any(one.state is not ContainerState.EXITED for one in await self.containers(id=status.id))
+            return any(
+                container.state is not ContainerState.EXITED for container in await self.containers(id=status.id)
+            )
 
         if status.state is ContainerState.RUNNING:
             self._watch(status.sandbox_id, status.id, pid, is_running)

@@ -31,7 +31,9 @@ class StatsReader:
 
     async def read(self, running: Sequence[ContainerStatus]) -> list[ContainerStats]:
         """Measure these containers, except those that have exited meanwhile. Raises RuntimeDriverError."""
-        self._reported = {one.id: self._reported[one.id] for one in running if one.id in self._reported}
+        self._reported = {
+            container.id: self._reported[container.id] for container in running if container.id in self._reported
+        }
         await asyncio.gather(*(self._query(container.id) for container in running if self._is_due(container)))
         reported = {container_id: stats for container_id, (_, stats) in self._reported.items()}
         return await asyncio.to_thread(self._measure, running, reported)

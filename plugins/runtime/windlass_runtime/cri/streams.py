@@ -134,7 +134,9 @@ class AttachStream(_Stream):
             raise RuntimeDriverError("the connection to the runtime was lost")
         with suppress(TimeoutError):
             await asyncio.wait_for(self._inventory.wait_exit(self._container_id), DETACHED_SECONDS)
-        return next((one.exit_code for one in await self._inventory.containers(id=self._container_id)), KILLED)
+        return next(
+            (container.exit_code for container in await self._inventory.containers(id=self._container_id)), KILLED
+        )
 
     async def close(self) -> None:
         """Detach."""
@@ -151,7 +153,9 @@ class Streams:
         self._commands = Commands()
 
     async def _running(self, container_id: str) -> ContainerStatus:
-        known = [one for one in self._inventory.running() if one.id == container_id]  # saves a call in every exec
+        known = [
+            container for container in self._inventory.running() if container.id == container_id
+        ]  # saves a call in every exec
         for found in known or await self._inventory.containers(id=container_id):
             if found.state is ContainerState.RUNNING:
                 return found

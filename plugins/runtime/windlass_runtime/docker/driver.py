@@ -102,7 +102,7 @@ class DockerDriver(NamedVolumes):
         self._version = ""
         self._features = RuntimeFeatures()
         self._info: Mapping[str, Any] = {}
-        self._is_info_doubtful = False
+        self._may_info_be_stale = False
         self._limits = DockerLimits({}, Slices())
         self._slots = Slots(CONCURRENT_STARTS, START_HOLD_SECONDS)
         self._prepared = False
@@ -177,8 +177,8 @@ class DockerDriver(NamedVolumes):
 
     async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
         """Return the daemon's features. The query is costly, so it is repeated only while devices are rejected."""
-        if self._is_info_doubtful:
-            self._is_info_doubtful = False
+        if self._may_info_be_stale:
+            self._may_info_be_stale = False
             await self._read_info()
         return {"": self._features}
 
@@ -188,7 +188,7 @@ class DockerDriver(NamedVolumes):
             if config.cdi:
                 await asyncio.to_thread(cdi.for_daemon, config, config.cdi, self._info)
         except RuntimeDriverError:
-            self._is_info_doubtful = True
+            self._may_info_be_stale = True
             raise
 
     async def _create(self, name: str, body: dict[str, Any], reason: str) -> str:

@@ -78,7 +78,9 @@ class Puller:
 
     def progress(self, image: str) -> PullProgress | None:
         """Return the progress of an image's layers, or None if none are being pulled."""
-        return next((one.progress() for one, name in self._transfers.items() if name == _stored_name(image)), None)
+        return next(
+            (transfer.progress() for transfer, name in self._transfers.items() if name == _stored_name(image)), None
+        )
 
     async def pull(self, image: str, auth: RegistryAuth | None, local: LocalImage | None) -> str:
         """Pull an image from the first server that has it, unless `local` is current. Return its id."""

@@ -114,7 +114,12 @@ class ImageStore:
         if "@" in image:
             wanted = _with_digest(normal_name(image), image.partition("@")[2])
             return next(
-                (one for one in self._all() if one.digest and _with_digest(one.name, one.digest) == wanted), None
+                (
+                    stored
+                    for stored in self._all()
+                    if stored.digest and _with_digest(stored.name, stored.digest) == wanted
+                ),
+                None,
             )
         return None
 

@@ -48,7 +48,9 @@ class InvariantChecker:
         if before and node != before:
             self.problems.append(f"revision {change.revision}: {change.key} was bound to {before} and then to {node}")
         if node and not before and node in self._nodes:
-            colocated = [one for one in self._pods.values() if one["spec"].get("nodeName") == node and one is not pod]
+            colocated = [
+                other for other in self._pods.values() if other["spec"].get("nodeName") == node and other is not pod
+            ]
             for problem in broken_rules(pod, self._nodes[node], [other for other in colocated if not has_ended(other)]):
                 self.problems.append(f"revision {change.revision}: {change.key} was bound to {node}: {problem}")
 

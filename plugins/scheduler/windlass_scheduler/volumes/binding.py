@@ -283,8 +283,13 @@ class VolumeBinding:
 
     def waits_for(self, pod: PodInfo) -> str:
         """See `WaitingPlugin`."""
-        found = ((self._cache.claims.get(*one.claim.split("/")), one) for one in self._decisions.of_pod(pod.uid))
-        return "; ".join(self._missing(claim, one) for claim, one in found if claim and not is_fully_bound(claim))
+        found = (
+            (self._cache.claims.get(*decision.claim.split("/")), decision)
+            for decision in self._decisions.of_pod(pod.uid)
+        )
+        return "; ".join(
+            self._missing(claim, decision) for claim, decision in found if claim and not is_fully_bound(claim)
+        )
 
     def _missing(self, claim: ObjView, decision: Decision) -> str:
         name = claim["metadata"]["name"]

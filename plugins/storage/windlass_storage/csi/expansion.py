@@ -86,7 +86,9 @@ class NodeExpansion:
             self._postponed.add((volume.driver, volume.handle))
             self._report(claim, volume, "Warning", "VolumeResizeFailed", "failed: the driver lacks EXPAND_VOLUME")
             return
-        conditions = [one for one in claim["status"].get("conditions") or () if one["type"] not in CONDITIONS]
+        conditions = [
+            condition for condition in claim["status"].get("conditions") or () if condition["type"] not in CONDITIONS
+        ]
         capacity = {"storage": current["spec"]["capacity"]["storage"]}
         await self._write(claim, {"capacity": capacity, "conditions": conditions, STATUSES: None})
         self._report(claim, volume, "Normal", "FileSystemResizeSuccessful", "succeeded")

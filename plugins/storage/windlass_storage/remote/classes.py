@@ -21,7 +21,10 @@ REPLACED_DEFAULTS = "windlass.dev/replaced-defaults"
 
 async def all_classes(client: Client) -> dict[str, Obj]:
     """Return the StorageClasses by name."""
-    return {one["metadata"]["name"]: one for one in (await client.list(STORAGECLASSES))["items"]}
+    return {
+        storage_class["metadata"]["name"]: storage_class
+        for storage_class in (await client.list(STORAGECLASSES))["items"]
+    }
 
 
 async def find_class(client: Client, name: str) -> Obj | None:
@@ -87,7 +90,7 @@ async def delete_credentials(client: Client, name: str) -> None:
 async def make_default(client: Client, name: str) -> None:
     """Make a class the only default."""
     classes = await all_classes(client)
-    others = [other for other, one in classes.items() if other != name and is_default_class(one)]
+    others = [other for other, storage_class in classes.items() if other != name and is_default_class(storage_class)]
     earlier = [replaced for other in (*others, name) for replaced in _replaced(classes[other])]
     history = ",".join(dict.fromkeys([*others, *earlier]))
     await _annotate(client, name, {IS_DEFAULT: "true", REPLACED_DEFAULTS: history or None})
@@ -121,7 +124,7 @@ async def users_of(client: Client, name: str) -> list[str]:
     bound = {claim["spec"].get("volumeName") for claim in claims}
     found = [f"claim {claim['metadata']['namespace']}/{claim['metadata']['name']}" for claim in claims]
     volumes = (await client.list(PERSISTENTVOLUMES))["items"]
-    own = {one["metadata"]["name"]: one for one in volumes if one["spec"].get("storageClassName") == name}
+    own = {volume["metadata"]["name"]: volume for volume in volumes if volume["spec"].get("storageClassName") == name}
     return found + [describe_unclaimed(own[volume]) for volume in sorted(own.keys() - bound)]
 
 

@@ -118,7 +118,9 @@ async def _check(checks: NodeChecks, nodes: Sequence[str], *, is_new: bool) -> N
 @plugin_options(PLUGIN)
 async def list_storage(client: Client) -> None:
     """List the StorageClasses that `add` created."""
-    volumes = Counter(one["spec"].get("storageClassName") for one in (await client.list(PERSISTENTVOLUMES))["items"])
+    volumes = Counter(
+        volume["spec"].get("storageClassName") for volume in (await client.list(PERSISTENTVOLUMES))["items"]
+    )
     rows = [("NAME", "ADDRESS", "DEFAULT", "RECLAIM POLICY", "VOLUMES")]
     for name, found in (await classes.all_classes(client)).items():
         if found["provisioner"] == PROVISIONER:

@@ -242,7 +242,9 @@ class RemoteDriver:
             fault = await self._calls.at_once(service, "fault", mount)
         if not fault and isinstance(service, KernelService):
             await self._rebind_stale(service, mount)
-        outdated = sorted(one.pod for one in self._targets.values() if one.staging == mount.path and one.is_outdated)
+        outdated = sorted(
+            target.pod for target in self._targets.values() if target.staging == mount.path and target.is_outdated
+        )
         if outdated and not fault:
             fault = f"a stale mount was replaced, which running containers keep; recreate the pod {', '.join(outdated)}"
         return f"{service.share.url}: {fault}" if fault else ""

@@ -139,7 +139,7 @@ def main() -> None:
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # a walk has a descriptor for each level
     name, arguments = json.load(sys.stdin)
-    operation = next(one for one in OPERATIONS if one.__name__ == name)
+    operation = next(operation for operation in OPERATIONS if operation.__name__ == name)
     try:
         response = {"result": operation(**arguments)}
     except ShareError as error:

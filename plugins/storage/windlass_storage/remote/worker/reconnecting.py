@@ -20,7 +20,11 @@ class _Mount(NamedTuple):
 
 def reconnect(source: str, staging: str) -> bool:
     """Replace the dead mounts named `source` by the live one at `staging`. Return whether all were replaced."""
-    live = [one.device for one in mounts_of("self") if one.source == source and one.path == os.path.realpath(staging)]
+    live = [
+        mount.device
+        for mount in mounts_of("self")
+        if mount.source == source and mount.path == os.path.realpath(staging)
+    ]
     seen: set[int] = set()
     is_complete = True
     for process in ("self", *filter(str.isdigit, os.listdir("/proc"))):
@@ -30,8 +34,8 @@ def reconnect(source: str, staging: str) -> bool:
                 continue
             table = mounts_of(process)
             seen.add(identity)
-            parents = {one.parent for one in table}
-            for dead in (one for one in table if one.source == source and one.device not in live):
+            parents = {mount.parent for mount in table}
+            for dead in (mount for mount in table if mount.source == source and mount.device not in live):
                 # A volume that is mounted inside this one would be lost.
                 if dead.id in parents or not _replace(dead, staging, process, namespace.fileno()):
                     is_complete = False
@@ -63,5 +67,5 @@ def mounts_of(process: str) -> list[_Mount]:
         for line in table:
             before, _, after = line.partition(" - ")
             fields = [*before.split(" ")[:6], after.split(" ")[1]]
-            found.append(_Mount(*(re.sub(r"\\(\d{3})", lambda code: chr(int(code[1], 8)), one) for one in fields)))
+            found.append(_Mount(*(re.sub(r"\\(\d{3})", lambda code: chr(int(code[1], 8)), field) for field in fields)))
     return found

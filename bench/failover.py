@@ -83,7 +83,10 @@ def kubectl(*arguments, text=None):
 
 
 def is_ready(obj):
-    return any((one["type"], one["status"]) == ("Ready", "True") for one in obj["status"].get("conditions", ()))
+    return any(
+        (condition["type"], condition["status"]) == ("Ready", "True")
+        for condition in obj["status"].get("conditions", ())
+    )
 
 
 class Drill:
@@ -97,7 +100,7 @@ class Drill:
         await self.wait_until_healthy()
         print(f"| fault | {' | '.join(BOUNDS_SECONDS)} | failed requests during the repair |")
         print("|---" * (len(BOUNDS_SECONDS) + 2) + "|", flush=True)
-        for fault, _, target in (one.partition(":") for one in faults):
+        for fault, _, target in (fault.partition(":") for fault in faults):
             await self.apply(fault, await self.gather_roles() if target == "leader" else int(target))
         await self.check_writes()
 
@@ -141,7 +144,7 @@ class Drill:
         seconds = self.measure(healthy, began, repaired) | {"Endpoints kubernetes": removed_at - began}
         if had_address:
             pool = self.clients.results["pool", 0], self.clients.results["pool holder", 0]
-            seconds["pool address"] = max(last_failure(one, began, repaired) for one in pool)
+            seconds["pool address"] = max(last_failure(client, began, repaired) for client in pool)
         self.report(title, seconds, self.check_recovery(title, healthy, repaired))
         if await self.containers(healthy) != before:
             self.problems.append(f"{title}: a pod on a healthy node was replaced")
@@ -162,7 +165,7 @@ class Drill:
             if f"{SUBNET}.{number}" not in await self.endpoints("kubernetes"):
                 removed_at = min(removed_at, time.monotonic())
             nodes = await self.clients.read("/api/v1/nodes")
-            not_ready |= healthy - {one["metadata"]["name"] for one in nodes["items"] if is_ready(one)}
+            not_ready |= healthy - {node["metadata"]["name"] for node in nodes["items"] if is_ready(node)}
             await asyncio.sleep(0.25)
         self.problems += [f"{title}: {name} was not Ready" for name in not_ready]
         return removed_at
@@ -187,7 +190,7 @@ class Drill:
     def check_recovery(self, title, healthy, repaired):
         """Return how many requests failed after the repair began."""
         probes = [*itertools.product(PROBES, healthy), ("pool", 0)]
-        failed = sorted(at for one in probes for at, ok in self.clients.results[one] if at > repaired and not ok)
+        failed = sorted(at for probe in probes for at, ok in self.clients.results[probe] if at > repaired and not ok)
         if failed and failed[-1] - failed[0] > BOUNDS_SECONDS["Service"]:
             self.problems.append(f"{title}: requests failed for {failed[-1] - failed[0]:.1f} s during the repair")
         return len(failed)
@@ -204,13 +207,13 @@ class Drill:
 
     async def is_healthy(self, since):
         clients = [*itertools.product(("writes", *PROBES), self.members), ("pool", 0)]
-        works = all(any(ok and at > since for at, ok in self.clients.results[one][-1:]) for one in clients)
+        works = all(any(ok and at > since for at, ok in self.clients.results[client][-1:]) for client in clients)
         counts = {len(await self.endpoints(name)) for name in ("kubernetes", "web")}
         return works and counts == {len(self.members)}
 
     async def endpoints(self, service):
         subsets = (await self.clients.read(f"{SPACE}/endpoints/{service}")).get("subsets", ())
-        return {one["ip"] for subset in subsets for one in subset.get("addresses", ())}
+        return {address["ip"] for subset in subsets for address in subset.get("addresses", ())}
 
     async def containers(self, numbers):
         pods = (await self.clients.read(f"{SPACE}/pods?labelSelector=app%3Dweb"))["items"]
@@ -220,7 +223,7 @@ class Drill:
     async def check_writes(self):
         acknowledged = set(self.clients.acknowledged)
         stored = (await self.clients.read(f"{SPACE}/configmaps", timeout_seconds=30))["items"]
-        lost = acknowledged - {one["metadata"]["name"] for one in stored}
+        lost = acknowledged - {obj["metadata"]["name"] for obj in stored}
         print(f"\n{len(lost)} of {len(acknowledged)} acknowledged writes were lost.")
         print(f"At most {self.clients.most_holders} node had the pool address at any time.")
         if lost:
@@ -252,7 +255,7 @@ def parse_options():
     parser.add_argument("--logs", type=Path, help="a new directory for the machines' logs")
     options = parser.parse_args()
     valid = {f"{fault}:{number}" for fault in ("kill", "cut", "replace") for number in (1, 2, 3, "leader")}
-    if not valid.issuperset(options.faults) or any(one.startswith("replace") for one in options.faults[:-1]):
+    if not valid.issuperset(options.faults) or any(fault.startswith("replace") for fault in options.faults[:-1]):
         parser.error(
             "a fault is kill, cut or replace, and a machine is 1, 2, 3 or leader; replace must be the last fault"
         )

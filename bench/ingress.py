@@ -130,10 +130,12 @@ def main() -> None:
         proxies = start_all(Path(root), {**pythons, "ingress": Path(sys.executable)}, stack)
         rounds = [{name: measure(*proxy) for name, proxy in proxies.items()} for _ in range(ROUNDS)]
         for name, (_, master) in proxies.items():
-            rate, cost = (statistics.median(one[name][index] for one in rounds) for index in (0, 1))
+            rate, cost = (statistics.median(results[name][index] for results in rounds) for index in (0, 1))
             print(f"  {name}: {rate:,.0f} requests/s, {cost:.1f} us of CPU time each, {megabytes(master):.1f} MB")
     for name in ("bare nginx", *pythons):
-        rate, cost = (statistics.median(one["ingress"][at] / one[name][at] for one in rounds) for at in (0, 1))
+        rate, cost = (
+            statistics.median(results["ingress"][at] / results[name][at] for results in rounds) for at in (0, 1)
+        )
         print(f"  ingress has {rate:.0%} of the rate of {name}, and {cost:.2f} times its CPU time")
 
 

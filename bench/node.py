@@ -98,7 +98,7 @@ def metadata(name, group):
 def has_condition(kind):
     def check(event):
         conditions = event["object"].get("status", {}).get("conditions") or ()
-        return any(one["type"] == kind and one["status"] == "True" for one in conditions)
+        return any(condition["type"] == kind and condition["status"] == "True" for condition in conditions)
 
     return check
 

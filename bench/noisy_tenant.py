@@ -248,8 +248,10 @@ async def roll_out(tenant, seconds):
 async def readiness(admin):
     """Return each Node's condition Ready and when it last changed."""
     nodes = (await admin.call("GET", "/api/v1/nodes"))["items"]
-    conditions = [one for node in nodes for one in node["status"]["conditions"] if one["type"] == "Ready"]
-    return [(one["status"], one["lastTransitionTime"]) for one in conditions]
+    conditions = [
+        condition for node in nodes for condition in node["status"]["conditions"] if condition["type"] == "Ready"
+    ]
+    return [(condition["status"], condition["lastTransitionTime"]) for condition in conditions]
 
 
 async def observe(title, admin, tenant, data_dir, duration):
@@ -264,7 +266,7 @@ async def observe(title, admin, tenant, data_dir, duration):
     p50, p99 = (statistics.quantiles(latencies, n=100, method="inclusive")[at] for at in (49, 98))
     megabytes = sum(memory_kib(pid, "Pss") for pid in processes(data_dir.root)) / 1024
     rolled = f"{len(rollouts)}, {statistics.median(rollouts):.1f} s each" if rollouts else "none"
-    cells = [title, len(latencies), *(f"{one * 1000:.0f}" for one in (p50, p99, max(latencies))), rolled]
+    cells = [title, len(latencies), *(f"{seconds * 1000:.0f}" for seconds in (p50, p99, max(latencies))), rolled]
     print("|", " | ".join(map(str, [*cells, "yes" if is_ready else "NO", f"{megabytes:.0f}"])), "|", flush=True)
     return bool(rollouts) and is_ready and p99 < 1
 

@@ -98,9 +98,9 @@ def pull_with_windlass(root, registry, image):
 
     def reported_seconds():
         events = cluster.get("events", "-n", "default")["items"]
-        assert not (failed := [one["message"] for one in events if "Failed to pull" in one["message"]]), failed
-        found = (re.match(r"Successfully pulled .* in ([\d.]+)s", one["message"]) for one in events)
-        return next((float(one[1]) for one in found if one), None)
+        assert not (failed := [event["message"] for event in events if "Failed to pull" in event["message"]]), failed
+        found = (re.match(r"Successfully pulled .* in ([\d.]+)s", event["message"]) for event in events)
+        return next((float(match[1]) for match in found if match), None)
 
     try:
         cluster.up()
@@ -146,7 +146,7 @@ def compare(top, registry, image):
             os.sync()  # so that the previous pull's writes do not slow this one
             with tempfile.TemporaryDirectory(dir=top) as root:
                 results[pull].append(pull(Path(root), registry, image))
-            print(f"{pull.__name__}: {', '.join(f'{one:.1f}' for one in results[pull][-1])}", flush=True)
+            print(f"{pull.__name__}: {', '.join(f'{seconds:.1f}' for seconds in results[pull][-1])}", flush=True)
     ours, theirs = (statistics.median(row[0] for row in rows) for rows in results.values())
     memory = max(row[2] for row in results[pull_with_windlass])
     print(f"median: {ours:.1f} s, containerd {theirs:.1f} s: {ours / theirs:.2f} times its time (target: at most 1.5)")

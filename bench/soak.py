@@ -103,14 +103,14 @@ async def measure(churn, data_dir, seen):
         if name in METRICS:
             lines = (await churn.call("GET", METRICS[name])).splitlines()
             series[name] = dict(line.rsplit(" ", 1) for line in lines if not line.startswith("#"))
-            rows[f"{name}: metric series"] = len({OUTCOME.sub("", one) for one in series[name]})
+            rows[f"{name}: metric series"] = len({OUTCOME.sub("", labels) for labels in series[name]})
     stored = {key: value for key, value in series["apiserver"].items() if key.startswith("apiserver_storage_objects")}
     rows["store: Events"] = float(stored.pop('apiserver_storage_objects{resource="events"}'))
     rows["store: other objects"] = sum(map(float, stored.values()))
     rows["store: files, MB"] = sum(path.stat().st_size for path in data_dir.root.glob("state.db*")) / 2**20
     rows["node: mounts"] = Path("/proc/self/mounts").read_text().count(str(data_dir.root))
     rows["node: links"] = len(Path("/proc/thread-self/net/dev").read_text().splitlines()[2:])
-    new = sorted({f"{name} {one}" for name in series for one in series[name]} - seen)
+    new = sorted({f"{name} {labels}" for name in series for labels in series[name]} - seen)
     seen.update(new)
     return {"rows": rows, "pids": daemons(data_dir), "new_series": new}
 
@@ -175,7 +175,7 @@ def report(path):
         limit = LIMITS.get(row.split()[-1], 0)
         # Pooled connections come and go. A leak raises the lowest count.
         summary = statistics.median if limit else min
-        first, half, last = (summary([one["rows"].get(row, 0) for one in window]) for window in windows)
+        first, half, last = (summary([sample["rows"].get(row, 0) for sample in window]) for window in windows)
         change = f"{last / half - 1:+.1%}" if limit and half else f"{last - half:+g}"
         print(f"| {row} | {round(first, 1):g} | {round(half, 1):g} | {round(last, 1):g} | {change} |")
         if last > half * (1 + limit):

@@ -155,7 +155,9 @@ def megabytes(pods):
     """Return the PSS of the cluster's processes, without the server and the mount that this script has started."""
     processes = cluster_processes(COMMAND[2], pods)
     children = Path(f"/proc/self/task/{os.getpid()}/children").read_text().split()
-    return idle_usage({pid: one for pid, one in processes.items() if str(pid) not in children}, 0.1, verbose=False)[1]
+    return idle_usage(
+        {pid: process for pid, process in processes.items() if str(pid) not in children}, 0.1, verbose=False
+    )[1]
 
 
 def measure_claims(cluster, kind, count):

@@ -52,7 +52,7 @@ class Clients:
         address = f"{self._subnet}.{number}"
         targets = zip(PROBES, [(address, NODE_PORT), (address, 80), API_SERVICE], strict=True)
         work = [self._write(number), *(self._probe(name, number, target) for name, target in targets)]
-        self._tasks[number] = [self._group.create_task(one) for one in work]
+        self._tasks[number] = [self._group.create_task(coroutine) for coroutine in work]
 
     def start_kubectl(self, kubeconfig):
         """Read and write with kubectl on this computer."""

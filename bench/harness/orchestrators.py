@@ -184,13 +184,16 @@ class Nomad:
             self.remove(job["ID"])
 
         def have_stopped():
-            return all(one["ClientStatus"] not in ("pending", "running") for one in self._call("GET", "allocations"))
+            return all(
+                allocation["ClientStatus"] not in ("pending", "running")
+                for allocation in self._call("GET", "allocations")
+            )
 
         wait_until(have_stopped, WAIT_SECONDS, interval=0.5)
 
     def _clean_up(self, kept):
         mounts = [line.split()[1] for line in Path("/proc/self/mounts").read_text().splitlines()]
-        for mount in sorted((one for one in mounts if one.startswith(f"{self._directory}/")), reverse=True):
+        for mount in sorted((mount for mount in mounts if mount.startswith(f"{self._directory}/")), reverse=True):
             subprocess.run(["umount", "--lazy", mount], check=True)
         for cgroup in sorted(nomad_cgroups() - kept, reverse=True):
             with suppress(OSError):  # a helper process has not exited yet

@@ -34,13 +34,16 @@ def cluster_processes(script, count):
             words = (path / "cmdline").read_text(errors="replace").split("\0")
             found[int(path.name)] = Process(str((path / "ns/net").readlink()), str((path / "ns/pid").readlink()), words)
     own = found.pop(os.getpid())
-    workloads = [one for one in found.values() if script in one.words]
-    networks, inside = {own.network, *(one.network for one in workloads)}, {one.pid_namespace for one in workloads}
+    workloads = [process for process in found.values() if script in process.words]
+    networks, inside = (
+        {own.network, *(process.network for process in workloads)},
+        {process.pid_namespace for process in workloads},
+    )
     assert len(inside) == count, f"found {len(inside)} workloads instead of {count}"
     return {
-        pid: one
-        for pid, one in found.items()
-        if one.network in networks and one.pid_namespace not in inside and one.words[0]
+        pid: process
+        for pid, process in found.items()
+        if process.network in networks and process.pid_namespace not in inside and process.words[0]
     }
 
 

@@ -20,7 +20,9 @@ def intensity(grams):
 
 
 def why_it_waits(pod):
-    return next((one["message"] for one in pod["status"]["conditions"] if one["type"] == "PodScheduled"), "")
+    return next(
+        (condition["message"] for condition in pod["status"]["conditions"] if condition["type"] == "PodScheduled"), ""
+    )
 
 
 @pytest.mark.windlass(plugins=[plugin])

@@ -111,7 +111,7 @@ class ChrootDriver:
 
     async def list_pod_sandboxes(self) -> Sequence[SandboxStatus]:
         """List all sandboxes."""
-        return [found for one in self._sandboxes.iterdir() if (found := sandbox_status(one)) is not None]
+        return [found for directory in self._sandboxes.iterdir() if (found := sandbox_status(directory)) is not None]
 
     # -- containers
 
@@ -129,8 +129,8 @@ class ChrootDriver:
             (directory / name).mkdir(parents=True, exist_ok=True)
         layers = f"lowerdir={image},upperdir={directory}/upper,workdir={directory}/work"
         mounts.mount("overlay", f"{directory}/root", "overlay", 0, layers)
-        for one in config.mounts:
-            _mount(one.host_path, f"{directory}/root/{one.container_path.lstrip('/')}")
+        for mount in config.mounts:
+            _mount(mount.host_path, f"{directory}/root/{mount.container_path.lstrip('/')}")
         record = {
             "sandbox_id": sandbox_id,
             "name": config.name,
@@ -188,12 +188,12 @@ class ChrootDriver:
     async def list_containers(self, sandbox_id: str = "") -> Sequence[ContainerStatus]:
         """List the containers of one sandbox, or all containers."""
         found = [container_status(directory) for directory in self._containers.iterdir()]
-        return [one for one in found if one is not None and sandbox_id in ("", one.sandbox_id)]
+        return [container for container in found if container is not None and sandbox_id in ("", container.sandbox_id)]
 
     async def container_stats(self) -> Sequence[ContainerStats]:
         """Return the usage of each container's first process. Without cgroups, there is no total."""
-        running = [one for one in await self.list_containers() if one.state is ContainerState.RUNNING]
-        return [_stats_of(one) for one in running if is_alive(one.pid)]
+        running = [container for container in await self.list_containers() if container.state is ContainerState.RUNNING]
+        return [_stats_of(container) for container in running if is_alive(container.pid)]
 
     async def container_logs(
         self, container_id: str, *, follow: bool, since: float = 0.0, tail: int = -1

@@ -54,7 +54,7 @@ class MacvlanDriver:
         await _run("ip", "address", "replace", f"{self._gateway}/{self._range.prefixlen}", "dev", HOST_LINK)
         await _run("ip", "link", "set", HOST_LINK, "up")
         _enable_forwarding()
-        self._cluster_cidrs = [one for one in config.cluster_cidrs if ":" not in one]
+        self._cluster_cidrs = [cidr for cidr in config.cluster_cidrs if ":" not in cidr]
         for pods in self._cluster_cidrs:
             await _run("ip", "route", "replace", pods, "dev", HOST_LINK)
         await _run("nft", "; ".join([*DELETE_TABLE, *map(_masquerade_commands, self._cluster_cidrs)]))

@@ -34,8 +34,11 @@ ROTATION = "rotation"
 PREVIOUS = f"{ROTATION}/previous"
 """A copy of the old CAs meanwhile, in the layout of `pki`."""
 EMBEDDED_CERTIFICATE = re.compile(rb"""(client-certificate-data["']?:\s*["']?)([A-Za-z0-9+/=]+)""")
-EXPLICIT_VERSION_TAG, UTC_TIME_LENGTH = 0xA0, 13
-EXTENSIONS_TAG, DNS_NAME_TAG, IP_ADDRESS_TAG = 0xA3, 0x82, 0x87
+EXPLICIT_VERSION_TAG = 0xA0
+UTC_TIME_LENGTH = 13
+EXTENSIONS_TAG = 0xA3
+DNS_NAME_TAG = 0x82
+IP_ADDRESS_TAG = 0x87
 ALTERNATIVE_NAMES_OID = bytes.fromhex("551d11")
 T = TypeVar("T")
 BUILT_IN_HOSTS = (
@@ -127,9 +130,12 @@ def _children(sequence: bytes) -> list[tuple[int, bytes]]:
 
 def _elements(der: bytes) -> list[tuple[int, bytes]]:
     """Split DER into the tags and values of one level."""
-    found, at = [], 0
+    found = []
+    at = 0
     while at < len(der):
-        tag, length, at = der[at], der[at + 1], at + 2
+        tag = der[at]
+        length = der[at + 1]
+        at += 2
         if length & 0x80:
             size = length & 0x7F  # the long form: this many bytes of length follow
             length = int.from_bytes(der[at : at + size])
@@ -163,7 +169,8 @@ def replace_certificate(path: Path, renewed: bytes, kubeconfigs: Iterable[Path])
 
     for kubeconfig in kubeconfigs:
         content = kubeconfig.read_bytes()
-        if (updated := EMBEDDED_CERTIFICATE.sub(replaced, content)) != content:
+        updated = EMBEDDED_CERTIFICATE.sub(replaced, content)
+        if updated != content:
             write_private(kubeconfig, updated)
     write_private(path, renewed)
 
@@ -197,15 +204,18 @@ class Reloader(Generic[T]):
     @property
     def current(self) -> T:
         """The value. The previous one stays while the files are unusable, as between two writes of a key pair."""
-        if (now := time.monotonic()) - self._checked_at >= RELOAD_SECONDS:
+        now = time.monotonic()
+        if now - self._checked_at >= RELOAD_SECONDS:
             self._checked_at = now
             self._reload()
         return self._value
 
     def _reload(self) -> None:
         try:
-            if (stamps := self._read_stamps()) != self._stamps:
-                self._value, self._stamps = self._load(), stamps
+            stamps = self._read_stamps()
+            if stamps != self._stamps:
+                self._value = self._load()
+                self._stamps = stamps
             self._failures = 0
         except (OSError, ValueError, WindlassError) as error:
             self._failures += 1

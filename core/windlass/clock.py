@@ -117,7 +117,8 @@ class Ages:
 
         Only the timestamps that it is given are remembered for the next.
         """
-        by_wall, monotonic = wall_age(self._clock.now()), self._clock.monotonic()
+        by_wall = wall_age(self._clock.now())
+        monotonic = self._clock.monotonic()
         known = self._starts.pop(key, {})
 
         def age(timestamp: str) -> float:

@@ -96,7 +96,8 @@ def plugin_options(plugin: str) -> Callable[[Callable[..., Any]], Callable[..., 
         wanted = inspect.signature(command).parameters.keys()
         if ("client" in wanted) != inspect.iscoroutinefunction(command):
             raise PluginError(f"command {command.__name__} must be `async def` if and only if it takes `client`")
-        connects, configures = wanted & {"client", "connection"}, wanted & {"config", "plugins"}
+        connects = wanted & {"client", "connection"}
+        configures = wanted & {"config", "plugins"}
 
         @functools.wraps(command)
         def run(data_dir: DataDir, **arguments: Any) -> None:

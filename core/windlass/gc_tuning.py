@@ -24,7 +24,8 @@ DAEMON_THRESHOLDS = (8000, 0, 2**31 - 1)
 """Survivors move to the oldest generation quickly, and Python never starts a full collection by itself."""
 YOUNG_INTERVAL_SECONDS = 0.03
 """For informers, which keep dozens of containers for each object."""
-IDLE_INTERVAL_SECONDS, IDLE_CPU_SECONDS = 0.3, 0.003
+IDLE_INTERVAL_SECONDS = 0.3
+IDLE_CPU_SECONDS = 0.003
 """The next interval after one in which the loop used less CPU time than this.
 
 Waking is most of an idle daemon's work.
@@ -32,7 +33,8 @@ Waking is most of an idle daemon's work.
 RELEASE_INTERVAL_SECONDS = 300.0
 SMALL_HEAP_BLOCKS = 300_000
 """A heap with fewer blocks than this, besides those of the start, is collected in a few tens of milliseconds."""
-FULL_INTERVAL_SECONDS, FULL_GROWTH = 3600.0, 1.25
+FULL_INTERVAL_SECONDS = 3600.0
+FULL_GROWTH = 1.25
 """A larger heap is collected at most this often, and only if it has grown by this factor since the last time."""
 M_ARENA_MAX = -8
 """The `mallopt` parameter for the number of heaps, from glibc's malloc.h."""
@@ -70,11 +72,13 @@ def release_memory_periodically() -> None:
 
     def release(collected_at: float, blocks_then: int) -> None:
         clear_transient()
-        blocks, is_due = sys.getallocatedblocks(), loop.time() - collected_at >= FULL_INTERVAL_SECONDS
+        blocks = sys.getallocatedblocks()
+        is_due = loop.time() - collected_at >= FULL_INTERVAL_SECONDS
         if blocks < small or (is_due and blocks > blocks_then * FULL_GROWTH):
             gc.collect()
             _trim_heap()
-            collected_at, blocks_then = loop.time(), sys.getallocatedblocks()
+            collected_at = loop.time()
+            blocks_then = sys.getallocatedblocks()
         loop.call_later(RELEASE_INTERVAL_SECONDS, release, collected_at, blocks_then)
 
     loop.call_later(RELEASE_INTERVAL_SECONDS, release, loop.time(), sys.getallocatedblocks())

@@ -12,7 +12,8 @@ class InheritingSchema(marshmallow.Schema):
     @classmethod
     def resolve_hooks(cls) -> dict[str, list[Any]]:
         """Return the hook methods by tag. marshmallow calls this once for each class."""
-        inherited, own = cls._hooks, vars(cls)
+        inherited = cls._hooks
+        own = vars(cls)
         adds_hook = any(hasattr(value, "__marshmallow_hook__") for value in own.values())
         overrides_hook = any(name in own for methods in inherited.values() for name, *_ in methods)
         if adds_hook or overrides_hook or len(cls.__bases__) > 1:

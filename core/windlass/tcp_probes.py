@@ -49,7 +49,8 @@ class Probes:
         for pending in self._rounds:
             for target in list(pending):
                 self._poll(pending, target)
-        responses, self._responses = self._responses, {}
+        responses = self._responses
+        self._responses = {}
         return responses
 
     def close(self) -> None:

@@ -33,8 +33,10 @@ def commit() -> str:
     """
     package = Path(__file__).resolve().parent
     with suppress(OSError, ValueError):
-        if package.parent.name == "core" and (git := package.parents[1] / ".git").exists():
-            return _head(git)[:COMMIT_LENGTH]
+        if package.parent.name == "core":
+            git = package.parents[1] / ".git"
+            if git.exists():
+                return _head(git)[:COMMIT_LENGTH]
         return (package / COMMIT_FILE).read_text().strip()
     return ""
 

@@ -118,8 +118,10 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
         from windlass.testing.cluster.timeouts import hint_after_failure  # noqa: PLC0415 - see the module's docstring
 
         with suppress(Exception):  # the test may have stopped or broken its cluster, and its own failure comes first
-            if not cluster.options.complete_jobs and (hint := hint_after_failure(cluster.client)):
-                report.sections.append(("Windlass", hint))
+            if not cluster.options.complete_jobs:
+                hint = hint_after_failure(cluster.client)
+                if hint:
+                    report.sections.append(("Windlass", hint))
     return report
 
 

@@ -24,7 +24,8 @@ T = TypeVar("T")
 Args = TypeVarTuple("Args")
 SLICE_COST = 1000
 """How much work runs on the loop at once."""
-LARGE_VALUES, BYTES_PER_VALUE = 1000, 128
+LARGE_VALUES = 1000
+BYTES_PER_VALUE = 128
 _NEVER_LARGE_BYTES = 4096
 """Smaller documents skip the counting of values."""
 THREADS = 2
@@ -55,7 +56,8 @@ async def slices(items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIte
 
     A short sequence is one part, and never suspends. `items` must not change meanwhile.
     """
-    rest, remaining = iter(items), len(items)
+    rest = iter(items)
+    remaining = len(items)
     while part := _next_slice(rest, cost):
         yield part
         remaining -= len(part)
@@ -66,7 +68,8 @@ async def slices(items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIte
 def _next_slice(items: Iterator[T], cost: int | Callable[[T], int]) -> list[T]:
     if isinstance(cost, int):
         return list(islice(items, max(1, SLICE_COST // cost)))
-    part, spent = [], 0
+    part = []
+    spent = 0
     for item in items:
         part.append(item)
         spent += cost(item)
@@ -99,7 +102,8 @@ async def offload(function: Callable[[*Args], T], *args: *Args, when: bool = Tru
     """
     if not when:
         return function(*args)
-    loop, context = asyncio.get_running_loop(), contextvars.copy_context()
+    loop = asyncio.get_running_loop()
+    context = contextvars.copy_context()
 
     def work() -> T:
         with _working_for(loop):
@@ -161,7 +165,8 @@ def on_loop(function: Callable[[*Args], T], *args: *Args) -> T:
     """Call a function on the loop, also from an offloaded one, and return its result. It is never abandoned."""
     loop = _state.loop
     if loop is None:
-        allowance, _state.allowance = _state.allowance, None
+        allowance = _state.allowance
+        _state.allowance = None
         try:
             return function(*args)
         finally:

@@ -13,7 +13,9 @@ from functools import cache
 from pathlib import Path
 
 FILE_NAME = "windlass-heartbeat"
-BEAT_SECONDS, CHECK_SECONDS, HUNG_SECONDS = 2.0, 5.0, 60.0
+BEAT_SECONDS = 2.0
+CHECK_SECONDS = 5.0
+HUNG_SECONDS = 60.0
 IO_WAIT_RATE = 0.05
 """How fast time counts while a process waits for a disk. Not zero, because a dead mount looks the same."""
 DUMP_SIGNAL = signal.SIGURG
@@ -72,7 +74,10 @@ class Silence:
         now = time.monotonic()
         elapsed = min(now - self._checked_at, 2 * CHECK_SECONDS)
         if progress != self._progress:
-            self._seconds, self._progress, self._cpu_seconds, self._checked_at = 0.0, progress, float("inf"), now
+            self._seconds = 0.0
+            self._progress = progress
+            self._cpu_seconds = float("inf")
+            self._checked_at = now
         elif elapsed > 2 * BEAT_SECONDS:
             cpu_seconds, states = _activity(pid)
             if "R" in states:
@@ -82,7 +87,8 @@ class Silence:
             else:
                 rate = 1.0
             self._seconds += min(elapsed, max(cpu_seconds - self._cpu_seconds, elapsed * rate))
-            self._cpu_seconds, self._checked_at = cpu_seconds, now
+            self._cpu_seconds = cpu_seconds
+            self._checked_at = now
         return self._seconds
 
 
@@ -91,7 +97,8 @@ def _activity(pid: int) -> tuple[float, set[str]]:
 
     The states are as `ps` shows them.
     """
-    ticks, states = 0, set()
+    ticks = 0
+    states = set()
     for directory in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):
             if pid in (int(directory.name), os.getsid(int(directory.name))):

@@ -9,7 +9,8 @@ from windlass.aio.tasks import first
 from windlass.clock import Clock, housekeeping
 
 T = TypeVar("T")
-JUMP_CHECK_SECONDS, JUMP_SECONDS = 5.0, 30.0
+JUMP_CHECK_SECONDS = 5.0
+JUMP_SECONDS = 30.0
 
 
 async def within(clock: Clock, seconds: float, work: Awaitable[T]) -> T:
@@ -57,7 +58,8 @@ class Deadline:
         """Move the deadline to `seconds` from now, if that is earlier."""
         at = self._clock.monotonic() + seconds
         if at < self._at:
-            self._at, self.granted = at, seconds
+            self._at = at
+            self.granted = seconds
             self._moved.set()
             self._moved = asyncio.Event()
 
@@ -91,7 +93,8 @@ class SharedTimeout:
 
         A nested call keeps the outer deadline.
         """
-        task, loop = asyncio.current_task(), asyncio.get_running_loop()
+        task = asyncio.current_task()
+        loop = asyncio.get_running_loop()
         assert task is not None
         if task in self._deadlines:
             return await work
@@ -113,7 +116,8 @@ class SharedTimeout:
             self._expired.discard(task)
 
     def _cancel_expired(self) -> None:
-        self._timer, loop = None, asyncio.get_running_loop()
+        self._timer = None
+        loop = asyncio.get_running_loop()
         for task, own_deadline in list(self._deadlines.items()):
             deadline = max(own_deadline, self._earliest_expiry)
             if deadline > loop.time():

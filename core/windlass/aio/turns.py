@@ -90,7 +90,8 @@ class Turns:
             await self._enqueue(tenant)
 
     def _enqueue(self, tenant: Tenant) -> asyncio.Future[None]:
-        loop, group = asyncio.get_running_loop(), tenant.group
+        loop = asyncio.get_running_loop()
+        group = tenant.group
         if not self._waiting:
             loop.call_soon(self._start_round)
         group.waiting[tenant] += 1
@@ -121,7 +122,8 @@ def take_turns(work: Coroutine[Any, Any, T], turns: Turns) -> Generator[Any, Non
     """
     error: BaseException | None = None
     while True:
-        tenant, started = CURRENT_TENANT.get(), turns.now()
+        tenant = CURRENT_TENANT.get()
+        started = turns.now()
         try:
             awaited = work.send(None) if error is None else work.throw(error)
         except StopIteration as end:

@@ -38,7 +38,8 @@ class Health:
             raise NotFoundError(PAGE_NOT_FOUND)
         excluded = set(req.values("exclude"))
         is_admin = ADMIN_GROUP in req.context.user.groups
-        lines, failed = [], False
+        lines = []
+        failed = False
         for name, check in checks.items():
             if name in excluded or (only and name != only):
                 continue
@@ -51,7 +52,8 @@ class Health:
             lines += [f"[i]{note}" for note in self._store.notes()]
         summary = f"{root} check {'failed' if failed else 'passed'}"
         resp.text = "\n".join([*lines, summary, ""]) if failed or req.values("verbose") else "ok"
-        resp.status, resp.content_type = 500 if failed else 200, falcon.MEDIA_TEXT
+        resp.status = 500 if failed else 200
+        resp.content_type = falcon.MEDIA_TEXT
         resp.set_header("x-content-type-options", "nosniff")
 
     async def _run(self, root: str, name: str, check: Check) -> str:

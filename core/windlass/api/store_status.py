@@ -43,11 +43,13 @@ class StoreStatus(Collector):
             yield f"unreadable objects in the store, which the API does not serve ({len(keys)}): {named}"
         if self._backups is not None and self._backups.error:
             yield f"the scheduled backup failed: {self._backups.error}"
-        if self._backups is not None and (future := self._backups.from_future):
-            yield (
-                f"the backup {future[-1]} is dated in the future; "
-                "if the clock is right, it is not the latest: delete it"
-            )
+        if self._backups is not None:
+            future = self._backups.from_future
+            if future:
+                yield (
+                    f"the backup {future[-1]} is dated in the future; "
+                    "if the clock is right, it is not the latest: delete it"
+                )
         if self._backups is not None:
             yield from self._backups.omissions
 

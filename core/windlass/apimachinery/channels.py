@@ -17,8 +17,11 @@ from windlass.errors import BadRequestError, WindlassError
 
 STDIN, STDOUT, STDERR, ERROR, RESIZE = range(5)
 CLOSE = 255
-V5, V4, V4_BASE64 = "v5.channel.k8s.io", "v4.channel.k8s.io", "v4.base64.channel.k8s.io"
-OLD, OLD_BASE64 = "channel.k8s.io", "base64.channel.k8s.io"
+V5 = "v5.channel.k8s.io"
+V4 = "v4.channel.k8s.io"
+V4_BASE64 = "v4.base64.channel.k8s.io"
+OLD = "channel.k8s.io"
+OLD_BASE64 = "base64.channel.k8s.io"
 REMOTE_COMMAND = (V5, V4, V4_BASE64, OLD, OLD_BASE64)
 SPDY_TUNNEL = "SPDY/3.1+portforward.k8s.io"
 PORT_FORWARD = (SPDY_TUNNEL, V4, V4_BASE64)
@@ -86,7 +89,8 @@ def parse_resize(data: bytes) -> tuple[int, int] | None:
     """Return the (width, height) of a resize message, or None for an invalid one, which the kubelet ignores too."""
     try:
         size: Any = orjson.loads(data)
-        width, height = size["Width"], size["Height"]
+        width = size["Width"]
+        height = size["Height"]
     except (orjson.JSONDecodeError, KeyError, TypeError):
         return None
     if isinstance(width, int) and isinstance(height, int) and 0 < width < 65536 and 0 < height < 65536:

@@ -2,7 +2,10 @@
 
 import re
 
-_MINUTE, _HOUR, _DAY, _YEAR = 60, 3600, 86400, 365 * 86400
+_MINUTE = 60
+_HOUR = 3600
+_DAY = 86400
+_YEAR = 365 * 86400
 
 # Go accepts both the micro sign (U+00B5) and the Greek letter mu (U+03BC).
 _UNITS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
@@ -43,7 +46,8 @@ def parse(text: str) -> float:
     sign, rest = (-1.0, text[1:]) if text.startswith("-") else (1.0, text.removeprefix("+"))
     if rest == "0":
         return 0.0
-    total, position = 0.0, 0
+    total = 0.0
+    position = 0
     for match in _PART.finditer(rest):
         if match.start() != position:
             break

@@ -53,7 +53,8 @@ def _item_key(field: ListOf, index: int, item: Any) -> Any:
 @lru_cache(maxsize=1024)
 def _has_immutable(root: Declaration) -> bool:
     """Return whether a declaration is or contains an immutable field. Schemas may be recursive."""
-    seen, pending = {root}, [root]
+    seen = {root}
+    pending = [root]
     while pending:
         declared = pending.pop()
         if isinstance(declared, ApiField) and declared.immutable:

@@ -48,7 +48,8 @@ def first(path: str, value: Any) -> Any:
 @lru_cache(maxsize=4096)
 def _compiled(path: str, *, strict: bool) -> Sequence[Sequence[Step]]:
     text = path.strip().removeprefix("{").removesuffix("}").removeprefix("$")
-    steps, position = [], 0
+    steps = []
+    position = 0
     while position < len(text):
         matched = _STEP.match(text, position)
         if matched is None:

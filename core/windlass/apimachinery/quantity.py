@@ -166,5 +166,6 @@ def add(*texts: str) -> str:
 
 def compare(left: str, right: str) -> int:
     """Return -1, 0 or 1 as `left` is below, equal to or above `right`. Raises QuantityError."""
-    first, second = _parse(left).nanos, _parse(right).nanos
+    first = _parse(left).nanos
+    second = _parse(right).nanos
     return (first > second) - (first < second)

@@ -336,7 +336,8 @@ def _instance(schema: "type[ObjectSchema]") -> "ObjectSchema":
 def _load_items(declared: "type[ObjectSchema] | ApiField", items: Mapping[Any, Any]) -> dict[Any, Any]:
     """Load list items by index, or map values by key."""
     field = Nested("", declared) if isinstance(declared, type) else declared
-    loaded, errors = {}, {}
+    loaded = {}
+    errors = {}
     for key, item in items.items():
         try:
             if item is not None or field.zero is not None:

@@ -352,7 +352,8 @@ class Scheme:
 
     def add(self, kind: KindDefinition) -> None:
         """Add a kind. Raises PluginError when its resource or its kind name is already taken."""
-        resource_key, kind_key = (kind.group, kind.version, kind.plural), (kind.api_version, kind.kind)
+        resource_key = (kind.group, kind.version, kind.plural)
+        kind_key = (kind.api_version, kind.kind)
         taken = self._by_resource.get(resource_key) or self._by_kind.get(kind_key)
         if taken is not None:
             raise PluginError(

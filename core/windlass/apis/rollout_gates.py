@@ -8,7 +8,8 @@ from windlass.apimachinery.types import ObjView
 
 GATE = "windlass.dev/gate"
 OPENED = "windlass.dev/gate-opened"
-WAITING, FAILED = "windlass.dev/gate-waiting", "windlass.dev/gate-failed"
+WAITING = "windlass.dev/gate-waiting"
+FAILED = "windlass.dev/gate-failed"
 """Why the gate is closed, for users."""
 AWAITS_ADMISSION = "windlass.dev/awaits-admission"
 ADMITTED = "Admitted"

@@ -65,7 +65,8 @@ class ApiResources:
         """Check a registration's endpoints, and return those that are served."""
         if not isinstance(endpoints, Sequence) or not all(isinstance(item, Endpoint) for item in endpoints):
             raise PluginError(f"build must return a list of VirtualResource and Subresource, not {endpoints!r}")
-        owners, served = dict(self._owners), []
+        owners = dict(self._owners)
+        served = []
         for endpoint in endpoints:
             if isinstance(endpoint, VirtualResource) and self._is_overridden(plugin, endpoint.kind):
                 continue
@@ -117,7 +118,9 @@ class ApiResources:
         self._server.endpoints.virtual[kind.group, kind.version, kind.plural] = Virtual(kind, handlers)
 
     def _add_subresource(self, plugin: str, subresource: Subresource) -> None:
-        endpoints, parent, name = self._server.endpoints, subresource.parent, subresource.name
+        endpoints = self._server.endpoints
+        parent = subresource.parent
+        name = subresource.name
         key = (parent.group, parent.version, parent.plural)
         endpoints.subresources[*key, name] = self._handlers(plugin, f"{parent.qualified}/{name}", subresource)
         if description := _description(subresource):
@@ -125,7 +128,8 @@ class ApiResources:
 
 
 def _description(subresource: Subresource) -> Description | None:
-    kind, verbs = subresource.kind, tuple(sorted(subresource.handlers))
+    kind = subresource.kind
+    verbs = tuple(sorted(subresource.handlers))
     described = Description(verbs, None if kind is None else (kind.group, kind.version, kind.kind))
     if not isinstance(subresource, RawSubresource):
         return described._replace(body=kind)
@@ -146,14 +150,17 @@ def _resource_claim(resource: Resource) -> str:
 
 def _check_parents(endpoints: Sequence[Endpoint], claims: Container[str]) -> None:
     for endpoint in endpoints:
-        if isinstance(endpoint, Subresource) and (parent := _resource_claim(endpoint.parent)) in claims:
-            raise PluginError(f"{parent} is not stored, so it cannot have the subresource {endpoint.name}")
+        if isinstance(endpoint, Subresource):
+            parent = _resource_claim(endpoint.parent)
+            if parent in claims:
+                raise PluginError(f"{parent} is not stored, so it cannot have the subresource {endpoint.name}")
 
 
 def _check(endpoint: Endpoint) -> None:
     if isinstance(endpoint, RawResource | RawSubresource):
         return
-    name, verbs = _claims(endpoint)[0], set(endpoint.handlers)
+    name = _claims(endpoint)[0]
+    verbs = set(endpoint.handlers)
     allowed = SUBRESOURCE_VERBS if isinstance(endpoint, Subresource) else RESOURCE_VERBS
     if not verbs or not verbs.issubset(allowed):
         raise PluginError(f"{name} has the verbs {sorted(verbs)}; choose from {', '.join(sorted(allowed))}")

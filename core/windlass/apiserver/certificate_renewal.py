@@ -14,7 +14,8 @@ from windlass.errors import ConfigError
 from windlass.logs import get_logger
 from windlass.serving.certificate_metrics import EXPIRY
 
-MIN_INTERVAL_SECONDS, MAX_INTERVAL_SECONDS = 1.0, 60.0
+MIN_INTERVAL_SECONDS = 1.0
+MAX_INTERVAL_SECONDS = 60.0
 log = get_logger(__name__)
 
 
@@ -41,10 +42,10 @@ class CertificateRenewal:
             if path.is_relative_to(self._pki / ROTATION):  # copies, whose metrics would outlive them
                 continue
             with suppress(OSError, ValueError):  # not a certificate, or deleted meanwhile
-                if path.name != "ca.crt" and (validity := read_validity(path)).is_due(
-                    self._clock.now(), self._lifetime
-                ):
-                    self._try_to_renew(path, validity)
+                if path.name != "ca.crt":
+                    validity = read_validity(path)
+                    if validity.is_due(self._clock.now(), self._lifetime):
+                        self._try_to_renew(path, validity)
                 name = path.relative_to(self._pki).with_suffix("").as_posix()
                 EXPIRY.labels(name).set(read_validity(path).expires.timestamp())
 

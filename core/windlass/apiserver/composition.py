@@ -41,7 +41,8 @@ def compose(
     `on_startup` is called when the server is about to take requests, and `on_unusable` when the store cannot be opened
     until an administrator acts. Raises ConfigError or PluginError.
     """
-    scheme, store = _scheme(plugins), _store(options, plugins)
+    scheme = _scheme(plugins)
+    store = _store(options, plugins)
     cache = WatchCache(store, scheme, clock)
     backups = scheduled_backups(store, options, plugins, clock)
     status = StoreStatus(store, cache, backups)

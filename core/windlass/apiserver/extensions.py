@@ -110,11 +110,13 @@ class Extensions:
             record = self._plugins.records[owned.owner]
             with self.building(hookspecs.register_routes, owned.owner):
                 built = self._build(hookspecs.register_routes, owned)
-                if not record.is_third_party and (taken := third_parties.keys() & map(_prefix, built or ())):
-                    record.disabled[f"routes/{owned.value.name}"] = OVERRIDDEN
-                    for prefix in taken:
-                        third_parties[prefix].warn(override_warning(f"the route /{prefix}"))
-                    continue
+                if not record.is_third_party:
+                    taken = third_parties.keys() & map(_prefix, built or ())
+                    if taken:
+                        record.disabled[f"routes/{owned.value.name}"] = OVERRIDDEN
+                        for prefix in taken:
+                            third_parties[prefix].warn(override_warning(f"the route /{prefix}"))
+                        continue
                 routes = _checked_routes({} if built is None else built, owners)
                 for template, resource, suffix in routes:
                     run = partial(self._run_responder, owned.owner, getattr(resource, "is_long_running", False))
@@ -146,8 +148,10 @@ class Extensions:
                     error = self._plugins.calls_of(plugin).failure(name, f"{name} raised {type(error).__name__}", error)
                     break
         await handle_error(req, resp, error, params)
-        if resp.status_code == 401 and (edit := self._server.authentication.challenges.get(_prefix(req.path))):
-            await edit(req, resp)
+        if resp.status_code == 401:
+            edit = self._server.authentication.challenges.get(_prefix(req.path))
+            if edit:
+                await edit(req, resp)
 
     @contextmanager
     def building(self, hook: Callable[[], object], plugin: str) -> Iterator[None]:
@@ -206,10 +210,12 @@ class Extensions:
         await self.call(plugin, f"on_{req.method.lower()}", call, seconds, is_responder=True)
         # Falcon keeps iterating after the client has left. As a Stream, the iterator is cancelled at that moment.
         if isinstance(resp.sse, AsyncIterable):
-            events, resp.sse = resp.sse, None
+            events = resp.sse
+            resp.sse = None
             respond(req, resp, self.stream(plugin, events, resp.status_code, "text/event-stream"))
         elif isinstance(resp.stream, AsyncIterable) and not hasattr(resp.stream, "read"):
-            chunks, resp.stream = resp.stream, None
+            chunks = resp.stream
+            resp.stream = None
             respond(req, resp, self.stream(plugin, chunks, resp.status_code, resp.content_type or falcon.MEDIA_JSON))
 
     def stream(self, plugin: str, items: AsyncIterable[Any], status: int, content_type: str) -> Stream:
@@ -260,7 +266,8 @@ def _checked_routes(built: Any, owners: Mapping[str, str]) -> list[tuple[str, ob
     """Return (template, resource, suffix) of each route. Raises if any is invalid, so that none is added."""
     if not isinstance(built, Mapping):
         raise PluginError(f"build must return a mapping of URI templates to resources, not {type(built).__name__}")
-    routes, trial = [], falcon.asgi.App()
+    routes = []
+    trial = falcon.asgi.App()
     for template, value in built.items():
         resource, suffix = value if isinstance(value, tuple) else (value, None)
         trial.add_route(template, resource, suffix=suffix)

@@ -114,7 +114,8 @@ class Lifespan:
     async def _run(self) -> None:
         while not await self._try_to_open():
             await self._server.clock.sleep(RETRY_SECONDS)
-        self._opening.status.is_opening, self._opening.status.opening_error = False, ""
+        self._opening.status.is_opening = False
+        self._opening.status.opening_error = ""
         async with asyncio.TaskGroup() as group:
             for run in self._core_tasks:
                 group.create_task(self._supervise(run))

@@ -43,7 +43,8 @@ class HeartbeatFile(WorkerTmp):  # type: ignore[misc]  # untyped library
 
     def __init__(self, worker: GunicornWorker) -> None:
         super().__init__(worker.cfg)
-        self._worker, self._silence = worker, liveness.Silence()
+        self._worker = worker
+        self._silence = liveness.Silence()
 
     def last_update(self) -> float:
         """Return the monotonic time since which the worker counts as hung."""
@@ -78,13 +79,16 @@ class DeferredWorker(GunicornWorker):  # type: ignore[misc]  # untyped library
 
 def _held_listeners(options: ServerOptions) -> list[str]:
     """Return the previous server's sockets as gunicorn's addresses, if they are the configured ones."""
-    if options.keeper is None or not (sockets := handover.borrow(options.keeper)):
+    if options.keeper is None:
+        return []
+    sockets = handover.borrow(options.keeper)
+    if not sockets:
         return []
     with suppress(OSError, ValueError):  # gunicorn reports a name that does not resolve
         if handover.addresses_of(sockets) == {(_resolve(host), port) for host, port in options.listeners()}:
             return [f"fd://{held_socket.detach()}" for held_socket in sockets]
-    for one in sockets:
-        one.close()
+    for held_socket in sockets:
+        held_socket.close()
     handover.dismiss(options.keeper)
     return []
 

@@ -79,7 +79,8 @@ async def follow_identity(
     claimed = keys.current
     while True:
         await clock.sleep(RELOAD_SECONDS)
-        identity, recorded = keys.current, cache.lookup(IDENTITY)
+        identity = keys.current
+        recorded = cache.lookup(IDENTITY)
         if recorded is not None and is_superseded(recorded.bare, identity):
             on_unusable(UnusableStoreError(f"the cluster has replaced the CA in {pki}; this machine must join again"))
         elif identity != claimed:

@@ -47,7 +47,9 @@ class CertificateAuthenticator:
 
 
 def _user_of(subject: Sequence[Sequence[tuple[str, str]]]) -> UserInfo:
-    name, groups, uids = "", [], []
+    name = ""
+    groups = []
+    uids = []
     for attribute in (pair for relative in subject for pair in relative):
         if attribute[0] == "commonName":
             name = attribute[1]

@@ -37,7 +37,8 @@ def write_kubeconfig(
         "current-context": "windlass",
     }
     found = _read(path)
-    if (updated := _updated(found, document) or document) != found:
+    updated = _updated(found, document) or document
+    if updated != found:
         write_private(path, yaml.safe_dump(updated, sort_keys=False).encode())
 
 
@@ -54,7 +55,8 @@ def _updated(found: Any, document: dict[str, Any]) -> dict[str, Any] | None:
         return None
     updated = dict(found)
     for part in ("clusters", "users"):
-        (entry,), known = document[part], found.get(part) or ()
+        (entry,) = document[part]
+        known = found.get(part) or ()
         updated[part] = [
             entry if isinstance(existing, dict) and existing.get("name") == entry["name"] else existing
             for existing in known

@@ -93,7 +93,8 @@ class CertificateAuthority:
 
     def issue(self, name: str, request: CertificateRequest) -> tuple[Path, Path]:
         """Return the paths of NAME.crt and NAME.key. Issues them unless a matching pair exists."""
-        certificate_path, key_path = self.directory / f"{name}.crt", self.directory / f"{name}.key"
+        certificate_path = self.directory / f"{name}.crt"
+        key_path = self.directory / f"{name}.key"
         if certificate_path.exists() and key_path.exists() and self._is_reusable(certificate_path, request):
             return certificate_path, key_path
         certificate = self._sign(request, _private_key(key_path).public_key(), self._clock.now())
@@ -186,14 +187,16 @@ class CertificateAuthority:
         without: Container[str] = (),
     ) -> bytes:
         extensions = {type(extension.value): extension.value for extension in old.extensions}
-        names, usages = extensions.get(x509.SubjectAlternativeName), list(extensions.get(x509.ExtendedKeyUsage, ()))
+        names = extensions.get(x509.SubjectAlternativeName)
+        usages = list(extensions.get(x509.ExtendedKeyUsage, ()))
         if names is not None:
             kept = [name for name in names if str(name.value) not in without]
             names = x509.SubjectAlternativeName(kept) if kept else None
             if not kept:  # a client would match the common name instead
                 usages = [ExtendedKeyUsageOID.CLIENT_AUTH]
         # If the clock is behind, a certificate dated by it would expire or count as revoked once it is corrected.
-        now, before = self._clock.now() - earlier, _validity(old).issued
+        now = self._clock.now() - earlier
+        before = _validity(old).issued
         validity = self._own_validity(before if now < before < now + LONG_BACKDATE else now)
         return self._issue(old.subject, key, names, usages, validity).public_bytes(serialization.Encoding.PEM)
 
@@ -208,7 +211,8 @@ class CertificateAuthority:
         return certificate
 
     def _load_or_create(self, name: str) -> tuple[list[x509.Certificate], ec.EllipticCurvePrivateKey]:
-        certificate_path, key_path = self.directory / "ca.crt", self.directory / "ca.key"
+        certificate_path = self.directory / "ca.crt"
+        key_path = self.directory / "ca.key"
         if certificate_path.exists():
             if not key_path.exists():
                 raise ConfigError(f"{key_path} is missing; restore it, or remove {self.directory} to create a new CA")
@@ -254,7 +258,8 @@ class CertificateAuthority:
     def _sign(
         self, request: CertificateRequest, public_key: ec.EllipticCurvePublicKey, issued: datetime
     ) -> x509.Certificate:
-        usages, validity = [ExtendedKeyUsageOID.CLIENT_AUTH], self._own_validity(issued)
+        usages = [ExtendedKeyUsageOID.CLIENT_AUTH]
+        validity = self._own_validity(issued)
         if not request.hosts:
             return self._issue(_subject(request), public_key, None, usages, validity)
         usages.append(ExtendedKeyUsageOID.SERVER_AUTH)

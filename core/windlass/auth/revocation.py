@@ -49,7 +49,8 @@ def time_in_effect(record: Mapping[str, Any], existing_uid: str | None) -> datet
 
 async def record_issue(store: Store, node: str, issued: datetime) -> None:
     """Record the date of a certificate before a node receives it. This revokes nothing."""
-    key, never = PREFIX + node, rfc3339(datetime.fromtimestamp(0, UTC))
+    key = PREFIX + node
+    never = rfc3339(datetime.fromtimestamp(0, UTC))
     while True:
         stored = await store.get(key)
         empty = {"metadata": {"name": node}, "nodeUID": "", "deletionTime": never}

@@ -170,7 +170,8 @@ def kubeconfig_variable() -> list[Path]:
 
 
 def _find_kubeconfigs(data_dir: DataDir, context: str) -> list[Path]:
-    local, personal = data_dir.kubeconfig("admin"), Path("~/.kube/config").expanduser()
+    local = data_dir.kubeconfig("admin")
+    personal = Path("~/.kube/config").expanduser()
     if click.get_current_context().get_parameter_source("data_dir") is ParameterSource.COMMANDLINE:
         candidates = [local]
     elif listed := kubeconfig_variable():

@@ -74,7 +74,8 @@ def _settings(source: Obj, section: str, name: str) -> Obj:
 
 def _upsert(config: Obj, section: str, settings: Obj, mark: Obj, others: Sequence[Obj]) -> str:
     """Update the marked entries of a section, or add one under a free name. Return the first one's name."""
-    key, entries = SECTIONS[section], config.get(section) or []
+    key = SECTIONS[section]
+    entries = config.get(section) or []
     marked = [entry for entry in entries if mark in ((entry.get(key) or {}).get("extensions") or ())]
     extensions = list(filter(_lists_servers, settings.get("extensions") or ()))
     for entry in marked:
@@ -132,7 +133,8 @@ def _edit(text: str, key: str, old: Any, new: Any) -> str:
     name, node = found
     if not isinstance(node, yaml.SequenceNode) or node.flow_style:
         return text[: name.start_mark.index] + dump_yaml({key: new}).rstrip("\n") + text[_end(node) :]
-    indent, at = " " * node.start_mark.column, _line_end(text, _end(node))
+    indent = " " * node.start_mark.column
+    at = _line_end(text, _end(node))
     if added := new[len(old) :]:
         text = text[:at] + textwrap.indent(dump_yaml(added), indent) + text[at:]
     # Edit from the end, so that the offsets of earlier items stay valid.

@@ -26,7 +26,8 @@ if TYPE_CHECKING:
 
     from windlass.cli.plugin_commands import PluginCommands
 
-ARGUMENTS, COMMANDS = "windlass.arguments", "windlass.plugin_commands"
+ARGUMENTS = "windlass.arguments"
+COMMANDS = "windlass.plugin_commands"
 BUILT_IN = "builtin:"
 """A prefix that selects the built-in command if a plugin has taken its name."""
 IS_LINUX = sys.platform == "linux"
@@ -58,8 +59,10 @@ class WindlassGroup(click.Group):
             return super().invoke(ctx)
         except click.UsageError as error:
             _, rest = split_leading_options(ctx.meta[ARGUMENTS])
-            if error.ctx is not ctx and (advice := directory_hint(rest[0])):
-                raise click.UsageError(f"{error.format_message()}\nhint: {advice}", error.ctx) from None
+            if error.ctx is not ctx:
+                advice = directory_hint(rest[0])
+                if advice:
+                    raise click.UsageError(f"{error.format_message()}\nhint: {advice}", error.ctx) from None
             raise self._with_pointer(ctx, error, rest[:1]) from None
 
     def _with_pointer(self, ctx: click.Context, error: click.UsageError, words: list[str]) -> click.UsageError:

@@ -16,7 +16,8 @@ if TYPE_CHECKING:
     from windlass.apimachinery.parsing.manifests import Manifest
 
 SUFFIXES = (".yaml", ".yml", ".json")
-MAX_PARSED_VALUES, MAX_PARSED_BYTES = 2_000_000, 64 * 2**20
+MAX_PARSED_VALUES = 2_000_000
+MAX_PARSED_BYTES = 64 * 2**20
 NO_FORMAT = (
     "if this is not a manifest, the plugin for its format is not loaded; see `windlass plugins list`\n"
     "a Compose file needs the plugin windlass-compose, which comes with the full Windlass"

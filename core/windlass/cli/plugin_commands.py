@@ -67,8 +67,10 @@ class PluginCommands:
     def get(self, name: str) -> Command | None:
         """Return a command. Raises ConfigError if it is disabled, or if its plugin is blocked."""
         found = self._of_cluster_manager.get(name) or self._installed.get(name) or self._from_directories.get(name)
-        if found and (reason := self._disabled_reason(name, found.owner)):
-            raise ConfigError(f"{self._path}: {reason}")
+        if found:
+            reason = self._disabled_reason(name, found.owner)
+            if reason:
+                raise ConfigError(f"{self._path}: {reason}")
         return found.value if found else None
 
     def third_party(self, name: str) -> Found | None:

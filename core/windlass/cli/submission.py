@@ -209,7 +209,8 @@ def _read_directory(path: str, formats: Callable[[], Formats], *, recursive: boo
 
     Others, such as `package.json`, are not input.
     """
-    directory, listed = Path(path), read_path(path, recursive=recursive)
+    directory = Path(path)
+    listed = read_path(path, recursive=recursive)
     manifests = [name for name, content in listed.items() if is_manifest(content)]
     if manifests and (_are_manifests(listed) or not formats().claims(listed)):
         # The built-in formats' files are YAML, so only a third party's can have been overlooked.

@@ -9,7 +9,9 @@ from typing import BinaryIO
 from urllib.parse import urlsplit
 
 FAILURES = (OSError, http.client.HTTPException)
-KEEPALIVE_IDLE_SECONDS, KEEPALIVE_INTERVAL_SECONDS, KEEPALIVE_PROBES = 15, 5, 3
+KEEPALIVE_IDLE_SECONDS = 15
+KEEPALIVE_INTERVAL_SECONDS = 5
+KEEPALIVE_PROBES = 3
 """TCP keep-alive: the idle time before the first probe, the probe interval, and the number of probes."""
 
 

@@ -302,11 +302,13 @@ async def list_pages(client: Client, resource: Resource, namespace: str = "", **
 
     `options` are those of `Client.list`. Raises GoneError if the list expires between two pages.
     """
-    continue_, limit = "", _PAGE_SIZES.get(resource.plural, PAGE_SIZE)
+    continue_ = ""
+    limit = _PAGE_SIZES.get(resource.plural, PAGE_SIZE)
     while True:
         page = await client.list(resource, namespace, limit=limit, continue_=continue_, **options)
         yield page
-        if not (continue_ := (page.get("metadata") or {}).get("continue") or ""):
+        continue_ = (page.get("metadata") or {}).get("continue") or ""
+        if not continue_:
             return
 
 
@@ -347,7 +349,8 @@ async def _lines(chunks: AsyncIterator[bytes]) -> AsyncIterator[list[bytes]]:
     """Yield a stream's lines, and let other tasks run after every `TURN_BYTES`. An incomplete last line is dropped."""
     from windlass.aio import yield_to_loop  # noqa: PLC0415 - only a watch needs an event loop
 
-    rest, unbroken = b"", 0
+    rest = b""
+    unbroken = 0
     async for chunk in chunks:
         stream = BytesIO(rest + chunk)  # finds the ends of lines ten times as fast as `split`
         rest = b""
@@ -382,7 +385,8 @@ def _bare_event(line: bytes, parser: "SharingParser") -> WatchEvent:
         except ValueError:
             pass  # fields follow the object, as other servers may send them: parse the whole line
     event = _event(line)
-    if isinstance(metadata := event.object.get("metadata"), dict):
+    metadata = event.object.get("metadata")
+    if isinstance(metadata, dict):
         metadata.pop("managedFields", None)
     return event
 
@@ -390,7 +394,8 @@ def _bare_event(line: bytes, parser: "SharingParser") -> WatchEvent:
 def _event(line: bytes) -> WatchEvent:
     try:
         event = orjson.loads(line)
-        kind, obj = event["type"], event["object"]
+        kind = event["type"]
+        obj = event["object"]
     except (orjson.JSONDecodeError, KeyError, TypeError) as error:
         raise UnavailableError("a line in the watch stream is not a valid event") from error
     if kind == "ERROR":

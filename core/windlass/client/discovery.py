@@ -61,7 +61,8 @@ class ServedResources:
 
     async def get(self) -> Discovery:
         """Return the served resources. Raises ApiError if discovery fails entirely."""
-        known, now = self._known, self._clock.monotonic()
+        known = self._known
+        now = self._clock.monotonic()
         if known is None or now - known[0] > (FAILURE_CACHE_SECONDS if known[1].failures else CACHE_SECONDS):
             changes = self._changes
             self._changed.clear()

@@ -80,7 +80,9 @@ class LeaderElector:
         self._work_client = self._client = client
         if isinstance(client.transport, HttpTransport):
             self._client = Client(client.transport.reserved(), user_agent=client.user_agent, fence=client.fence)
-        self._namespace, self._name, self.identity = lease_namespace, lease_name, identity
+        self._namespace = lease_namespace
+        self._name = lease_name
+        self.identity = identity
         self._clock = housekeeping(clock)
         self._lease_seconds = timing.lease_seconds
         self._deadline = timing.renew_deadline_seconds
@@ -215,7 +217,8 @@ class LeaderElector:
         record = (spec["holderIdentity"], spec.get("renewTime"), spec.get("leaseTransitions"))
         now = self._clock.monotonic()
         if record != self._seen:
-            self._seen, self._seen_at = record, now
+            self._seen = record
+            self._seen_at = now
             return False
         return now - self._seen_at >= float(spec.get("leaseDurationSeconds") or self._lease_seconds)
 
@@ -291,7 +294,8 @@ class LeaderElector:
 
     def _is_ours(self, lease: Mapping[str, Any]) -> bool:
         assert self._lease is not None
-        spec, ours = lease.get("spec") or {}, self._lease["spec"]
+        spec = lease.get("spec") or {}
+        ours = self._lease["spec"]
         return all(spec.get(key) == ours.get(key) for key in ("holderIdentity", "leaseTransitions"))
 
     async def _release(self) -> None:

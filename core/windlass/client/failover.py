@@ -24,7 +24,9 @@ from windlass.logs import get_logger
 from windlass.serving.api_servers import SERVER_NAME, remembered_servers
 
 SELECTOR = "kubernetes.io/service-name=kubernetes"
-CHECK_SECONDS, PROBE_SECONDS, PAUSE_SECONDS = 4.0, 4.0, 0.5
+CHECK_SECONDS = 4.0
+PROBE_SECONDS = 4.0
+PAUSE_SECONDS = 0.5
 MAX_SERVERS = 16
 LOOPBACK_HOSTS = ("127.0.0.1", "::1", "localhost")
 log = get_logger(__name__)
@@ -119,7 +121,8 @@ class Failover:
     async def learn(self, servers: Iterable[str]) -> None:
         """Add servers. One that is down is not forgotten, because it may be the only one left later."""
         known = list(dict.fromkeys((*servers, *self._known)))[:MAX_SERVERS]
-        changed, self._known = set(known) != set(self._known), known
+        changed = set(known) != set(self._known)
+        self._known = known
         if changed and self._memory is not None:
             try:
                 await asyncio.to_thread(write_private, self._memory, json.dumps(known).encode())

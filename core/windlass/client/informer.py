@@ -33,7 +33,8 @@ from windlass.logs import get_logger
 Handler = Callable[[str, Obj | None, Obj | None], None]
 """Called with ADDED (None, new), MODIFIED (old, new) or DELETED (last state, None). Must not block."""
 
-OBJECT_COST, MATCH_COST = 40, 4
+OBJECT_COST = 40
+MATCH_COST = 4
 """The costs of handling one object and of matching its labels, for `slices`."""
 LIVENESS_SECONDS = 150.0
 WATCH_SECONDS = 600
@@ -174,7 +175,8 @@ class Informer:
             async for part in slices(list(pending), OBJECT_COST):
                 for key in part:
                     del pending[key]
-                    if (obj := self._indexer.get(key)) is not None:
+                    obj = self._indexer.get(key)
+                    if obj is not None:
                         self._notify((handler,), "ADDED", None, obj)
         except BaseException:
             stop()
@@ -211,7 +213,8 @@ class Informer:
 
     def has_seen(self, resource_version: str) -> bool:
         """Return whether the cache includes the write that produced this resource version."""
-        seen, wanted = self._version, resource_version
+        seen = self._version
+        wanted = resource_version
         return seen.isdecimal() and wanted.isdecimal() and int(seen) >= int(wanted)
 
     def statistics(self) -> dict[str, int | str]:
@@ -274,7 +277,8 @@ class Informer:
                 # Not earlier, or `has_seen` would be true of a partial cache. Not later: handlers may call it.
                 self._version = version
             for key in part:
-                if (obj := changes.pop(key)) is None:
+                obj = changes.pop(key)
+                if obj is None:
                     self._drop(key, None)
                 else:
                     self._set(obj)
@@ -284,7 +288,8 @@ class Informer:
     async def _list_changes(self) -> tuple[str, dict[Key, Obj | None]]:
         """Return the list's resource version, and the objects that differ from the cache. A deleted one is None."""
         changed: dict[Key, Obj | None] = {}
-        deleted, version = self._indexer.copy(), ""
+        deleted = self._indexer.copy()
+        version = ""
         async for page in list_pages(self._client, self.resource, self._namespace, **self._options):
             version = str((page.get("metadata") or {}).get("resourceVersion") or "")
             async for obj in each(_typed_items(page), OBJECT_COST):

@@ -30,7 +30,8 @@ SECTIONS = {"clusters": "cluster", "users": "user", "contexts": "context"}
 """The lists of a kubeconfig, and the key under which each of their entries has its settings."""
 EXEC_EXTENSION = "client.authentication.k8s.io/exec"
 MAX_OTHER_SERVERS = 8
-MAX_NODES, MAX_CHARACTERS = 1_000_000, 64 * 1024 * 1024
+MAX_NODES = 1_000_000
+MAX_CHARACTERS = 64 * 1024 * 1024
 
 
 class _Entry(NamedTuple):
@@ -85,13 +86,15 @@ class Kubeconfig:
         Call this before the first request, so that none is ever sent twice. As in `Failover`, the other server must
         have the name that only API servers are certified for.
         """
-        settings, extension = self._cluster.settings, self._cluster.extension(SERVERS_EXTENSION)
+        settings = self._cluster.settings
+        extension = self._cluster.extension(SERVERS_EXTENSION)
         listed = extension.get("servers") if isinstance(extension, dict) else None
         if not isinstance(listed, list) or settings.get("proxy-url") or not self.server.startswith("https://"):
             return
         others = [url for url in listed[:MAX_OTHER_SERVERS] if str(url).startswith("https://") and url != self.server]
         names = {self.server: self.options.server_name, **dict.fromkeys(others, SERVER_NAME)}
-        if (chosen := first_ready(names, self._tls())) != self.server:
+        chosen = first_ready(names, self._tls())
+        if chosen != self.server:
             self._other_server = chosen
             self.options = replace(self.options, server_name=SERVER_NAME)
 
@@ -122,9 +125,11 @@ class Kubeconfig:
     @cached_property
     def options(self) -> AccessOptions:
         """The proxy, the TLS server name, the impersonated user and the credential plugin."""
-        cluster, user = self._cluster.settings, self._user
+        cluster = self._cluster.settings
+        user = self._user
         with self._checking(f"cluster {self._context.get('cluster')!r}"):
-            server_name, proxy_url = fields.one_line(cluster, "tls-server-name") or None, fields.proxy_url(cluster)
+            server_name = fields.one_line(cluster, "tls-server-name") or None
+            proxy_url = fields.proxy_url(cluster)
         with self._checking(f"user {self._context.get('user')!r}"):
             return AccessOptions(server_name, proxy_url, fields.impersonation(user.settings), self._plugin(user))
 
@@ -197,7 +202,8 @@ class Kubeconfig:
 
     def _tls(self, identity: str = "") -> ssl.SSLContext:
         """Return a context that presents `identity`, a certificate and key in PEM, or else the user's own."""
-        certificate, key = self._user.text("client-certificate"), self._user.text("client-key")
+        certificate = self._user.text("client-certificate")
+        key = self._user.text("client-key")
         with self._checking(f"cluster {self._context.get('cluster')!r}"):
             is_insecure = fields.skips_verification(self._cluster.settings)
         if certificate and not key:

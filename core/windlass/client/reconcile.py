@@ -43,7 +43,8 @@ async def reconcile_loop(queue: WorkQueue, reconcile: Reconcile, *, controller: 
 
 
 async def _work(queue: WorkQueue, reconcile: Reconcile, controller: str) -> None:
-    waited, worked = QUEUE_SECONDS.labels(controller), WORK_SECONDS.labels(controller)
+    waited = QUEUE_SECONDS.labels(controller)
+    worked = WORK_SECONDS.labels(controller)
     for count in itertools.count(1):
         key = await queue.get()
         waited.observe(queue.last_wait_seconds)

@@ -39,7 +39,8 @@ OVERDUE_SECONDS = 30.0
 
 Under steady load, the queue would grow until it is full.
 """
-PAUSE_PER_WRITE, MAX_PAUSE_SECONDS = 4.0, 1.0
+PAUSE_PER_WRITE = 4.0
+MAX_PAUSE_SECONDS = 1.0
 """The pause after a write, as a multiple of its duration, and its limit. A busy API server thus gets fewer Events."""
 DROPPED = Counter("windlass_events_dropped", "Events that were not written, by reason", ["component", "reason"])
 DROP_REASONS = ("queue", "rate", "namespace_going", "refused")
@@ -105,7 +106,8 @@ class EventRecorder:
         if record is None and len(self._queue) >= QUEUE:
             self._drop("queue")
             return
-        now, wall = self._clock.monotonic(), self._clock.now()
+        now = self._clock.monotonic()
+        wall = self._clock.now()
         if record is None:
             self._forget_before(now - KNOWN_SECONDS)
             if not self._bucket(source, now).take(now):
@@ -217,8 +219,10 @@ class EventRecorder:
 
     async def _write_once(self, record: _Record) -> None:
         record.event = record.event or self._new_event(record)
-        event, count = record.event, record.count
-        namespace, name = event["metadata"]["namespace"], event["metadata"]["name"]
+        event = record.event
+        count = record.count
+        namespace = event["metadata"]["namespace"]
+        name = event["metadata"]["name"]
         counts = {"count": count, "lastTimestamp": rfc3339(record.last)}
         if count > 1:
             counts["series"] = {"count": count, "lastObservedTime": rfc3339_micro(self._clock.now())}

@@ -98,7 +98,8 @@ class _SocksConnector(_Connector):
 
     def __init__(self, proxy_url: str, on_open: Callable[[socket.socket], socket.socket], idle_seconds: float) -> None:
         super().__init__(lambda address: socket.socket(*address[:3]), idle_seconds)
-        self._proxy_url, self._on_open = proxy_url, on_open
+        self._proxy_url = proxy_url
+        self._on_open = on_open
 
     async def _create_connection(self, req: aiohttp.ClientRequest, *_: Any, **__: Any) -> Any:
         from windlass.client.access.socks import open_tunnel  # noqa: PLC0415 - few users have such a proxy
@@ -242,7 +243,8 @@ class HttpTransport:
     def copy(self) -> "HttpTransport":
         """Return a transport with the same server and credentials, and its own connections."""
         other = HttpTransport(self.server, self._ssl, self._token, options=self._options)
-        other.reloader, other._server_name = self.reloader, self._server_name
+        other.reloader = self.reloader
+        other._server_name = self._server_name
         other.max_requests = self.max_requests
         return other
 
@@ -262,7 +264,8 @@ class HttpTransport:
 
         Requests and watches that are under way fail at once, instead of waiting for a server that is gone.
         """
-        self.server, self._server_name = server, server_name or self._options.server_name
+        self.server = server
+        self._server_name = server_name or self._options.server_name
         if self._connector is not None:
             self._connector.switches += 1
         if self._reserved is not None:
@@ -275,7 +278,8 @@ class HttpTransport:
                 opened.shutdown(socket.SHUT_RDWR)
 
     async def _credential(self) -> Credential | None:
-        if (plugin := self._options.plugin) is None:
+        plugin = self._options.plugin
+        if plugin is None:
             return None
         return plugin.cached or await asyncio.to_thread(plugin.credential)
 

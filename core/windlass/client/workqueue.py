@@ -33,7 +33,8 @@ class WorkQueue:
         max_delay_seconds: float = MAX_DELAY_SECONDS,
     ) -> None:
         self._clock = clock
-        self._base, self._max = base_delay_seconds, max_delay_seconds
+        self._base = base_delay_seconds
+        self._max = max_delay_seconds
         self._ready: deque[str] = deque()
         self._dirty: dict[str, float] = {}
         """When each queued key was added."""

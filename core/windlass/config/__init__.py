@@ -131,7 +131,8 @@ def load_config(path: Path | None, inherited: Mapping[str, Mapping[str, Any]] | 
     The file overrides single keys of the plugins' `inherited` sections, by default those of a joined machine,
     and of the sections that came with the cluster's plugins.
     """
-    config, inherited = _read_config(path), _read_inherited() if inherited is None else inherited
+    config = _read_config(path)
+    inherited = _read_inherited() if inherited is None else inherited
     plugins = _with_defaults(config.plugins, inherited)
     for entry in read_entries():
         names = entry["entry_points"]
@@ -149,7 +150,8 @@ def _with_defaults(plugins: PluginsConfig, sections: Mapping[str, Mapping[str, A
 
 
 def _read_inherited() -> Mapping[str, Mapping[str, Any]]:
-    if not (path := os.environ.get(INHERITED_VARIABLE)):
+    path = os.environ.get(INHERITED_VARIABLE)
+    if not path:
         return {}
     try:
         return {name: dict(values) for name, values in json.loads(Path(path).read_bytes()).items()}

@@ -8,7 +8,8 @@ from typing import Any, TypedDict
 
 from windlass.errors import ConfigError
 
-FILE_VARIABLE, NODE_VARIABLE = "WINDLASS_CLUSTER_PLUGINS", "WINDLASS_CLUSTER_PLUGINS_NODE"
+FILE_VARIABLE = "WINDLASS_CLUSTER_PLUGINS"
+NODE_VARIABLE = "WINDLASS_CLUSTER_PLUGINS_NODE"
 """The path of that file, and in a host agent the name of its node."""
 
 

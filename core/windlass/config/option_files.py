@@ -26,10 +26,12 @@ def read_options(command: click.Command, path: Path | None) -> dict[str, Any]:
     """Return the values of the section named like the command, by parameter name. Raises ConfigError."""
     if path is None:
         return {}
-    options, values = file_options(command), {}
+    options = file_options(command)
+    values = {}
     for key, value in load_config(path).processes.get(command.name or "", {}).items():
         where = f"{path}: {command.name}.{key}"
-        if (option := options.get(key)) is None:
+        option = options.get(key)
+        if option is None:
             close = get_close_matches(key, options, n=1)
             raise ConfigError(
                 f"{where} is unknown; " + (f"did you mean {close[0]}?" if close else f"known: {', '.join(options)}")
@@ -56,13 +58,17 @@ def _scalar(option: click.Option, value: Any, directory: Path) -> Any:
     """Check the TOML type, which click would convert silently. A relative path starts at the file's directory."""
     kind = option.type
     if isinstance(kind, click.types.BoolParamType):
-        allowed, expected = type(value) is bool, "true or false"
+        allowed = type(value) is bool
+        expected = "true or false"
     elif isinstance(kind, click.types.IntParamType):
-        allowed, expected = type(value) is int, "an integer, without quotes"
+        allowed = type(value) is int
+        expected = "an integer, without quotes"
     elif isinstance(kind, click.types.FloatParamType):
-        allowed, expected = type(value) in (int, float), "a number, without quotes"
+        allowed = type(value) in (int, float)
+        expected = "a number, without quotes"
     else:
-        allowed, expected = type(value) is str, "a string, as on the command line"
+        allowed = type(value) is str
+        expected = "a string, as on the command line"
     if not allowed:
         raise click.BadParameter(f"expected {expected}; found {value!r}")
     return kind.convert(directory.absolute() / value if isinstance(kind, click.Path) else value, option, None)

@@ -35,7 +35,8 @@ async def slow_start(items: Sequence[T], act: Callable[[T], Awaitable[object]], 
 
     Stop after the first batch in which a request is rejected, and return that error.
     """
-    done, size = 0, first
+    done = 0
+    size = first
     errors: list[ApiError] = []
 
     async def work(batch: Iterator[T]) -> None:

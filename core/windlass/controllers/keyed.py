@@ -16,7 +16,9 @@ class KeyedController(ABC):
     """A subclass feeds `loop` from its informers and implements `reconcile`. `options` are those of `KeyedLoop`."""
 
     def __init__(self, name: str, context: ControllerContext, **options: Any) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        self._client = context.client
+        self._clock = context.clock
+        self._recorder = context.recorder
         self.loop = KeyedLoop(name, context.clock, **options)
         self._ages = Ages(context.clock)
         """By key. A subclass that uses it calls `forget` for a deleted object."""

@@ -133,7 +133,8 @@ async def _serving(options: ManagerOptions, manager: Manager, client: Client) ->
 
 
 def _tls(options: ManagerOptions) -> Reloader[ssl.SSLContext]:
-    certificate, key = options.tls_cert, options.tls_key
+    certificate = options.tls_cert
+    key = options.tls_key
     if certificate is None or key is None:
         raise ConfigError("--secure-address requires --tls-cert and --tls-key")
 
@@ -173,7 +174,8 @@ async def run_until_signal(options: ManagerOptions) -> None:
             log.info("manager_started", **ports)
             on_stall = partial(plugins.note_failure, hangs=True)
             calm_collector()
-            startup, clock = plugins.start(PROCESS, lambda: client), SystemClock()
+            startup = plugins.start(PROCESS, lambda: client)
+            clock = SystemClock()
             host = socket.gethostname() if options.secure_address in ("", "0.0.0.0", "::") else options.secure_address  # noqa: S104
             report = publish_manager_report(plugins, f"{host}:{ports['port']}", client, clock)
             with watched_loop(plugins.owner_of, on_stall):

@@ -21,7 +21,8 @@ from windlass.manager.supervision import Supervisor
 from windlass.plugin.interfaces.controller import ControllerContext, ControllerRegistration
 from windlass.plugin.interfaces.metrics import MetricsSource
 
-LEASE_NAMESPACE, LEASE_NAME = "kube-system", "windlass-manager"
+LEASE_NAMESPACE = "kube-system"
+LEASE_NAME = "windlass-manager"
 LOOP_NAMES = {"default-scheduler": "scheduler"}
 """The names of loops in metrics and logs, where they differ from the name of the registration."""
 

@@ -21,7 +21,8 @@ READ_METRICS = {"nonResourceAttributes": {"verb": "get", "path": "/metrics"}}
 
 def _checks_handler(checks: Mapping[str, Check]) -> Handler:
     async def handle(_request: web.Request) -> web.Response:
-        lines, failed = [], False
+        lines = []
+        failed = False
         for name, check in checks.items():
             result = check()
             reason = result if isinstance(result, str) else await result

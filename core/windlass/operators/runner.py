@@ -64,7 +64,10 @@ class OperatorRunner:
         owns: Sequence[Resource],
         label_selector: str,
     ) -> None:
-        self._name, self._resource, self._handlers, self._context = name, resource, handlers, context
+        self._name = name
+        self._resource = resource
+        self._handlers = handlers
+        self._context = context
         self._mark = OPERATOR_PREFIX + name  # the name of both the annotation and the finalizer
         # Selected here, not by the server: an object that no longer matches may still have the finalizer.
         self._selector = parse_label_selector(label_selector)
@@ -99,9 +102,11 @@ class OperatorRunner:
             progress = self._progress[key] = _Progress(obj["metadata"]["uid"])
         if progress.written_version and not self._objects.has_seen(progress.written_version):
             return None  # the event of that write enqueues the key again
-        if (seconds := self._seconds_until_retry(obj, progress)) > 0:
+        seconds = self._seconds_until_retry(obj, progress)
+        if seconds > 0:
             return seconds
-        progress.retry, progress.has_owned_changed = None, False
+        progress.retry = None
+        progress.has_owned_changed = False
         try:
             if is_being_deleted(obj):
                 await self._finalize(obj, progress)
@@ -115,7 +120,8 @@ class OperatorRunner:
 
     def _seconds_until_retry(self, obj: Obj, progress: _Progress) -> float:
         """Return the rest of a retry's delay if the only change is the status that the waiting handler has set."""
-        retry, is_own_write = progress.retry, obj["metadata"]["resourceVersion"] == progress.written_version
+        retry = progress.retry
+        is_own_write = obj["metadata"]["resourceVersion"] == progress.written_version
         if retry is None or not is_own_write or progress.has_owned_changed:
             return 0
         is_unchanged = (retry.digest, retry.is_deleted) == (_digest(obj), is_being_deleted(obj))
@@ -136,7 +142,9 @@ class OperatorRunner:
 
     async def _handle(self, obj: Obj, progress: _Progress) -> float | None:
         """Call the handlers that are due, and return the seconds until the next timer."""
-        metadata, handlers, clock = obj["metadata"], self._handlers, self._context.clock
+        metadata = obj["metadata"]
+        handlers = self._handlers
+        clock = self._context.clock
         finalizers = metadata.get("finalizers") or []
         if handlers.delete and self._mark not in finalizers:  # before a handler creates anything
             added = {"finalizers": [*finalizers, self._mark], "resourceVersion": metadata["resourceVersion"]}
@@ -194,7 +202,8 @@ class OperatorRunner:
                 self._context.recorder.event(obj, "Warning", "StatusDropped", message)
 
     async def _patch(self, obj: Obj, progress: _Progress, changes: object, **options: str) -> Obj:
-        name, namespace = obj["metadata"]["name"], obj["metadata"].get("namespace", "")
+        name = obj["metadata"]["name"]
+        namespace = obj["metadata"].get("namespace", "")
         written = await self._context.client.patch(self._resource, name, changes, namespace, **options)
         progress.written_version = written["metadata"]["resourceVersion"]
         return written

@@ -55,7 +55,8 @@ class DriverContext(dict[str, Any]):
 
         A given value that is no service overrides a setting, as `--runtime-endpoint` does.
         """
-        overrides, services = dict(given), {}
+        overrides = dict(given)
+        services = {}
         for service in fields(cls)[1:]:
             if service.name in overrides or service.default is service.default_factory is MISSING:
                 value = overrides.pop(service.name, None)

@@ -102,7 +102,8 @@ class Formats:
 
     def _query(self, files_of: Callable[[str], list[str]]) -> dict[str, list[str]]:
         """Return each format's files. A failure is raised only if no format has any."""
-        found, failures = {}, []
+        found = {}
+        failures = []
         for name in self._formats:
             try:
                 with named_failure(f"the manifest format {name}"):

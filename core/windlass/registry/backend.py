@@ -47,7 +47,8 @@ class _LazilyParsed(Sequence[Mapping[str, Any]]):
     """Cached objects that are parsed on access, because a search often stops at the first match."""
 
     def __init__(self, found: "Sequence[CachedObject]", parse: "Callable[[CachedObject], Mapping[str, Any]]") -> None:
-        self._found, self._parse = found, parse
+        self._found = found
+        self._parse = parse
 
     def __len__(self) -> int:
         return len(self._found)

@@ -132,7 +132,8 @@ def _draft(backend: Backend, kind: KindDefinition, key: str, new: Envelope) -> D
 def check_size(backend: Backend, kind: KindDefinition, value: Any) -> None:
     """Raise 413 for a large object that cannot be stored, before more work is spent on it."""
     with suppress(orjson.JSONEncodeError):  # a later step reports it
-        if (size := len(orjson.dumps(value))) > value_limit(backend.store):
+        size = len(orjson.dumps(value))
+        if size > value_limit(backend.store):
             raise _too_large(backend, kind, f"at least {size}")
 
 

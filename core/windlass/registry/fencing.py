@@ -48,8 +48,10 @@ class Fence:
     """One leader's claim."""
 
     def __init__(self, backend: Backend, header: str) -> None:
-        self._header, self._key = header, parse_claim(header)[0]
-        self._store, self._cache = backend.store, backend.cache
+        self._header = header
+        self._key = parse_claim(header)[0]
+        self._store = backend.store
+        self._cache = backend.cache
 
     def cached_guard(self) -> Guard | None:
         """Return the guard for the cached Lease, or None if that does not name this leader."""
@@ -72,7 +74,8 @@ def _guard(header: str, lease: bytes, revision: int) -> Guard:
     """Check a claim against its Lease. Thousands of writes may arrive between two renewals."""
     key, claimant, claimed_term = parse_claim(header)
     spec = orjson.loads(lease).get("spec", {})
-    holder, term = spec.get("holderIdentity"), int(spec.get("leaseTransitions") or 0)
+    holder = spec.get("holderIdentity")
+    term = int(spec.get("leaseTransitions") or 0)
     if holder != claimant:
         raise _fenced_error(f"the Lease is held by {holder or 'nobody'}")
     if term != claimed_term:

@@ -130,7 +130,8 @@ def delete_options(raw: Any, context: RequestContext) -> DeleteOptions:
     if not isinstance(raw, dict) or (raw.get("kind") or "DeleteOptions") != "DeleteOptions":
         raise BadRequestError("the body of a deletion must be a DeleteOptions object")
     context.dry_run |= is_dry_run(_given(raw, "dryRun", list) or (), "DeleteOptions")
-    policy, orphans = _given(raw, "propagationPolicy", str), _given(raw, "orphanDependents", bool)
+    policy = _given(raw, "propagationPolicy", str)
+    orphans = _given(raw, "orphanDependents", bool)
     if policy is not None and policy not in PROPAGATION_POLICIES:
         raise invalid_option("DeleteOptions", not_supported("propagationPolicy", policy, PROPAGATION_POLICIES))
     if orphans is not None:

@@ -59,9 +59,9 @@ def _prepared(versions: Sequence[KindDefinition]) -> Sequence[KindDefinition]:
     storage = next((version for version in versions if version.to_storage is None), None)
     if storage is None or (storage.from_storage is not None and len(versions) == 1):
         return versions  # the plugin has a stored form of its own
-    for one in versions:
-        if one.namespaced != storage.namespaced:
-            raise PluginError(f"the versions of {one.resource.qualified} must all be namespaced, or none")
+    for version in versions:
+        if version.namespaced != storage.namespaced:
+            raise PluginError(f"the versions of {version.resource.qualified} must all be namespaced, or none")
     converting = [version if version is storage else _converting(version, storage) for version in versions]
     readers = {version.api_version: _Reader(version, storage) for version in converting}
     return [replace(version, stored_defaults=readers) for version in converting]

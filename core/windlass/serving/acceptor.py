@@ -134,7 +134,8 @@ class Acceptor:
             link.forget()
         else:
             if link.handshake is not None:  # otherwise the connection has ended already
-                link.transport, link.handshake = transport, None
+                link.transport = transport
+                link.handshake = None
                 # A client can prolong its handshake until after its CA was dropped.
                 if self._tls and self._tls.current is not tls and is_distrusted(link, self._tls.current):
                     link.abort()

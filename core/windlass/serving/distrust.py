@@ -27,7 +27,8 @@ async def end_distrusted(tls: Reloader[ssl.SSLContext], links: Callable[[], Sequ
     trusted = _authorities(tls.current)
     while True:
         await asyncio.sleep(RELOAD_SECONDS)
-        before, trusted = trusted, _authorities(tls.current)
+        before = trusted
+        trusted = _authorities(tls.current)
         if before - trusted:
             distrusted = [link async for link in each(links(), VERIFY_COST) if is_distrusted(link, tls.current)]
             for link in distrusted:
@@ -42,7 +43,8 @@ def is_distrusted(link: Link, context: ssl.SSLContext) -> bool:
     from cryptography import x509  # noqa: PLC0415 - a host agent needs it only here
     from cryptography.exceptions import InvalidSignature  # noqa: PLC0415
 
-    if (certificate := _certificate(link)) is None:
+    certificate = _certificate(link)
+    if certificate is None:
         return False
     for authority in _authorities(context):
         # The issuer's name would prove nothing: the old CA's key can sign an intermediate CA with any name.

@@ -67,7 +67,8 @@ def leave_keeper(
         temporary.chmod(0o600)
         listener.listen()
         descriptors = [listener.fileno(), *(sock.fileno() for sock in sockets)]
-        where, identity = str(path.absolute()), str(temporary.stat().st_ino)
+        where = str(path.absolute())
+        identity = str(temporary.stat().st_ino)
         command = [sys.executable, "-P", "-m", module, where, identity, ",".join(map(str, descriptors)), *arguments]
         subprocess.run(  # noqa: S603 - our own command
             ["/bin/sh", "-c", KEEPER, where, *command],
@@ -157,7 +158,8 @@ class Keeper:
 
     def __init__(self, argv: Sequence[str]) -> None:
         path, identity, descriptors, *self.arguments = argv
-        self._path, self._identity = Path(path), int(identity)
+        self._path = Path(path)
+        self._identity = int(identity)
         self._listener, *self.sockets = (socket.socket(fileno=int(descriptor)) for descriptor in descriptors.split(","))
         self._client: socket.socket | None = None
 

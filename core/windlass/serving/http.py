@@ -94,9 +94,11 @@ class Exchange(RequestResponseCycle):
         """Send an ASGI message. Raises RuntimeError if the body does not match Content-Length."""
         if message["type"] == "http.response.start":
             self._head = self._begin(message["status"], message["headers"])
-            self.response_started, self.waiting_for_100_continue = True, False
+            self.response_started = True
+            self.waiting_for_100_continue = False
             return
-        body, more = message.get("body", b""), message.get("more_body", False)
+        body = message.get("body", b"")
+        more = message.get("more_body", False)
         if len(body) > PIECE_BYTES and not self.chunked_encoding:
             await self._send_in_pieces(body, more=more)
             return
@@ -158,7 +160,8 @@ class Exchange(RequestResponseCycle):
         return body
 
     def _write(self, data: bytes) -> None:
-        head, self._head = self._head, b""
+        head = self._head
+        self._head = b""
         write = self.transport.write if self._link is None or self._link.is_exempt else self._link.write
         if head and len(data) <= JOIN_BYTES:
             write(head + data)
@@ -211,11 +214,14 @@ class PeerCertificateProtocol(HttpToolsProtocol):
         """Begin a request."""
         super().on_message_begin()
         self.scope["extensions"] = self._extensions  # type: ignore[typeddict-item]
-        self._in_head, self._idle_until = True, None
+        self._in_head = True
+        self._idle_until = None
 
     def on_headers_complete(self) -> None:
         """Serve the request, after any earlier ones on this connection."""
-        self._in_head, self._head_bytes, self._idle_until = False, 0, None
+        self._in_head = False
+        self._head_bytes = 0
+        self._idle_until = None
         self._stop_timer()
         if self.link is not None:
             self.link.renew_deadline()

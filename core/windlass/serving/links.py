@@ -156,7 +156,8 @@ class Link:
         self._leave()
         self.is_exempt = user is None
         if user is not None and self.transport is not None:
-            self.owner, self._roster = user, roster
+            self.owner = user
+            self._roster = roster
             roster.add(self)
             self._links.enforce(roster)
             self.check_memory()
@@ -169,7 +170,8 @@ class Link:
 
     def consumed(self) -> None:
         """Stop counting what has been received so far."""
-        was_counted, self._received_bytes = self._received_bytes > SMALL_BYTES, 0
+        was_counted = self._received_bytes > SMALL_BYTES
+        self._received_bytes = 0
         if was_counted and self._roster is not None:
             self._links.count_bytes(self, self.buffered_bytes)
 
@@ -188,11 +190,13 @@ class Link:
 
     def check_memory(self) -> None:
         """Close the connection if its buffers take its owner over its share. Those that came earlier can finish."""
-        if self._roster is not None and (size := self.buffered_bytes) > SMALL_BYTES:
-            self._links.count_bytes(self, size)
-            if not self._links.has_memory_for(self.owner):
-                self._links.warn("too_much_buffered_data", client=self.owner, limit_bytes=BUFFER_BYTES)
-                self.abort()
+        if self._roster is not None:
+            size = self.buffered_bytes
+            if size > SMALL_BYTES:
+                self._links.count_bytes(self, size)
+                if not self._links.has_memory_for(self.owner):
+                    self._links.warn("too_much_buffered_data", client=self.owner, limit_bytes=BUFFER_BYTES)
+                    self.abort()
 
     def abort(self) -> None:
         """Close the connection at once."""

@@ -23,7 +23,9 @@ DENIAL = "websocket.http.response"
 BEARER_PREFIX = "base64url.bearer.authorization.k8s.io."
 SETTINGS: Mapping[str, Any] = {"ws_ping_interval": 10.0, "ws_ping_timeout": None, "ws_per_message_deflate": False}
 """uvicorn's settings for long streams: pings detect a vanished peer, but a slow reply does not close the connection."""
-NORMAL, GOING_AWAY, INTERNAL_ERROR = 1000, 1001, 1011
+NORMAL = 1000
+GOING_AWAY = 1001
+INTERNAL_ERROR = 1011
 MAX_REASON_BYTES = 120
 """A close frame's payload has at most 125 bytes, including the code (RFC 6455, section 5.5)."""
 HANG_UP_SECONDS = 1.0

@@ -73,7 +73,8 @@ def _check(recorded: bytes, identity: Identity) -> None:
                 f"the cluster's identity in the store has format version {fields['version']}, but this release of "
                 f"Windlass reads only version {VERSION}. Upgrade Windlass"
             )
-        authorities, token_key = set(fields["authorities"]), str(fields["tokenKey"])
+        authorities = set(fields["authorities"])
+        token_key = str(fields["tokenKey"])
     except (ValueError, KeyError, TypeError) as error:
         raise UnusableStoreError(f"the cluster's identity in the store is unreadable; {RESET}") from error
     if identity.authorities.isdisjoint(authorities):

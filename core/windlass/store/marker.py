@@ -52,7 +52,8 @@ class StoreMarker:
         if self._name == SQLITE and self.is_set:
             from windlass.store.sqlite.file import FILE_NAME  # noqa: PLC0415 - only where SQLite is the store
 
-            if not (database := self._path.with_name(FILE_NAME)).exists():
+            database = self._path.with_name(FILE_NAME)
+            if not database.exists():
                 raise self._lost(f"{database} is missing", "Put the file back")
 
     async def check_contents(self, store: Store) -> None:

@@ -35,7 +35,9 @@ def _zookeeper(context: StoreContext) -> Store:
     from windlass.store.zookeeper import ZooKeeperStore  # noqa: PLC0415
     from windlass.store.zookeeper.url import parse_url  # noqa: PLC0415
 
-    url, data_dir, settings = context.url, context.data_dir, _zookeeper_settings(context.config)
+    url = context.url
+    data_dir = context.data_dir
+    settings = _zookeeper_settings(context.config)
     if url == MANAGED:
         from windlass.store.managed_metrics import ENSEMBLE_METRICS  # noqa: PLC0415
 

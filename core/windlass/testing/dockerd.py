@@ -65,15 +65,18 @@ def busybox_layer() -> bytes:
     with tarfile.open(fileobj=out, mode="w") as tar:
         for name in ("bin", "etc", "tmp", "proc", "sys", "dev"):
             folder = tarfile.TarInfo(name)
-            folder.type, folder.mode = tarfile.DIRTYPE, 0o1777 if name == "tmp" else 0o755
+            folder.type = tarfile.DIRTYPE
+            folder.mode = 0o1777 if name == "tmp" else 0o755
             tar.addfile(folder)
         program = binary.read_bytes()
         info = tarfile.TarInfo("bin/busybox")
-        info.size, info.mode = len(program), 0o755
+        info.size = len(program)
+        info.mode = 0o755
         tar.addfile(info, io.BytesIO(program))
         for applet in APPLETS:
             link = tarfile.TarInfo(f"bin/{applet}")
-            link.type, link.linkname = tarfile.SYMTYPE, "busybox"
+            link.type = tarfile.SYMTYPE
+            link.linkname = "busybox"
             tar.addfile(link)
         passwd = b"root:x:0:0:root:/:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n"
         users = tarfile.TarInfo("etc/passwd")

@@ -20,7 +20,8 @@ class FakePolicies(FakeRules):
     async def sync(self, policies: Mapping[PolicyKey, PolicyState]) -> None:
         """Replace all policies."""
         self._call("sync", len(policies))
-        self.policies, self.intact = dict(policies), True
+        self.policies = dict(policies)
+        self.intact = True
 
     async def apply(self, changes: Mapping[PolicyKey, PolicyState | None]) -> None:
         """Apply changes."""

@@ -3,7 +3,8 @@
 import random
 import socket
 
-FIRST, LAST = 15_000, 30_000
+FIRST = 15_000
+LAST = 30_000
 """Below the node ports and Linux's ephemeral ports, so that nothing is assigned one of these by chance."""
 ATTEMPTS = 1_000
 

@@ -26,7 +26,9 @@ class FakeProxy(FakeRules):
     async def sync(self, services: Mapping[ServiceKey, Served]) -> Sequence[ProxyProblem]:
         """Replace all Services."""
         self._call("sync", len(services))
-        self.services, self.pods, self.intact = {}, {}, True
+        self.services = {}
+        self.pods = {}
+        self.intact = True
         return self._store(services)
 
     async def apply(self, changes: Mapping[ServiceKey, Served | None]) -> Sequence[ProxyProblem]:
@@ -46,7 +48,9 @@ class FakeProxy(FakeRules):
 
     async def teardown(self) -> None:
         """Remove all state."""
-        self.services, self.pods, self.config = {}, {}, None
+        self.services = {}
+        self.pods = {}
+        self.config = None
 
     def route(self, address: str, port: int) -> str | None:
         """Return the `address:port` that a connection from the node would reach, or None if it would be refused."""

@@ -101,7 +101,9 @@ class Documents:
 
     async def _documents(self, keys: Sequence[str]) -> list[Encoded]:
         # `describe` replaces these, so a document of outdated kinds never enters the current cache.
-        built, kinds, groups = self._built, self._kinds, self._groups
+        built = self._built
+        kinds = self._kinds
+        groups = self._groups
 
         def build() -> None:
             for key in keys:

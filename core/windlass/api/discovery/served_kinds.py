@@ -60,7 +60,8 @@ class ServedKinds:
             await self._describe()
 
     async def _describe(self) -> None:
-        revision, remote = self._scheme.revision, self._sources.remote_versions()
+        revision = self._scheme.revision
+        remote = self._sources.remote_versions()
         if self._described == (revision, remote):
             return
         kinds = [*self._scheme, *self._others]

@@ -54,9 +54,11 @@ class Authentication:
 
     async def process_request(self, req: ApiRequest, _resp: falcon.asgi.Response) -> None:
         """Authenticate the request and apply its impersonation headers. Raises 400, 401, 403, 405."""
-        context, parent = req.context, req.scope.get(PARENT)
+        context = req.context
+        parent = req.scope.get(PARENT)
         if parent is not None and parent.user is not ANONYMOUS:
-            context.user, context.impersonator = parent.user, parent.impersonator
+            context.user = parent.user
+            context.impersonator = parent.impersonator
             if parent.impersonation_mode:  # otherwise a route that acts for its caller would lift the constraint
                 context.impersonation_mode = parent.impersonation_mode
                 self._check_constraint(context.attributes, parent.impersonator, parent.impersonation_mode)
@@ -72,7 +74,8 @@ class Authentication:
                 self._impersonate(context, wanted)
         if req.malformed is not None:
             raise req.malformed
-        link, user = link_of(req.scope), context.user
+        link = link_of(req.scope)
+        user = context.user
         if link is not None and user is not ANONYMOUS:  # or the connection would be closed as unauthenticated
             link.identify(None if ADMIN_GROUP in user.groups else user.name)
 

@@ -25,7 +25,8 @@ class Compression:
 
     async def process_response(self, req: ApiRequest, resp: falcon.asgi.Response, *_outcome: object) -> None:
         """Compress the body."""
-        body, stream = resp.data, resp.stream
+        body = resp.data
+        stream = resp.stream
         is_large = isinstance(stream, LongBody) if body is None else len(body) > self._threshold_bytes
         if not is_large or "gzip" not in req.header(b"accept-encoding").lower():
             return

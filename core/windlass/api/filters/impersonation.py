@@ -19,7 +19,9 @@ def requested(headers: Iterable[tuple[bytes, bytes]]) -> UserInfo | None:
     fields = [(name[len(PREFIX) :], value) for name, value in headers if name.startswith(PREFIX)]
     if not fields:
         return None
-    name, uid, groups = "", "", []
+    name = ""
+    uid = ""
+    groups = []
     extra: dict[str, list[str]] = {}
     for field, value in ((field.decode("latin-1"), value.decode("latin-1")) for field, value in fields):
         if field == "user":

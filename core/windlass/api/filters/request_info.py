@@ -33,7 +33,8 @@ class RequestInfo:
 
 def _verb(req: ApiRequest) -> str:
     """Return the Kubernetes verb. Raises 405 for a method that has none."""
-    method, path = req.method, req.parsed_path
+    method = req.method
+    path = req.parsed_path
     if path.is_watch:
         if method != "GET":
             raise MethodNotAllowedError(f"a /watch/ path does not allow the method {method}")

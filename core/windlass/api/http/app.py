@@ -56,12 +56,15 @@ class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its a
         elif scope["type"] == "websocket":
             handshake = Handshake(scope, receive, send)
             await handshake.peer.connect()
-            scope, connection, send = handshake.scope, handshake.connection, handshake.send
+            scope = handshake.scope
+            connection = handshake.connection
+            send = handshake.send
         else:
             await super().__call__(scope, receive, send)
             return
         scope[APP] = self
-        work, link = super().__call__(scope, connection, send), link_of(scope)
+        work = super().__call__(scope, connection, send)
+        link = link_of(scope)
         takes_turns = link is None or not link.is_exempt or link.is_paced
         try:
             await (take_turns(work, self.turns) if takes_turns else work)
@@ -70,7 +73,8 @@ class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its a
             connection.occupy(None)
             if connection.ticket is not None:
                 connection.ticket.close()
-            if (on_end := connection.on_end) is not None:
+            on_end = connection.on_end
+            if on_end is not None:
                 connection.on_end = None  # it refers to the request, which would be a cycle
                 on_end()
             if connection.on_close is not None:

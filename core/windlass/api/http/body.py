@@ -17,7 +17,8 @@ from windlass.registry.options import Body
 
 GZIP_WINDOW = 31
 """zlib's `wbits` for the gzip format: 16 plus the largest window size, 15."""
-LARGE_YAML_BYTES, LARGE_PROTOBUF_BYTES = 4096, 16384
+LARGE_YAML_BYTES = 4096
+LARGE_PROTOBUF_BYTES = 16384
 """Both are parsed in Python, which takes milliseconds at these sizes."""
 
 

@@ -62,7 +62,8 @@ async def handle_error(req: ApiRequest, resp: falcon.asgi.Response, error: Excep
     resp.stream = resp.sse = None
     resp.delete_header("content-encoding")
     status = await offload(to_status, failure, when=len(failure.details.causes) > MANY_CAUSES)
-    resp.content_type, resp.data = JSON, orjson.dumps(status | {"code": resp.status}) + b"\n"
+    resp.data = orjson.dumps(status | {"code": resp.status}) + b"\n"
+    resp.content_type = JSON
     if failure.details.retry_after_seconds:
         resp.retry_after = failure.details.retry_after_seconds
     if failure.code == 401:

@@ -29,7 +29,8 @@ class MediaRequest(ApiRequest):
         """
         if not self.parsed_path.plural or self.parsed_path.subresource == "proxy":
             return await super().get_media(*(() if default_when_empty is REQUIRED else (default_when_empty,)))
-        media_type, raw = media_type_of(self.header(b"content-type")), await read_bytes(self)
+        media_type = media_type_of(self.header(b"content-type"))
+        raw = await read_bytes(self)
         if raw.strip() in (b"", b"null"):
             if default_when_empty is REQUIRED:
                 raise falcon.MediaNotFoundError("JSON")

@@ -87,6 +87,7 @@ def _resource(text: str, group: str, version: str, rest: list[str]) -> ParsedPat
     if rest[0] == "watch" and len(rest) > 1:
         rest = rest[1:]
     if rest[0] == "namespaces" and len(rest) >= 3 and rest[2] not in NAMESPACE_SUBRESOURCES:
-        namespace, rest = rest[1], rest[2:]
+        namespace = rest[1]
+        rest = rest[2:]
     plural, name, *deeper = *rest, *([""] * (2 - len(rest)))
     return ParsedPath(text, group, version, plural, namespace, name, "/".join(deeper))

@@ -111,7 +111,8 @@ class Renderer:
         self, sources: Sequence[Any], metadata: dict[str, Any], build: Callable[[Sequence[Any]], list[Any]] = list
     ) -> ApiResponse:
         """Render a list of small parsed objects. `build` computes them from a slice of `sources`, and may drop some."""
-        encode, is_slow = self._item_encoder(pretty=False), self.representation.yaml
+        encode = self._item_encoder(pretty=False)
+        is_slow = self.representation.yaml
         parts = (build(part) async for part in slices(sources, 30))
         items = (await offload(list, map(encode, part), when=is_slow) async for part in parts if part)
         return await self._list_response(self._chunks(items, metadata, pretty=False))
@@ -130,7 +131,8 @@ class Renderer:
 
     def empty_list(self, metadata: dict[str, Any]) -> dict[str, Any]:
         """Return a list without items. The key for them is the last one."""
-        form, version = self.representation.form, f"meta.k8s.io/{self.representation.version}"
+        form = self.representation.form
+        version = f"meta.k8s.io/{self.representation.version}"
         if form == "Table":
             columns = table.column_definitions(self.kind)
             return {
@@ -185,10 +187,14 @@ class Renderer:
         """Yield a list with these encoded items, a slice at a time."""
         if self.representation.yaml:
             empty = _yaml(self.empty_list(metadata))
-            head, separator, tail = empty.removesuffix(b" []\n") + b"\n", b"", b""
+            head = empty.removesuffix(b" []\n") + b"\n"
+            separator = b""
+            tail = b""
         else:
             empty = orjson.dumps(self.empty_list(metadata), option=orjson.OPT_INDENT_2 if pretty else 0)
-            head, separator, tail = empty[: empty.rindex(b"]")], b",", b"\n  ]\n}" if pretty else b"]}"
+            head = empty[: empty.rindex(b"]")]
+            separator = b","
+            tail = b"\n  ]\n}" if pretty else b"]}"
         has_items = False
         async for part in items:
             part[0] = (separator if has_items else head) + part[0]
@@ -200,15 +206,18 @@ class Renderer:
         """Return a list in one piece, or its beginning and the rest if it is long."""
         if self.kind.from_storage is not None or self.kind.third_party:  # an error must precede the status line
             chunks = _taken(deque([chunk async for chunk in chunks]))
-        first, size = [], 0
+        first = []
+        size = 0
         async for chunk in chunks:
             first.append(chunk)
-            if (size := size + len(chunk)) > STREAMED_BYTES:
+            size += len(chunk)
+            if size > STREAMED_BYTES:
                 return ApiResponse(b"".join(first), 200, self.representation.content_type, rest=chunks)
         return ApiResponse(b"".join(first), 200, self.representation.content_type)
 
     def _row_builder(self) -> Callable[[Mapping[str, Any]], dict[str, Any]]:
-        values, now = [column.value for column in table.columns_of(self.kind)], self._clock.now()
+        values = [column.value for column in table.columns_of(self.kind)]
+        now = self._clock.now()
 
         def row(obj: Any) -> dict[str, Any]:
             cells = [value(obj, now) for value in values]

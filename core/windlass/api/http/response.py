@@ -34,7 +34,8 @@ class LongBody(AsyncIterator[bytes]):
     rest: AsyncIterator[bytes]
 
     async def __anext__(self) -> bytes:
-        chunk, self.first = self.first, b""
+        chunk = self.first
+        self.first = b""
         return chunk or await anext(self.rest)
 
 

@@ -34,7 +34,8 @@ def respond(req: ApiRequest, resp: falcon.asgi.Response, result: Response) -> No
         resp.status = 101
         return
     assert not isinstance(result, Upgraded)
-    resp.status, resp.content_type = result.status, result.content_type
+    resp.status = result.status
+    resp.content_type = result.content_type
     for name, value in result.headers:
         resp.append_header(name, value)
     if isinstance(result, ApiResponse):

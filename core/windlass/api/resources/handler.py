@@ -182,7 +182,8 @@ class ResourceHandler:
     async def _create(self, request: ApiRequest, registry: Registry) -> ApiResponse:
         if request.parsed_path.name or (registry.kind.namespaced and not request.parsed_path.namespace):
             raise MethodNotAllowedError(NOT_ALLOWED)
-        renderer, context = self._renderer(request, registry.kind), context_of(request)
+        renderer = self._renderer(request, registry.kind)
+        context = context_of(request)
         body = await read_body(request)
         return await self._written(
             renderer, context, await registry.create(context, request.parsed_path.namespace, body)
@@ -190,20 +191,23 @@ class ResourceHandler:
 
     async def _update(self, request: ApiRequest, registry: Registry) -> ApiResponse:
         renderer = self._renderer(request, registry.kind)
-        context, target = context_of(request), target_of(request, registry)
+        context = context_of(request)
+        target = target_of(request, registry)
         context.authorize_create = lambda: self._authorize_create(request)
         body = await read_body(request)
         return await self._written(renderer, context, await registry.update(context, target, body))
 
     async def _patch(self, request: ApiRequest, registry: Registry) -> ApiResponse:
         renderer = self._renderer(request, registry.kind)
-        context, target = context_of(request), target_of(request, registry)
+        context = context_of(request)
+        target = target_of(request, registry)
         patch = await self._read_patch(request, context)
         return await self._written(renderer, context, await registry.patch(context, target, patch))
 
     async def _delete(self, request: ApiRequest, registry: Registry) -> ApiResponse:
         renderer = self._renderer(request, registry.kind)
-        context, target = context_of(request), target_of(request, registry)
+        context = context_of(request)
+        target = target_of(request, registry)
         raw = await raw_delete_options(request)
         written = await registry.delete(context, target, delete_options(raw, context))
         if written.gone and not registry.kind.strategy.delete_returns_object:
@@ -216,7 +220,8 @@ class ResourceHandler:
     async def _delete_collection(self, request: ApiRequest, registry: Registry) -> ApiResponse:
         if registry.kind.namespaced and not request.parsed_path.namespace:
             raise MethodNotAllowedError(NOT_ALLOWED)
-        renderer, context = self._renderer(request, registry.kind), context_of(request)
+        renderer = self._renderer(request, registry.kind)
+        context = context_of(request)
         options = delete_options(await raw_delete_options(request), context)
         listing = await registry.delete_collection(
             context, request.parsed_path.namespace, list_options(request), options
@@ -224,22 +229,26 @@ class ResourceHandler:
         return await renderer.listing(listing, pretty=_is_pretty(request))
 
     async def _get_scale(self, request: ApiRequest, registry: Registry) -> ApiResponse:
-        renderer, path = self._renderer(request, SCALE_KIND), request.parsed_path
+        renderer = self._renderer(request, SCALE_KIND)
+        path = request.parsed_path
         version = request.value("resourceVersion")
         return renderer.single(await registry.get_scale(path.namespace, path.name, resource_version=version))
 
     async def _update_scale(self, request: ApiRequest, registry: Registry) -> ApiResponse:
-        context, target = context_of(request), target_of(request, registry)
+        context = context_of(request)
+        target = target_of(request, registry)
         body = await read_body(request)
         return json_response(await registry.update_scale(context, target, body))
 
     async def _patch_scale(self, request: ApiRequest, registry: Registry) -> ApiResponse:
-        context, target = context_of(request), target_of(request, registry)
+        context = context_of(request)
+        target = target_of(request, registry)
         return json_response(await registry.patch_scale(context, target, await self._read_patch(request, context)))
 
     async def _finalize(self, request: ApiRequest, registry: Registry) -> ApiResponse:
         renderer = self._renderer(request, registry.kind)
-        context, target = context_of(request), target_of(request, registry)
+        context = context_of(request)
+        target = target_of(request, registry)
         body = await read_body(request)
         return await self._written(renderer, context, await registry.finalize(context, target, body))
 
@@ -335,7 +344,8 @@ def context_of(request: ApiRequest) -> RequestContext:
     validation = request.value("fieldValidation") or "Warn"
     if validation not in FIELD_VALIDATION and request.method != "DELETE":
         raise invalid_option(options_type(request), not_supported("fieldValidation", validation, FIELD_VALIDATION))
-    dry_run = is_dry_run(values, options_type(request)) if (values := request.values("dryRun")) else False
+    values = request.values("dryRun")
+    dry_run = is_dry_run(values, options_type(request)) if values else False
     fence = request.header(b"windlass-fence")
     if fence:
         parse_claim(fence)

@@ -64,7 +64,8 @@ class PluginHandlers:
 
     async def handle(self, http: ApiRequest, parents: Registry | None = None) -> Response:
         """Serve a request. `parents` is the registry of a subresource's parent."""
-        path, verb = http.parsed_path, http.context.verb
+        path = http.parsed_path
+        verb = http.context.verb
         addressed = self.kind if parents is None else parents.kind
         assert addressed is not None
         context = context_of(http) if verb in WRITES else RequestContext(http.context.user)
@@ -129,7 +130,8 @@ class PluginHandlers:
     async def _render(
         self, request: ResourceRequest, result: Any, renderer: Renderer, selection: Selection | None
     ) -> ApiResponse | Stream:
-        kind, status = renderer.kind, 201 if request.verb == "create" else 200
+        kind = renderer.kind
+        status = 201 if request.verb == "create" else 200
         if selection is not None:
             objects = [_typed(kind, request, item) for item in result]
             return await renderer.objects([obj for obj in objects if _is_selected(kind, selection, obj)], {})

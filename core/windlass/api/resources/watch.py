@@ -113,7 +113,8 @@ class WatchHandler:
             fields = ",".join(filter(None, (fields, f"metadata.name={request.parsed_path.name}")))
         listing = ListOptions(label_selector=request.value("labelSelector"), field_selector=fields)
         selection = parse_selection(registry.kind, request.parsed_path.namespace, listing).for_cache(registry.kind)
-        version, send_initial = request.value("resourceVersion"), request.flag("sendInitialEvents")
+        version = request.value("resourceVersion")
+        send_initial = request.flag("sendInitialEvents")
         _check_initial(registry.kind, request.value("resourceVersionMatch"), send_initial=send_initial)
         timeout = request.integer("timeoutSeconds") or 0
         minimum = self.config.min_watch_timeout_seconds
@@ -321,7 +322,8 @@ class Watch:
 
     async def _send_initial(self, send: SendChunk) -> None:
         if self._initial is not None:
-            found, self._initial = await self._initial(), None
+            found = await self._initial()
+            self._initial = None
             if self._converted is not None:
                 found = await self._converted.select(found)
             async for chunk in self._lines.initial(found):

@@ -88,12 +88,14 @@ def apply(  # noqa: PLR0913 - most are keyword-only
     applied = shape.extract(config, added=False) or {}
     merged = shape.merge(live, config)
     owners = [writer.entry(applied, now), *others]
-    if mine is not None and mine["fieldsV1"] != applied and (abandoned := _abandoned(mine, owners)):
-        merged = (
-            versions.prune(merged, abandoned, mine["apiVersion"], owners)
-            if versions
-            else shape.prune(merged, abandoned)
-        )
+    if mine is not None and mine["fieldsV1"] != applied:
+        abandoned = _abandoned(mine, owners)
+        if abandoned:
+            merged = (
+                versions.prune(merged, abandoned, mine["apiVersion"], owners)
+                if versions
+                else shape.prune(merged, abandoned)
+            )
     differs = compare(shape, live, merged)
     by_version = versions.differences(live, merged, others, force=force) if versions else {}
     affected = [(entry, by_version.get(entry["apiVersion"], differs)) for entry in others]

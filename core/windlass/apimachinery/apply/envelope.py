@@ -22,13 +22,15 @@ from windlass.caches import transient
 _KEY = b',"managedFields":'
 _BEGIN = _KEY + b'[{"manager":'
 _END = b"}}"
-_TIME, _TIME_LENGTH = b'"time":"', len("2006-01-02T15:04:05Z")
+_TIME = b'"time":"'
+_TIME_LENGTH = len("2006-01-02T15:04:05Z")
 _SKELETONS = 1024
 _STATUS = b',"status":{'
 _NODE = b',"nodeName":"'
 _NODE_AT_THE_END = re.compile(rb'[a-z0-9.-]+"}')
 """The end of a pod's spec after `_NODE`, which a binding appends. The text before it is equal across nodes."""
-_HEADS, _HEAD_BYTES = 64, 16 * 1024
+_HEADS = 64
+_HEAD_BYTES = 16 * 1024
 
 
 class Envelope(NamedTuple):
@@ -114,8 +116,10 @@ class SharingParser:
 
     def _parse_head(self, text: bytes) -> dict[str, Any] | None:
         unbound, _, node = text.partition(_NODE)
-        if _NODE_AT_THE_END.fullmatch(node) and (head := self._head(unbound + b"}")) and next(reversed(head)) == "spec":
-            return {**head, "spec": {**head["spec"], "nodeName": node[:-2].decode()}}
+        if _NODE_AT_THE_END.fullmatch(node):
+            head = self._head(unbound + b"}")
+            if head and next(reversed(head)) == "spec":
+                return {**head, "spec": {**head["spec"], "nodeName": node[:-2].decode()}}
         try:
             head = orjson.loads(text + b"}")
         except orjson.JSONDecodeError:

@@ -81,7 +81,8 @@ def difference(base: FieldSet, other: FieldSet) -> FieldSet:
     kept = base
     # A large change is compared with each manager, and a large manager with each change: walk the smaller set.
     for step in base if len(base) < len(other) else other:
-        known, node = base.get(step), other.get(step)
+        known = base.get(step)
+        node = other.get(step)
         if known is None or node is None:
             continue
         left = _node(difference(_below(known), node), member=is_member(known) and not is_member(node))

@@ -14,7 +14,8 @@ from windlass.apimachinery.apply.fieldset import FieldSet, difference, is_field_
 from windlass.apimachinery.apply.shapes import Comparison
 
 Entry = dict[str, Any]
-APPLY, UPDATE = "Apply", "Update"
+APPLY = "Apply"
+UPDATE = "Update"
 BEFORE_FIRST_APPLY = "before-first-apply"
 """The manager of the fields that an object without managed fields had at its first apply."""
 ANCIENT_CHANGES = "ancient-changes"
@@ -62,7 +63,8 @@ def after_update(
     by_version: Mapping[str, Comparison] | None = None,
 ) -> list[Entry]:
     """Return the entries after an update with this difference. `by_version` has the difference in other versions."""
-    changed, removed = differs.changed or {}, differs.removed or {}
+    changed = differs.changed or {}
+    removed = differs.removed or {}
     if not changed and not removed:
         return list(entries)
     kept: list[Entry] = []
@@ -72,7 +74,8 @@ def after_update(
         taken, gone = by_version.get(entry["apiVersion"], differs) if by_version else differs
         fields = recursive_difference(entry["fieldsV1"], gone) if gone else entry["fieldsV1"]
         if writer.owns(entry):
-            own, mine = fields, entry
+            own = fields
+            mine = entry
         elif fields := difference(fields, taken or {}):
             kept.append(entry if fields is entry["fieldsV1"] else {**entry, "fieldsV1": fields})
     own = union(own, changed)

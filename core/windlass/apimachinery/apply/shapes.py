@@ -307,7 +307,8 @@ class ItemsShape:
                 return self._compare_pairs(pairs)
         changed: FieldSet = {}
         removed: FieldSet = {}
-        before, after = self._by_step(old), self._by_step(new)
+        before = self._by_step(old)
+        after = self._by_step(new)
         for step, items in after.items():
             known = before.get(step)
             if known is None:
@@ -379,7 +380,8 @@ def _order(ours: list[str], theirs: list[str]) -> list[str]:
 
     Items of the second keep their order, and items only in the first stay before their successors.
     """
-    first, second = set(ours), set(theirs)
+    first = set(ours)
+    second = set(theirs)
     shared = [step for step in theirs if step in first]
     merged: list[str] = []
     left = right = common = 0
@@ -408,8 +410,10 @@ def duplicates(shape: Typed, value: Any, steps: tuple[str, ...] = ()) -> list[tu
     found = []
     if type(value) is dict and isinstance(shape, FieldsShape):
         for key, item in value.items():
-            if type(item) in (dict, list) and (step := shape.typed(key)) is not None and step[1] is not None:
-                found += duplicates(step[1], item, (*steps, step[0]))
+            if type(item) in (dict, list):
+                step = shape.typed(key)
+                if step is not None and step[1] is not None:
+                    found += duplicates(step[1], item, (*steps, step[0]))
     elif type(value) is list and isinstance(shape, ItemsShape | SetShape):
         seen: set[str] = set()
         for item in value:

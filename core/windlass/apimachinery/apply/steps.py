@@ -6,7 +6,9 @@ from typing import Any
 
 import orjson
 
-FIELD, KEY, VALUE = "f:", "k:", "v:"
+FIELD = "f:"
+KEY = "k:"
+VALUE = "v:"
 
 
 def key_step(names: Sequence[str], values: Sequence[Any]) -> str:
@@ -21,7 +23,8 @@ def value_step(value: Any) -> str:
 
 def step_text(step: str) -> str:
     """Return a step as messages show it: `.replicas`, `[name="web"]`, `[="text"]`."""
-    kind, rest = step[:2], step[2:]
+    kind = step[:2]
+    rest = step[2:]
     if kind == FIELD:
         return f".{rest}"
     if kind == VALUE:

@@ -185,7 +185,9 @@ def _item_type(item: "type[ObjectSchema] | ApiField") -> str:
 def _list_decoder(field: ListOf, item_type: str) -> Decoder:
     decode_item = _item_decoder(field.item, item_type)
     plain = None if isinstance(field.item, type) else plain_type(field.item)
-    minimum, maximum, wanted = field.min_items, field.max_items, f"[]{_item_type(field.item)}"
+    minimum = field.min_items
+    maximum = field.max_items
+    wanted = f"[]{_item_type(field.item)}"
 
     def decode_list(value: Any, report: Report, node: Node, step: Any) -> Any:
         if type(value) is not list:
@@ -194,7 +196,8 @@ def _list_decoder(field: ListOf, item_type: str) -> Decoder:
             report.add(field_errors.required(path_of((node, step))))
         if maximum is not None and len(value) > maximum:
             report.add(field_errors.too_many(path_of((node, step)), len(value), maximum))
-        here, decoded = (node, step), []
+        here = (node, step)
+        decoded = []
         for index, item in enumerate(value):
             if type(item) is not plain:
                 item = decode_item(item, report, here, index)  # noqa: PLW2901 - hot loop
@@ -209,12 +212,14 @@ def _list_decoder(field: ListOf, item_type: str) -> Decoder:
 def _map_decoder(field: MapOf, value_type: str) -> Decoder:
     decode_value = _item_decoder(field.value, value_type)
     plain = None if isinstance(field.value, type) else plain_type(field.value)
-    key_checks, wanted = field.key_checks, f"map[string]{_item_type(field.value)}"
+    key_checks = field.key_checks
+    wanted = f"map[string]{_item_type(field.value)}"
 
     def decode_map(value: Any, report: Report, node: Node, step: Any) -> Any:
         if type(value) is not dict:
             return report.mistyped(value, (node, step), wanted)
-        here, decoded = (node, step), {}
+        here = (node, step)
+        decoded = {}
         for key, item in value.items():
             if type(item) is not plain:
                 item = decode_value(item, report, here, (key,))  # noqa: PLW2901 - hot loop
@@ -239,7 +244,8 @@ def _object_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:
 
 
 def _fields_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  # noqa: C901 - one closure, for speed
-    fields, go_fields = schema.wire_fields(), json_fields(struct) if struct else {}
+    fields = schema.wire_fields()
+    go_fields = json_fields(struct) if struct else {}
     plain = {name: found for name, field in fields.items() if (found := plain_type(field)) is not None}
     decoders = {
         name: field_decoder(field, go_fields[name].type if name in go_fields else "") for name, field in fields.items()
@@ -251,10 +257,13 @@ def _fields_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  
         for name, field in fields.items()
         if (fill := filler(name, field, go_fields.get(name), decoders[name])) is not None
     )
-    checks, wanted = tuple(schema.object_checks), f"v1.{_type_name(schema)}"
-    plain_of, decoder_of, keeps_unknown = plain.get, decoders.get, schema.keeps_unknown
+    checks = tuple(schema.object_checks)
+    wanted = f"v1.{_type_name(schema)}"
+    plain_of = plain.get
+    decoder_of = decoders.get
+    keeps_unknown = schema.keeps_unknown
 
-    def decode_object(value: Any, report: Report, node: Node) -> Any:  # noqa: C901 - hot loop
+    def decode_object(value: Any, report: Report, node: Node) -> Any:  # noqa: C901, PLR0912 - hot loop
         if type(value) is not dict:
             return report.mistyped(value, node, wanted)
         before = len(report.errors)
@@ -275,8 +284,10 @@ def _fields_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  
                     decoded[key] = result
         for name, fill in fillers:
             # A value that was sent and dropped has its error already.
-            if name not in decoded and ((item := value.get(name)) is None or (not item and type(item) is absent[name])):
-                fill(decoded, report, node)
+            if name not in decoded:
+                item = value.get(name)
+                if item is None or (not item and type(item) is absent[name]):
+                    fill(decoded, report, node)
         if checks and len(report.errors) == before:
             for error in [error for check in checks for error in check(decoded, path_of(node))]:
                 report.add(error)

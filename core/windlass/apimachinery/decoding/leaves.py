@@ -87,7 +87,9 @@ def _range_message(minimum: int | None, maximum: int | None) -> str:
 
 
 def _integer(field: Int) -> Decoder:
-    type_min, type_max, wanted = -(1 << (field.bits - 1)), (1 << (field.bits - 1)) - 1, f"int{field.bits}"
+    type_min = -(1 << (field.bits - 1))
+    type_max = (1 << (field.bits - 1)) - 1
+    wanted = f"int{field.bits}"
     low = type_min if field.minimum is None else field.minimum
     high = type_max if field.maximum is None else field.maximum
     message = _range_message(field.minimum, field.maximum)
@@ -117,7 +119,8 @@ def _int_or_string(value: Any, report: Report, node: Node, step: Any) -> Any:
 
 
 def _canonical(field: CanonicalText) -> Decoder:
-    canonical, json_types = field.canonical, field.json_types
+    canonical = field.canonical
+    json_types = field.json_types
     wanted = next((name for cls, name in _GO_TYPES if isinstance(field, cls)), "string")
 
     def decode(value: Any, report: Report, node: Node, step: Any) -> Any:

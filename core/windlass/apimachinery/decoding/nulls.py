@@ -69,7 +69,8 @@ _NONE = NullFields((), (), {})
 
 def null_fields(obj: Mapping[str, Any]) -> NullFields:
     """Return the null fields of an object's kind, or of a list's items. Kinds that are not built in have none."""
-    api_version, kind = obj.get("apiVersion"), obj.get("kind")
+    api_version = obj.get("apiVersion")
+    kind = obj.get("kind")
     return _of_kind(api_version, kind) if type(api_version) is str and type(kind) is str else _NONE
 
 

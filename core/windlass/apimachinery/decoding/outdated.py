@@ -25,7 +25,9 @@ class _KeepingReport(Report):
 
     def __init__(self, root: str, new: Obj, old: Obj, *, exhaustive: bool) -> None:
         super().__init__(root)
-        self._new, self._old, self._exhaustive = new, old, exhaustive
+        self._new = new
+        self._old = old
+        self._exhaustive = exhaustive
         self.found: list[FieldError] = []
 
     def add(self, error: FieldError) -> None:
@@ -55,7 +57,8 @@ class _KeepingReport(Report):
 def _value_at(obj: Obj, node: Node) -> Any:
     if node is None:
         return obj
-    parent, step = _value_at(obj, node[0]), node[1]
+    parent = _value_at(obj, node[0])
+    step = node[1]
     if type(step) is int:
         return parent[step] if type(parent) is list and step < len(parent) else ABSENT
     key = step[0] if type(step) is tuple else step

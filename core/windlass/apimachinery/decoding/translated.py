@@ -63,7 +63,8 @@ def filler(
             report.add(field_errors.required(path_of((node, name)), detail))
             return
         with _reporting(field, None, report, (node, name)):
-            if (default := default_of(field)) is not None:
+            default = default_of(field)
+            if default is not None:
                 # A default object gets its own defaults. It may lack required fields: a status update needs no spec.
                 decoded[name] = decoder(default, Report(name), node, name)
 
@@ -97,7 +98,10 @@ class _Load:
     """One call of `Schema.load`, in which the compiled decoder replaces marshmallow's loop over the fields."""
 
     def __init__(self, schema: type[ObjectSchema], inner: ObjectDecoder, report: Report, node: Node) -> None:
-        self._schema, self._inner, self._report, self._node = schema, inner, report, node
+        self._schema = schema
+        self._inner = inner
+        self._report = report
+        self._node = node
         self._decoded: dict[str, Any] | None = None
 
     def run(self, origin: marshmallow.Schema, value: dict[str, Any]) -> Any:

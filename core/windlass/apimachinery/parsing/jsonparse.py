@@ -44,7 +44,8 @@ class Parsed:
 
 def parse_object(body: bytes, *, find_duplicates: bool = True) -> Parsed:
     """Parse a JSON object, or an array (a JSON Patch). Raises BadRequestError with the position."""
-    if (value := _canonical(body)) is not None:
+    value = _canonical(body)
+    if value is not None:
         if body.count(b"{") + body.count(b"[") > MAX_DEPTH:
             _check_nesting(value, body)
         return Parsed(value)
@@ -128,7 +129,9 @@ def _check_numbers(body: bytes) -> None:
 
 def _check_nesting(root: Any, body: bytes) -> int:
     """Return how many keys the value has, level by level without recursion. Raises above MAX_DEPTH."""
-    level, keys, depth = [root], 0, 0
+    level = [root]
+    keys = 0
+    depth = 0
     while level:
         depth += 1
         if depth > MAX_DEPTH:

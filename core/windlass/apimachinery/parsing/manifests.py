@@ -62,12 +62,14 @@ class Manifest:
 
     def line_of(self, field: str = "") -> int:
         """Return the line of a field such as `spec.containers[0].image`, or of its nearest ancestor in the file."""
-        position, rest = self.position, field.removeprefix(".")
+        position = self.position
+        rest = field.removeprefix(".")
         while rest and position.members:
             step = _next_step(position.members, rest)
             if step is None:
                 break
-            position, rest = position.members[step[0]], rest[step[1] :].removeprefix(".")
+            position = position.members[step[0]]
+            rest = rest[step[1] :].removeprefix(".")
         return position.line
 
     def locate(self, field: str = "") -> str:
@@ -123,15 +125,19 @@ def _documents(text: str, budget: Budget) -> Iterator[Document]:
     if spans is None:
         yield from parse_documents(text, budget)
         return
-    line, counted = 1, 0
+    line = 1
+    counted = 0
     for start, end in spans:
-        line, counted = line + text.count("\n", counted, start), start
+        line += text.count("\n", counted, start)
+        counted = start
         yield _json_document(text[start:end], line, budget)
 
 
 def _json_spans(text: str) -> list[tuple[int, int]] | None:
     """Return where each JSON object or array of a text is, or None if the text is anything else."""
-    decoder, spans, end = json.JSONDecoder(), [], 0
+    decoder = json.JSONDecoder()
+    spans = []
+    end = 0
     while found := _NOT_SPACE.search(text, end):
         if found[0] not in "{[":
             return None
@@ -175,11 +181,14 @@ def _objects(
     value: Any, position: Position, duplicates: tuple[str, ...]
 ) -> Iterator[tuple[Any, Position, tuple[str, ...]]]:
     """Yield a value, or the items of a list, recursively."""
-    prefix, defaults = "", {}
+    prefix = ""
+    defaults = {}
     if isinstance(value, dict) and "items" in value and str(value.get("kind")).endswith("List"):
         if value["kind"] != "List":  # the API omits the type of a PodList's items
             defaults = {"apiVersion": value.get("apiVersion"), "kind": value["kind"].removesuffix("List")}
-        prefix, position, value = "items", (position.members or {}).get("items", position), value["items"] or []
+        prefix = "items"
+        position = (position.members or {}).get("items", position)
+        value = value["items"] or []
     if not isinstance(value, list):
         yield value, position, duplicates
         return

@@ -61,9 +61,14 @@ def plain_value(text: str) -> Any:
     if not _NUMBER_START.match(text):
         return text
     bare = text.replace("_", "")
-    if len(bare) <= _MAX_INTEGER_LENGTH and _INTEGER.fullmatch(bare) and -(2**63) <= (whole := _integer(bare)) < 2**64:
-        return whole if whole < 2**63 else float(whole)
-    if not _FLOAT.fullmatch(bare) or math.isinf(number := float(bare)):
+    if len(bare) <= _MAX_INTEGER_LENGTH and _INTEGER.fullmatch(bare):
+        integer = _integer(bare)
+        if -(2**63) <= integer < 2**64:
+            return integer if integer < 2**63 else float(integer)
+    if not _FLOAT.fullmatch(bare):
+        return text
+    number = float(bare)
+    if math.isinf(number):
         return text
     return as_go_writes(number)
 

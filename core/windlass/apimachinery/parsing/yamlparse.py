@@ -82,7 +82,8 @@ def parse_yaml(body: bytes) -> Parsed:
     first = next(documents, None)
     if first is None or not isinstance(first.value, dict | list):
         raise BadRequestError("the YAML body must be one mapping")
-    if (second := next(documents, None)) is not None:
+    second = next(documents, None)
+    if second is not None:
         raise BadRequestError(
             f"line {second.position.line}: found a second YAML document where only one is allowed; "
             "`windlass apply` and /apis/windlass.dev/v1/manifests accept several"
@@ -160,7 +161,8 @@ def _describe_syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
     mark = error.problem_mark
     line, column = (mark.line, mark.column) if mark is not None else (0, 0)
     message = f"line {line + 1} column {column + 1}: invalid YAML: {error.problem}"
-    if (start := error.context_mark) is not None:
+    start = error.context_mark
+    if start is not None:
         message += f" ({error.context} that starts on line {start.line + 1})"
     source = "".join(text.split("\n", line + 1)[line : line + 1])
     if "\t" in source[: len(source) - len(source.lstrip())]:
@@ -200,7 +202,8 @@ class _Builder:
     def _node(self, event: Any, path: str, depth: int) -> _Node:
         if isinstance(event, yaml.AliasEvent):
             return self._alias(event, depth)
-        nodes, characters = self._budget.nodes, self._budget.characters
+        nodes = self._budget.nodes
+        characters = self._budget.characters
         line = event.start_mark.line + 1
         if isinstance(event, yaml.ScalarEvent):
             self._charge(event, 1, len(event.value))

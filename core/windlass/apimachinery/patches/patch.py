@@ -81,7 +81,9 @@ class _Document:
         self._copied_bytes = 0
 
     def apply(self, operation: dict[str, Any]) -> None:
-        name, path, value = operation.get("op"), _pointer(operation, "path"), operation.get("value")
+        name = operation.get("op")
+        path = _pointer(operation, "path")
+        value = operation.get("value")
         if name == "add":
             self._add(path, value)
         elif name == "remove":

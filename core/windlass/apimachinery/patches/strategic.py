@@ -139,7 +139,9 @@ def _merge_list(field: ApiField | None, original: list[Any], patch: list[Any]) -
     kept = _undeleted(original, patch, key)
     if any(_has_directive(item) and _replaces(item) for item in patch):
         return _ordered(changes, [], changes, key)
-    merged, positions, schema = list(kept), _positions(kept, key), _schema_of(field)
+    merged = list(kept)
+    positions = _positions(kept, key)
+    schema = _schema_of(field)
     for item in changes:
         position = positions.setdefault(_identity(item, key), len(merged))
         if position < len(merged):
@@ -160,7 +162,8 @@ def _ordered(items: list[Any], order: list[Any], live: list[Any], key: str) -> l
     One of the others goes before the next named item only if it does so in `live`. New items thus come as early as
     `order` allows.
     """
-    ranks, places = _positions(order, key), _positions(live, key)
+    ranks = _positions(order, key)
+    places = _positions(live, key)
     pairs = [(_identity(item, key), item) for item in items]
     named = sorted((pair for pair in pairs if pair[0] in ranks), key=lambda pair: ranks[pair[0]])
     others = deque(sorted((pair for pair in pairs if pair[0] not in ranks), key=lambda pair: places.get(pair[0], -1)))
@@ -174,7 +177,9 @@ def _ordered(items: list[Any], order: list[Any], live: list[Any], key: str) -> l
 
 def _merge_in_order(merged: dict[str, Any], name: str, field: ApiField | None, patch: dict[str, Any]) -> None:
     """Merge the list `name`, which has a `$setElementOrder` directive."""
-    order, live, changes = patch[ELEMENT_ORDER + name], merged.get(name, []), patch.get(name, [])
+    order = patch[ELEMENT_ORDER + name]
+    live = merged.get(name, [])
+    changes = patch.get(name, [])
     if not (isinstance(order, list) and isinstance(live, list) and isinstance(changes, list)):
         raise BadRequestError(f"{ELEMENT_ORDER}{name:.200} and the field that it orders must be lists")
     key = getattr(field, "patch_merge_key", "")

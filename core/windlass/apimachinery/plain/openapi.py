@@ -41,7 +41,8 @@ def _type(field: fields.Field[Any]) -> dict[str, Any]:
         return {"type": "array", "items": {}} if field.many or field.schema.many else {}
     name, format_ = next(((name, format_) for cls, name, format_ in _TYPES if isinstance(field, cls)), ("", ""))
     if isinstance(field, fields.DateTime | fields.Date) and field.format not in (None, "iso", "iso8601"):
-        name, format_ = "number" if str(field.format).startswith("timestamp") else name, ""
+        name = "number" if str(field.format).startswith("timestamp") else name
+        format_ = ""
     if getattr(field, "as_string", False):
         name = "string"
     found = {"type": name, "format": format_}
@@ -62,7 +63,8 @@ def _constraints(validator: Any, type_name: str) -> Iterator[tuple[str, Any]]:
         yield from _limit("maximum", validator.max, is_inclusive=validator.max_inclusive)
     elif isinstance(validator, validate.Length) and type_name in _LENGTHS:
         for end, limit in (("min", validator.min), ("max", validator.max)):
-            if (length := limit if validator.equal is None else validator.equal) is not None:
+            length = limit if validator.equal is None else validator.equal
+            if length is not None:
                 yield end + _LENGTHS[type_name], length
     elif type(validator) is validate.OneOf and (choices := _choices(list(validator.choices))):
         yield "enum", choices["enum"]

@@ -52,7 +52,8 @@ class _Translator:
     def of_instance(
         self, schema: marshmallow.Schema, unknown: Any = None, envelope: Mapping[str, ApiField] | None = None
     ) -> type[ObjectSchema]:
-        cls, origin = type(schema), copy.copy(schema)
+        cls = type(schema)
+        origin = copy.copy(schema)
         origin.unknown = unknown or _chosen_unknown(schema)
         key = (cls, frozenset(schema.fields), origin.unknown)
         if key in self._translated:
@@ -150,8 +151,10 @@ def _hooks(schema: type) -> Iterator[tuple[str, set[str]]]:
     """Yield the name of each decorated method, and the names of its decorators."""
     for name in dir(schema):
         method: Callable[..., Any] | None = getattr(schema, name, None)
-        if method is not ObjectSchema.run_object_checks and (tags := getattr(method, "__marshmallow_hook__", None)):
-            yield name, set(tags)
+        if method is not ObjectSchema.run_object_checks:
+            tags = getattr(method, "__marshmallow_hook__", None)
+            if tags:
+                yield name, set(tags)
 
 
 def _has_load_hooks(schema: type[marshmallow.Schema]) -> bool:

@@ -72,7 +72,8 @@ def loaded_class(schema: type[ObjectSchema]) -> type[Loaded]:
     """Return the class that knows the attribute names of a schema's fields."""
     attributes = {}
     for name, field in schema._declared_fields.items():  # noqa: SLF001
-        wire, origin = field.data_key or camel_case(name), getattr(field, "origin", None)
+        wire = field.data_key or camel_case(name)
+        origin = getattr(field, "origin", None)
         attributes[wire] = name if origin is None or origin.attribute in (None, wire) else origin.attribute
     return type(Loaded.__name__, (Loaded,), {"attributes": attributes})
 
@@ -131,7 +132,8 @@ def _json_keys(value: Mapping[Any, Any]) -> dict[str, Any]:
 
 
 def _stored_object(schema: type[ObjectSchema], value: Any, sent: Mapping[str, Any]) -> dict[str, Any]:
-    declared, attributes = schema.wire_fields(), loaded_class(schema).attributes
+    declared = schema.wire_fields()
+    attributes = loaded_class(schema).attributes
     if isinstance(value, Mapping):
         wire_names = {attribute: wire for wire, attribute in attributes.items()}
         found = {wire_names.get(key, str(key)): item for key, item in value.items()}

@@ -26,7 +26,8 @@ def decode_object(body: bytes) -> dict[str, Any]:
         raise malformed("it does not begin with the magic bytes of Kubernetes' envelope")
     envelope = dict(read_fields(body[len(MAGIC) :]))
     types = dict(read_fields(_as_bytes("typeMeta", envelope.get(1, b""))))
-    api_version, kind = _text("apiVersion", types.get(1, b"")), _text("kind", types.get(2, b""))
+    api_version = _text("apiVersion", types.get(1, b""))
+    kind = _text("kind", types.get(2, b""))
     name = struct_of_kind(api_version, kind)
     if not name:
         raise UnsupportedMediaTypeError(f"{api_version} {kind} has no protobuf form; send JSON")
@@ -59,7 +60,8 @@ def _message(name: str, data: bytes, depth: int) -> Any:
 
 
 def _store(decoded: dict[str, Any], field: GoField, omitted: Any, value: int | bytes, depth: int) -> None:
-    name, go_type = field.name, field.type
+    name = field.name
+    go_type = field.type
     if go_type == "[int" and isinstance(value, bytes):
         decoded.setdefault(name, []).extend(_packed(value))
     elif go_type[0] == "[":
@@ -75,7 +77,8 @@ def _store(decoded: dict[str, Any], field: GoField, omitted: Any, value: int | b
 
 
 def _packed(data: bytes) -> list[int]:
-    numbers, position = [], 0
+    numbers = []
+    position = 0
     while position < len(data):
         number, position = read_varint(data, position)
         numbers.append(signed(number))
@@ -121,7 +124,8 @@ def _text(field: str, value: int | bytes) -> str:
 
 def _moment(data: bytes) -> tuple[int, int] | None:
     found = dict(read_fields(data))
-    seconds, nanos = found.get(1, 0), found.get(2, 0)
+    seconds = found.get(1, 0)
+    nanos = found.get(2, 0)
     if not isinstance(seconds, int) or not isinstance(nanos, int):
         raise malformed("a time must hold numbers")
     return (signed(seconds), signed(nanos)) if found else None

@@ -2,7 +2,10 @@
 
 from windlass.errors import BadRequestError
 
-VARINT, FIXED64, BYTES, FIXED32 = 0, 1, 2, 5
+VARINT = 0
+FIXED64 = 1
+BYTES = 2
+FIXED32 = 5
 # A varint has 7 bits per byte, so 64 bits need 10 bytes.
 MAX_VARINT_BYTES = 10
 
@@ -33,9 +36,11 @@ def signed(value: int) -> int:
 def read_fields(data: bytes) -> list[tuple[int, int | bytes]]:
     """Return (field number, value) pairs: an int for varints, bytes for everything else. Raises BadRequestError."""
     fields: list[tuple[int, int | bytes]] = []
-    position, size = 0, len(data)
+    position = 0
+    size = len(data)
     while position < size:
-        tag, position = (byte, position + 1) if (byte := data[position]) < 0x80 else read_varint(data, position)
+        byte = data[position]
+        tag, position = (byte, position + 1) if byte < 0x80 else read_varint(data, position)
         wire_type = tag & 7
         if wire_type in (FIXED64, FIXED32):
             value = 8 if wire_type == FIXED64 else 4

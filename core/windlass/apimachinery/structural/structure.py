@@ -75,7 +75,8 @@ def schema_at(schema: Schema, path: str) -> Schema | None:
 def compile_structure(schema: Schema, *, defaults: bool = True) -> Structure:
     """Compile a schema that is known to be structural. Without `defaults`, the result only prunes."""
     below = partial(compile_structure, defaults=defaults)
-    additional, items = schema.get("additionalProperties"), schema.get("items")
+    additional = schema.get("additionalProperties")
+    items = schema.get("items")
     properties = {name: below(part) for name, part in (schema.get("properties") or {}).items()}
     if isinstance(additional, bool):
         additional = {KEEPS_UNKNOWN: True}

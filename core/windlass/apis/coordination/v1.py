@@ -55,7 +55,8 @@ class LeaseStrategy(Strategy):
     def validate(self, obj: Obj) -> list[FieldError]:
         """Require a positive duration and a non-negative count of transitions."""
         spec = obj.get("spec") or {}
-        duration, transitions = spec.get("leaseDurationSeconds"), spec.get("leaseTransitions")
+        duration = spec.get("leaseDurationSeconds")
+        transitions = spec.get("leaseTransitions")
         found = []
         if duration is not None and duration <= 0:
             found.append(invalid("spec.leaseDurationSeconds", duration, "must be greater than 0"))

@@ -122,7 +122,8 @@ def validate_label_selector(selector: Mapping[str, Any] | None, path: str) -> li
 
 
 def _validate_expression(expression: Mapping[str, Any], path: str) -> list[FieldError]:
-    operator, values = expression.get("operator"), expression.get("values") or []
+    operator = expression.get("operator")
+    values = expression.get("values") or []
     found = invalid_each(
         f"{path}.key", expression.get("key"), names.validate_qualified_name(expression.get("key") or "")
     )

@@ -64,7 +64,8 @@ class PluginReportStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Require the name that belongs to the process, because access is granted by name."""
-        spec, name = obj.get("spec") or {}, obj["metadata"].get("name")
+        spec = obj.get("spec") or {}
+        name = obj["metadata"].get("name")
         wanted = report_name(spec.get("process", ""), spec.get("instance", ""))
         return [] if name == wanted else [invalid("metadata.name", name, f"must be {wanted} for this process")]
 

@@ -29,17 +29,20 @@ class PluginReports:
 
     async def publish(self) -> None:
         """Publish until cancelled. The report goes straight to the store, so that no broken plugin can hide it."""
-        store, clock = self._backend.store, self._backend.clock
+        store = self._backend.store
+        clock = self._backend.clock
         write = partial(ensure_object, store, clock, self._key, fields=("spec",))
         await publish_renewed(self._build, write, self._withdraw, clock)
 
     async def _withdraw(self) -> None:
-        if (stored := await self._backend.store.get(self._key)) is not None:
+        stored = await self._backend.store.get(self._key)
+        if stored is not None:
             await self._backend.store.delete(self._key, revision=stored.revision)
 
     async def expire(self) -> None:
         """Delete expired reports until cancelled."""
-        backend, first_seen = self._backend, dict[tuple[str, int], float]()
+        backend = self._backend
+        first_seen = dict[tuple[str, int], float]()
         clock = housekeeping(backend.clock)
         while True:
             await clock.sleep(RENEW_SECONDS)

@@ -16,7 +16,8 @@ from windlass.registry.backend import Backend
 from windlass.store.cache.watchcache import CachedObject
 
 INTERVAL_SECONDS = 60.0
-HISTORY_SECONDS, EVENT_SECONDS = 300.0, 3600.0
+HISTORY_SECONDS = 300.0
+EVENT_SECONDS = 3600.0
 """The defaults of Kubernetes: `--etcd-compaction-interval` and `--event-ttl`."""
 DELETES_AT_ONCE = 32
 """Enough to share a commit, and too few to delay the writes of clients."""
@@ -33,7 +34,8 @@ class Retention:
 
     async def run(self) -> None:
         """Expire Events and history until cancelled."""
-        cache, clock = self._backend.cache, self._backend.clock
+        cache = self._backend.cache
+        clock = self._backend.clock
         while True:
             await cache.wait_synced()
             if self._marks and self._marks[-1][1] > cache.revision:  # the store was restored from a backup

@@ -22,7 +22,8 @@ class UnservedObjects:
 
     async def run(self) -> None:
         """Watch the Namespaces until cancelled."""
-        cache, kind = self._backend.cache, self._backend.scheme.by_name.get("namespaces")
+        cache = self._backend.cache
+        kind = self._backend.scheme.by_name.get("namespaces")
         while kind is not None:
             await cache.wait_synced()
             with suppress(CompactedError), closing(cache.kind_cache(kind).watch(cache.revision)) as watcher:

@@ -100,14 +100,17 @@ def up(context: click.Context, /, data_dir: DataDir, **_options: Any) -> None:
     check_python()
     check_not_moved_live(data_dir)
     known, processes = _open(data_dir)
-    cluster, running = _plan(context, known), processes.running()
-    if known and running and (changed := changed_options(known, cluster)):
-        fix = (
-            "pass the same options to `windlass restart`"
-            if changed <= CHANGEABLE_BY_RESTART
-            else "run `windlass down` first"
-        )
-        raise ConfigError(f"the cluster in {data_dir.root} is running with another {_names(changed)}; {fix}")
+    cluster = _plan(context, known)
+    running = processes.running()
+    if known and running:
+        changed = changed_options(known, cluster)
+        if changed:
+            fix = (
+                "pass the same options to `windlass restart`"
+                if changed <= CHANGEABLE_BY_RESTART
+                else "run `windlass down` first"
+            )
+            raise ConfigError(f"the cluster in {data_dir.root} is running with another {_names(changed)}; {fix}")
     if known and known.store != cluster.store:
         warn("the cluster's objects stay in its previous store; run `windlass up` with that --store to use them again")
     data_dir.prepare()
@@ -195,7 +198,8 @@ def restart(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None)
 
 def _open(data_dir: DataDir) -> tuple[LocalCluster | None, ProcessTable]:
     """Return a data directory's cluster and processes. Raises ConfigError if it has parts that core cannot stop."""
-    cluster, processes = LocalCluster.load(data_dir), ProcessTable(data_dir.run, data_dir.logs)
+    cluster = LocalCluster.load(data_dir)
+    processes = ProcessTable(data_dir.run, data_dir.logs)
     # An agent's directory also shows the containers and volumes of a cluster whose options are lost.
     if (cluster and cluster.has_agents) or any(data_dir.root.glob("agent/*/")):
         raise ConfigError(needs_whole(f"the cluster in {data_dir.root} has a host agent, so it"))
@@ -235,7 +239,8 @@ def _default_cluster() -> LocalCluster:
 
 
 def _with_options(cluster: LocalCluster, options: Mapping[str, Any]) -> LocalCluster:
-    if (address := options["node_ip"]) is not None:
+    address = options["node_ip"]
+    if address is not None:
         is_auto = address in ("", AUTO)
         cluster = replace(cluster, node_ip=LOOPBACK if is_auto else address, auto_node_ip=is_auto)
     return replace(

@@ -190,7 +190,8 @@ def _sorted_rows(request: Request, rows: list[Obj]) -> list[Obj]:
 
 
 def _read_tables(request: Request, target: Target) -> list[tuple[Kind, Obj]]:
-    scope, params = request.scope, request.params
+    scope = request.scope
+    params = request.params
     path = scope.path(target)
     pages = [scope.read(path, params, AS_TABLE)] if target.name else scope.pages(path, params, AS_TABLE)
     return [(target.kind, page) for page in pages]
@@ -198,7 +199,8 @@ def _read_tables(request: Request, target: Target) -> list[tuple[Kind, Obj]]:
 
 def _print_objects(request: Request, targets: Sequence[Target]) -> bool:
     """Print one object or a List, and return whether every target could be read."""
-    show, selectors = request.printer(), (request.selector, request.field_selector)
+    show = request.printer()
+    selectors = (request.selector, request.field_selector)
     found, succeeded = request.read_all(targets, lambda target: fetch(request.scope, target, *selectors))
     if len(targets) == 1 and targets[0].name:
         for obj in found:
@@ -218,7 +220,8 @@ def _watch(request: Request, targets: Sequence[Target], *, only_changes: bool) -
         click.echo("warning: --sort-by is ignored with --watch", err=True)
     kind, name, _ = targets[0]
     scope = request.scope.of(targets[0])
-    path, params = kind.path(scope.namespace), request.params
+    path = kind.path(scope.namespace)
+    params = request.params
     if name and not request.ignore_not_found:
         scope.get(kind.resource, name)  # a mistyped name is an error, not an empty watch
     if name:
@@ -239,7 +242,8 @@ def _watch(request: Request, targets: Sequence[Target], *, only_changes: bool) -
 
 def _row_printer(request: Request, kind: Kind, initial: Obj) -> Callable[[Obj], None]:
     """Print a Table, and return the function that prints later ones below it."""
-    layout, columns = request.layout(kind, initial), Columns()
+    layout = request.layout(kind, initial)
+    columns = Columns()
     header = [] if request.no_headers else [layout.header()]
 
     def show(table: Obj) -> None:

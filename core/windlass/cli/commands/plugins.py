@@ -71,7 +71,8 @@ def _show(rows: Sequence[Sequence[str]]) -> None:
 def list_plugins(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | None, output: str) -> None:
     """List the plugins installed here, then what each process of the cluster runs. Warns about differences."""
     inventory = _loaded(recall_plugins(data_dir, config_path)).inventory()
-    in_use, reports = _in_use(data_dir), running_plugins.read_reports(data_dir, kubeconfig)
+    in_use = _in_use(data_dir)
+    reports = running_plugins.read_reports(data_dir, kubeconfig)
     lines, warnings = cluster_plugins.add_to_inventory(inventory, data_dir, kubeconfig)
     if output == "json":
         for plugin in inventory:
@@ -104,9 +105,11 @@ def list_plugins(data_dir: DataDir, config_path: Path | None, kubeconfig: Path |
 
 def _show_inventory(inventory: Sequence[dict[str, Any]], *, wide: bool) -> None:
     """Print the plugins. Third parties come last, where they do not scroll away."""
-    rows, unlisted = [("NAME", "DISTRIBUTION", "VERSION", "STATE", "PROVIDES OR REASON")], 0
+    rows = [("NAME", "DISTRIBUTION", "VERSION", "STATE", "PROVIDES OR REASON")]
+    unlisted = 0
     for plugin in sorted(inventory, key=lambda plugin: plugin["spec"]["distribution"] != OWN_DISTRIBUTION):
-        spec, status = plugin["spec"], plugin["status"]
+        spec = plugin["spec"]
+        status = plugin["status"]
         if status["reason"] == NOT_LISTED and not wide:
             unlisted += 1
             continue
@@ -159,7 +162,8 @@ def info(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | None, n
     found = next((p for p in inventory if p["metadata"]["name"] == name), None)
     if found is None:
         raise PluginError(f"no plugin named {name!r}; `windlass plugins list` shows them all")
-    spec, status = found["spec"], found["status"]
+    spec = found["spec"]
+    status = found["status"]
     for key, value in (
         ("Name", name),
         ("State", status["state"]),

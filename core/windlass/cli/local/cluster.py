@@ -116,7 +116,8 @@ class LocalCluster:
         """Read it from a data directory; None if that has no cluster. Raises ConfigError."""
         try:
             known = json.loads(data_dir.cluster_file.read_text())
-            if (version := known.pop("version", 1)) > FORMAT_VERSION:
+            version = known.pop("version", 1)
+            if version > FORMAT_VERSION:
                 raise ConfigError(
                     f"{data_dir.root} has format version {version}, but this release of Windlass reads only version "
                     f"{FORMAT_VERSION}. Upgrade Windlass"

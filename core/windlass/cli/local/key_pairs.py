@@ -23,6 +23,7 @@ def finish_replacements(pki: Path) -> None:
 
 def _install(path: Path) -> None:
     for target in (path.with_suffix(".key"), path):
-        if (pending := target.with_name(target.name + PENDING)).exists():
+        pending = target.with_name(target.name + PENDING)
+        if pending.exists():
             pending.replace(target)
     sync_directory(path.parent)

@@ -39,7 +39,8 @@ def with_file_choices(context: click.Context) -> dict[str, Any]:
 
     Call it after `load_checked_plugins`. Raises ConfigError if two sections disagree.
     """
-    path, chosen = context.params["config_path"], dict[str, Any]()
+    path = context.params["config_path"]
+    chosen = dict[str, Any]()
     for section in load_config(path).processes.values():
         for key in section.keys() & CLUSTER_CHOICES:
             value = section[key]

@@ -14,9 +14,12 @@ from windlass.cli.local.processes.table import ProcessTable
 from windlass.clock import parse_rfc3339
 from windlass.errors import WindlassError
 
-POLL_SECONDS, SLOW_POLL_SECONDS = 0.05, 0.25
+POLL_SECONDS = 0.05
+SLOW_POLL_SECONDS = 0.25
 """Fast at first, because a normal start takes about a second. A slow start needs the CPU more than the polls do."""
-START_SECONDS, PROBLEM_SECONDS, QUIET_SECONDS = 300, 55, 5
+START_SECONDS = 300
+PROBLEM_SECONDS = 55
+QUIET_SECONDS = 5
 RESTART_HOLDER = "windlass restart"
 """The holder of a Node's Lease while that command renews it, which does not show that the agent runs."""
 
@@ -29,7 +32,9 @@ class LeaseRenewal:
     """Detects that a Lease was renewed after `since`, also if its holder's clock differs or the clock was set."""
 
     def __init__(self, api: ApiConnection, path: str, since: datetime) -> None:
-        self._api, self._path, self._since = api, path, since
+        self._api = api
+        self._path = path
+        self._since = since
         self._first_seen = ""
 
     def has_happened(self) -> bool:
@@ -38,7 +43,8 @@ class LeaseRenewal:
         It is fresh if it is dated between `since` and now or has changed since the first call.
         """
         spec = self._api.get(self._path).get("spec", {})
-        if not (spec.get("holderIdentity") and (renewed := spec.get("renewTime"))):
+        renewed = spec.get("renewTime")
+        if not spec.get("holderIdentity") or not renewed:
             return False
         self._first_seen = self._first_seen or renewed
         if spec["holderIdentity"] == RESTART_HOLDER:
@@ -80,7 +86,9 @@ def wait_until(
     not ready, the reason is printed and the process has PROBLEM_SECONDS left. Another reason is progress, and restarts
     them.
     """
-    began, reported, announced = time.monotonic(), "", ""
+    began = time.monotonic()
+    reported = ""
+    announced = ""
     deadline = began + START_SECONDS
     while True:
         record = processes.get(name)
@@ -91,13 +99,17 @@ def wait_until(
         if probe():
             return
         now = time.monotonic()
-        if now > began + QUIET_SECONDS and (reason := problem()) and reason != reported:
-            progress(f"{name} is not ready yet: {reason}")
-            deadline = min(began + START_SECONDS, now + PROBLEM_SECONDS)
-            reported = reason
-        if now > began + QUIET_SECONDS and not reported and (step := goal()) != announced:
-            progress(f"waiting for {name} to {step}; its log is {processes.log_path(name)}")
-            announced = step
+        if now > began + QUIET_SECONDS:
+            reason = problem()
+            if reason and reason != reported:
+                progress(f"{name} is not ready yet: {reason}")
+                deadline = min(began + START_SECONDS, now + PROBLEM_SECONDS)
+                reported = reason
+        if now > began + QUIET_SECONDS and not reported:
+            step = goal()
+            if step != announced:
+                progress(f"waiting for {name} to {step}; its log is {processes.log_path(name)}")
+                announced = step
         if now > deadline:
             why = f" ({reported})" if reported else f" (it did not {announced})"
             raise NotReadyError(f"{name} was not ready within {now - began:.0f} s{why}; {log_tail(processes, name)}")

@@ -37,7 +37,8 @@ def add_advice(report: StatusReport, advice: str) -> None:
 
 def add_processes(report: StatusReport, names: Sequence[str], processes: ProcessTable) -> bool:
     """Add each process with its restarts and last exit, and the supervisor. Return whether all of `names` run."""
-    running, supervisor = processes.running(), processes.supervisor_pid()
+    running = processes.running()
+    supervisor = processes.supervisor_pid()
     states = []
     for name in (*names, SUPERVISOR):
         record = None if name == SUPERVISOR else processes.get(name)
@@ -70,7 +71,8 @@ def _describe_processes(states: Sequence[Obj]) -> Iterator[str]:
 def add_api(report: StatusReport, api: ApiConnection) -> bool:
     """Add the result of `/readyz?verbose`: the failed checks, and the store's warnings. Return whether it is ready."""
     code, body = api.fetch("/readyz?verbose")
-    lines, is_ready = body.decode(errors="replace").splitlines(), code == 200
+    lines = body.decode(errors="replace").splitlines()
+    is_ready = code == 200
     failed = [] if is_ready else [line.removeprefix("[-]") for line in lines if line.startswith("[-]")] or lines
     text = f"API {api.server}: " + ("ready" if is_ready else f"not ready: {'; '.join(failed)}")
     report.add("api", {"server": api.server, "ready": is_ready, "failures": failed}, [text], is_ready=is_ready)

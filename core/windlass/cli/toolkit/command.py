@@ -53,8 +53,10 @@ class ScopedCommand(KubectlCommand):
             ctx.exit(KILLED_BY + signal.SIGPIPE)
         except WindlassError as error:
             report(error)
-            if isinstance(error, NotFoundError) and (advice := directory_hint(str(self.name))):
-                click.echo(f"hint: {advice}", err=True)
+            if isinstance(error, NotFoundError):
+                advice = directory_hint(str(self.name))
+                if advice:
+                    click.echo(f"hint: {advice}", err=True)
             ctx.exit(self.error_exit_code)
 
 

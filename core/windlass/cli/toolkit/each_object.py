@@ -88,12 +88,15 @@ class EachObject:
 
     async def _check(self, manifests: Sequence[Manifest], step: Step) -> list[ObjectResult]:
         """Return the results of a dry run. An object does not fail for lack of an earlier one, which was not stored."""
-        results, unstored = [], list[Manifest]()
+        results = []
+        unstored = list[Manifest]()
         for manifest in manifests:
             result = await self._attempt(manifest, step)
-            if result.error and (needed := _dependency(manifest, result.error, unstored)):
-                warnings = [batches.partial_check_warning(needed)]
-                result = replace(result, action="created", error=None, warnings=warnings, object=manifest.obj)
+            if result.error:
+                needed = _dependency(manifest, result.error, unstored)
+                if needed:
+                    warnings = [batches.partial_check_warning(needed)]
+                    result = replace(result, action="created", error=None, warnings=warnings, object=manifest.obj)
             if result.action in ("created", "configured"):
                 unstored.append(manifest)
             results.append(result)
@@ -156,7 +159,8 @@ class EachObject:
 
     async def _resolve(self, manifest: Manifest) -> Resource:
         """Return an object's resource. It takes a moment until a new CRD is served."""
-        key, clock = (manifest.api_version, manifest.kind), SystemClock()
+        key = (manifest.api_version, manifest.kind)
+        clock = SystemClock()
         deadline = clock.monotonic() + (batches.ESTABLISH_SECONDS if key in self._defined else 0)
         self._defined.discard(key)
         while (resource := await self._find(manifest)) is None:

@@ -45,7 +45,8 @@ class Kind:
     def is_named(self, text: str) -> bool:
         """Return whether `text` is NAME, NAME.GROUP or NAME.VERSION.GROUP."""
         name, _, qualifier = text.lower().partition(".")
-        group, version = self.resource.group, self.resource.version
+        group = self.resource.group
+        version = self.resource.version
         return name in self.names and qualifier in ("", group, f"{version}.{group}")
 
 

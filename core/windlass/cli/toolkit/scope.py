@@ -41,7 +41,8 @@ class Scope:
         while True:
             page = self.read(path, {**params, "limit": str(PAGE_SIZE), "continue": token}, headers)
             yield page
-            if not (token := page.get("metadata", {}).get("continue", "")):
+            token = page.get("metadata", {}).get("continue", "")
+            if not token:
                 return
 
     def get(self, resource: Resource, name: str) -> Obj:

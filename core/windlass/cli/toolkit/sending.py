@@ -81,7 +81,8 @@ class Sender:
                 f"nothing was changed: {feature} needs the plugin windlass-api-manifests, which the server has not "
                 "loaded; it comes with the full Windlass, and [plugins] in the server's configuration must allow it"
             )
-        if not (manifests := parse_files(self._submission.files)):
+        manifests = parse_files(self._submission.files)
+        if not manifests:
             raise BadRequestError("the manifests contain no objects")
         return manifests
 

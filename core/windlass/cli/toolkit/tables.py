@@ -9,7 +9,8 @@ from windlass.cli.alignment import align_rows, column_widths
 
 AS_TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 NONE = "<none>"
-PADDING, MIN_WIDTH = 3, 6
+PADDING = 3
+MIN_WIDTH = 6
 
 
 class Columns:

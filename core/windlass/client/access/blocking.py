@@ -15,7 +15,8 @@ from windlass.client.access.options import AccessOptions, bearer
 from windlass.client.blocking_connection import FAILURES, BlockingConnection
 from windlass.client.messages import HttpRequest, HttpResponse, HttpStream
 
-CONNECT_SECONDS, REQUEST_SECONDS = 10.0, 60.0
+CONNECT_SECONDS = 10.0
+REQUEST_SECONDS = 60.0
 PROBE_SECONDS = 1.5
 """Long enough for one lost SYN to be sent again."""
 
@@ -40,8 +41,11 @@ class BlockingReader:
     """A `Transport` for one request at a time. Its methods block, and `get` needs no event loop."""
 
     def __init__(self, server: str, tls: Reloader[ssl.SSLContext] | None, token: str, options: AccessOptions) -> None:
-        self._server, self._prefix = server, urlsplit(server).path
-        self._tls, self._token, self._options = tls, token, options
+        self._server = server
+        self._prefix = urlsplit(server).path
+        self._tls = tls
+        self._token = token
+        self._options = options
         self._connection = BlockingConnection(server)
         self._lock = threading.Lock()
         weakref.finalize(self, self._connection.close)  # `Connection.get` has no matching close
@@ -74,7 +78,8 @@ class BlockingReader:
     def _send(self, request: HttpRequest, seconds: float | None) -> tuple[http.client.HTTPResponse, dict[str, str]]:
         if request.method != "GET":  # a write cannot be sent again if the server has closed the idle connection
             self._connection.close()
-        is_reused, plugin = self._connection.is_open, self._options.plugin
+        is_reused = self._connection.is_open
+        plugin = self._options.plugin
         credential = plugin and plugin.credential()
         if not is_reused:
             tls = (credential and credential.tls) or (self._tls.current if self._tls else None)

@@ -20,7 +20,8 @@ from windlass.apimachinery.types import Obj
 from windlass.config import is_string_list
 from windlass.errors import ApiError, ConfigError, UnauthorizedError
 
-V1, V1BETA1 = "client.authentication.k8s.io/v1", "client.authentication.k8s.io/v1beta1"
+V1 = "client.authentication.k8s.io/v1"
+V1BETA1 = "client.authentication.k8s.io/v1beta1"
 INTERACTIVE_MODES = ("Never", "IfAvailable", "Always")
 _CREDENTIAL_FIELDS = ("token", "clientCertificateData", "clientKeyData")
 NEVER = datetime.max.replace(tzinfo=UTC)
@@ -104,7 +105,8 @@ class ExecPlugin:
 
         try:
             response: Any = parse_yaml(output).value
-            version, status = response["apiVersion"], response["status"]
+            version = response["apiVersion"]
+            status = response["status"]
             token, certificate, key = (status.get(name) or "" for name in _CREDENTIAL_FIELDS)
             stamp = status.get("expirationTimestamp")
             expires = datetime.fromisoformat(stamp).astimezone(UTC) if stamp else NEVER

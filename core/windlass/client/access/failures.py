@@ -7,7 +7,8 @@ from urllib.parse import urlsplit
 
 from windlass.errors import RequestTimeoutError, UnavailableError
 
-HOSTNAME_MISMATCH, ADDRESS_MISMATCH = 62, 64
+HOSTNAME_MISMATCH = 62
+ADDRESS_MISMATCH = 64
 """OpenSSL's X509_V_ERR codes."""
 
 

@@ -67,7 +67,8 @@ def skips_verification(cluster: Obj) -> bool:
 
 def proxy_url(cluster: Obj) -> str | None:
     """Return `proxy-url`, or None. Raises ValueError, which does not repeat the URL: it may have a password."""
-    if not (url := one_line(cluster, "proxy-url")):
+    url = one_line(cluster, "proxy-url")
+    if not url:
         return None
     parts = urlsplit(url)
     if parts.scheme not in PROXY_SCHEMES or not parts.hostname or parts.port == 0:

@@ -19,7 +19,8 @@ from windlass.errors import ApiError, ForbiddenError
 WAIT_SECONDS = 25.0
 """By then the diagnosis has named a cause for a closed port or a missing address."""
 POLL_SECONDS = 1.0
-HTTP_PORTS, HTTPS_PORTS = (80, 3000, 5000, 8000, 8080), (443, 8443)
+HTTP_PORTS = (80, 3000, 5000, 8000, 8080)
+HTTPS_PORTS = (443, 8443)
 DEFAULT_PORTS = {"http": 80, "https": 443}
 
 
@@ -44,7 +45,8 @@ async def report_addresses(
 async def _works(target: ObjectResult, diagnoser: Diagnoser, report: Report, clock: Clock, deadline: float) -> bool:
     """Wait until the diagnosis is clear, and report what is wrong. Without a diagnosis, assume that it works."""
     while diagnosis := await diagnoser.diagnose(target):
-        problems, pending = _about_routing(diagnosis["problems"]), _about_routing(diagnosis["pending"])
+        problems = _about_routing(diagnosis["problems"])
+        pending = _about_routing(diagnosis["pending"])
         for problem in problems:
             diagnoser.report_problem(problem, with_evidence=True)
         if problems or not pending:
@@ -76,7 +78,8 @@ def service_addresses(service: Obj, node_address: str) -> Iterator[str]:
     spec = service["spec"]
     host_address = annotations_of(service).get("windlass.dev/host-address", "")
     for port in spec.get("ports") or ():
-        scheme, protocol = _scheme(port), "" if port.get("protocol", "TCP") == "TCP" else f" ({port['protocol']})"
+        scheme = _scheme(port)
+        protocol = "" if port.get("protocol", "TCP") == "TCP" else f" ({port['protocol']})"
         if host_address not in ("", "0.0.0.0", "::"):  # noqa: S104 - compared, not bound
             yield f"{_url(scheme, host_address, port['port'])}{protocol} on its node"
         elif balancers := _balancers(service):
@@ -97,7 +100,8 @@ def ingress_addresses(ingress: Obj) -> Iterator[str]:
         listed = [entry["port"] for entry in balancer.get("ports") or ()]
         ports = DEFAULT_PORTS | dict(zip(DEFAULT_PORTS, listed, strict=False))
         for rule in ingress["spec"].get("rules") or [{}]:
-            host, paths = rule.get("host", ""), (rule.get("http") or {}).get("paths") or [{}]
+            host = rule.get("host", "")
+            paths = (rule.get("http") or {}).get("paths") or [{}]
             scheme = "https" if host in secure else "http"
             url = _url(scheme, host or _host(balancer), ports[scheme]) + paths[0].get("path", "/")
             yield url + (f" (the name must resolve to {_host(balancer)})" if host else "")

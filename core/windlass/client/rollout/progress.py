@@ -78,7 +78,8 @@ def _replica_set(obj: Obj, status: Obj) -> Progress:
 
 
 def _stateful_set(obj: Obj, status: Obj) -> Progress:
-    wanted, strategy = obj["spec"]["replicas"], obj["spec"].get("updateStrategy") or {}
+    wanted = obj["spec"]["replicas"]
+    strategy = obj["spec"].get("updateStrategy") or {}
     exempt = wanted if strategy.get("type") == "OnDelete" else (strategy.get("rollingUpdate") or {}).get("partition", 0)
     return _replicas(
         wanted,

@@ -17,7 +17,8 @@ WAIT_WARNING = "windlass.dev/wait-warning"
 SETTLE_SECONDS = 3.0
 """How long pods must stay ready. Without a readiness probe, a container is ready for a moment before each crash."""
 SETTLE_AFTER_CRASH_SECONDS = 15.0
-MIN_RESTARTS, MAX_RESTARTS = 2, 5
+MIN_RESTARTS = 2
+MAX_RESTARTS = 5
 """A crash loop fails after the first number of restarts, or the second while other workloads are still starting."""
 INDEPENDENT_SECONDS = 10.0
 """An error with a shorter grace period is one that no other workload can resolve."""
@@ -85,7 +86,8 @@ class Rollout:
 
     def _update_baseline(self, problem: Obj, now: float, *, others_starting: bool) -> None:
         key = _key(problem)
-        if (restarts := problem.get("restarts")) is not None:
+        restarts = problem.get("restarts")
+        if restarts is not None:
             # The container must crash once more: this apply, or a workload that has just started, may have fixed the
             # cause.
             if key not in self._restarts or (others_starting and restarts < MAX_RESTARTS):
@@ -95,7 +97,8 @@ class Rollout:
 
     def _is_final(self, problem: Obj, now: float) -> bool:
         key = _key(problem)
-        if (restarts := problem.get("restarts")) is not None:
+        restarts = problem.get("restarts")
+        if restarts is not None:
             return bool(restarts > self._restarts[key] and restarts >= MIN_RESTARTS)
         grace = problem.get("graceSeconds")
         return grace is not None and now - self._since[key] >= grace

@@ -44,7 +44,8 @@ async def wait_until_ready(
     Raises RolloutError as soon as one rollout has failed, or at the timeout.
     """
     clock = clock or SystemClock()
-    deadline, diagnoser = clock.monotonic() + timeout_seconds, Diagnoser(client, report)
+    deadline = clock.monotonic() + timeout_seconds
+    diagnoser = Diagnoser(client, report)
     results = [result for result in results if result.action not in ("pruned", "kept", "absent")]
     rollouts = [
         Rollout(result) for result in results if result.error is None and (result.resource.group, result.kind) in KINDS
@@ -79,7 +80,8 @@ class _Wait:
             is_late = self._clock.monotonic() >= deadline
             for rollout in pending:
                 await self._poll(rollout, is_last=is_late)
-            now, starting = self._clock.monotonic(), any(rollout.is_starting for rollout in pending)
+            now = self._clock.monotonic()
+            starting = any(rollout.is_starting for rollout in pending)
             if failed := [rollout for rollout in pending if rollout.has_failed(now, others_starting=starting)]:
                 raise RolloutError(explain_all("rollout failed:", failed))
             for rollout in pending:
@@ -95,7 +97,8 @@ class _Wait:
         try:
             obj = await self._client.get(target.resource, target.name, target.namespace)
         except ApiError as error:
-            rollout.progress, rollout.problems = Progress(str(error), failed=not _is_transient(error)), []
+            rollout.progress = Progress(str(error), failed=not _is_transient(error))
+            rollout.problems = []
             return
         now = self._clock.monotonic()
         was_finished = rollout.finished
@@ -107,7 +110,8 @@ class _Wait:
             rollout.observe_diagnosis(await self._diagnoser.diagnose(target) or {"problems": [], "pending": []}, now)
 
     def _show(self, rollout: Rollout) -> None:
-        if (line := rollout.describe()) != self._reported.get(rollout):
+        line = rollout.describe()
+        if line != self._reported.get(rollout):
             self._reported[rollout] = line
             self._report(line)
         for problem in rollout.problems:

@@ -43,7 +43,9 @@ class GarbageCollector:
     """A key is one uid, or all of its dependents."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        self._client = context.client
+        self._clock = context.clock
+        self._recorder = context.recorder
         self._informers = context.informers
         self._served = ServedResources(context.client, context.informers, context.clock)
         self.graph = Graph()
@@ -93,7 +95,8 @@ class GarbageCollector:
     async def _follow_new_kinds(self) -> None:
         discovery = await self._served.get()
         for item in discovery.resources:
-            resource, key = item.resource, (item.resource.group, item.kind)
+            resource = item.resource
+            key = (item.resource.group, item.kind)
             is_followed = self._kinds.get(key) == resource and resource in self._followed
             self._kinds[key] = resource
             ignored = (resource.group, resource.plural) in IGNORED
@@ -143,7 +146,8 @@ class GarbageCollector:
                 known = self.graph.get(uid)
                 if known is not None and known.api_version != api_version:
                     return  # only this version of the kind was removed
-                if known is not None and (other := self._in_another_version(known)):
+                other = None if known is None else self._in_another_version(known)
+                if other:
                     uids = plan_event(self.graph.put(other), other, self.graph)
                 else:
                     uids = plan_event(self.graph.remove(uid) or node_of(old, api_version, kind), None, self.graph)

@@ -107,7 +107,8 @@ class Graph:
         return old
 
     def _link(self, before: Iterable[Owner], after: Iterable[Owner], uid: str) -> None:
-        was, now = {owner.uid for owner in before}, {owner.uid for owner in after}
+        was = {owner.uid for owner in before}
+        now = {owner.uid for owner in after}
         for owner in was - now:
             dependents = self._dependents[owner]
             del dependents[uid]

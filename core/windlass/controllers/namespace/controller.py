@@ -79,7 +79,8 @@ class NamespaceController(KeyedController):
 
         The key is its name, a slash and the sweep's identifier.
         """
-        name, retries = key.partition("/")[0], self._sweep_retries.pop(key, 0)
+        name = key.partition("/")[0]
+        retries = self._sweep_retries.pop(key, 0)
         failures = await self._sweep_once(name)
         if not failures:
             return None
@@ -141,8 +142,10 @@ class NamespaceController(KeyedController):
 
     async def _empty_resource(self, namespace: str, item: DiscoveredResource, found: DeletionPass) -> None:
         """Delete a resource's objects in chunks, and record those that wait for finalizers or a grace period."""
-        resource, whole = item.resource, "deletecollection" in item.verbs
-        continue_, kept = "", 0
+        resource = item.resource
+        whole = "deletecollection" in item.verbs
+        continue_ = ""
+        kept = 0
         while True:
             page = await self._page(resource, namespace, continue_)
             items = page.get("items") or []

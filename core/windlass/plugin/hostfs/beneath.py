@@ -15,7 +15,8 @@ from contextlib import contextmanager
 
 from windlass.libc import libc
 
-RESOLVE_NO_MAGICLINKS, RESOLVE_BENEATH = 0x02, 0x08
+RESOLVE_NO_MAGICLINKS = 0x02
+RESOLVE_BENEATH = 0x08
 SYS_OPENAT2 = 437
 """The same number on every architecture."""
 RACES = 128

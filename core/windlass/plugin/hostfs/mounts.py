@@ -11,7 +11,12 @@ from windlass.libc import checked, libc
 from windlass.mount_scan import is_free_of_mounts
 from windlass.plugin.hostfs.privileges import Ability, can
 
-MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND = 1, 2, 4, 8, 32, 4096
+MS_RDONLY = 1
+MS_NOSUID = 2
+MS_NODEV = 4
+MS_NOEXEC = 8
+MS_REMOUNT = 32
+MS_BIND = 4096
 UMOUNT_NOFOLLOW = 8
 
 
@@ -118,12 +123,15 @@ def mounted_kind(path: str) -> str:
 
 def is_shared(path: str) -> bool:
     """Return whether the mount that contains a path is shared, so that mounts below it propagate to its copies."""
-    real, is_in_peer_group, longest = Path(os.path.realpath(path)), False, 0
+    real = Path(os.path.realpath(path))
+    is_in_peer_group = False
+    longest = 0
     for line in Path("/proc/self/mountinfo").read_text("utf-8", "surrogateescape").splitlines():
         fields = line.partition(" - ")[0].split(" ")
         point = _unescaped(fields[4])
         if len(point) >= longest and real.is_relative_to(point):
-            is_in_peer_group, longest = any(tag.startswith("shared:") for tag in fields[6:]), len(point)
+            is_in_peer_group = any(tag.startswith("shared:") for tag in fields[6:])
+            longest = len(point)
     return is_in_peer_group
 
 

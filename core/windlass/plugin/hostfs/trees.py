@@ -12,7 +12,9 @@ from windlass.mount_scan import is_free_of_mounts
 from windlass.plugin.hostfs import mounts
 from windlass.procfs import has_procfs
 
-READ_WRITE, READ_ONLY, ENTER = 0o660, 0o440, 0o110
+READ_WRITE = 0o660
+READ_ONLY = 0o440
+ENTER = 0o110
 BLOCK = 512
 DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC
 OUT_OF_REACH = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EACCES)

@@ -8,7 +8,10 @@ if TYPE_CHECKING or find_spec("numpy"):
     from numpy import bool_, float64, int64
     from numpy.typing import NDArray
 else:  # a core that is installed alone has neither NumPy nor a scheduler that uses it
-    NDArray, bool_, float64, int64 = Sequence, bool, float, int
+    NDArray = Sequence
+    bool_ = bool
+    float64 = float
+    int64 = int
 
 Mask: TypeAlias = NDArray[bool_]
 Counts: TypeAlias = NDArray[int64]

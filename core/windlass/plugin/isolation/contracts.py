@@ -166,7 +166,8 @@ STREAMING = frozenset(
 
 def conforms(value: Any, hint: Any) -> bool:
     """Return whether a value matches a type annotation."""
-    origin, arguments = get_origin(hint), get_args(hint)
+    origin = get_origin(hint)
+    arguments = get_args(hint)
     if hint is Any or getattr(hint, "_is_protocol", False):
         return True
     if hint is None:

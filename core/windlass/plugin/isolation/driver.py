@@ -62,14 +62,19 @@ class IsolatedDriver:
     def __init__(
         self, which: Isolated, config: Mapping[str, Any], timeouts: Timeouts, on_failure: Callable[[str], None]
     ) -> None:
-        self._which, self._config, self._timeouts, self._on_failure = which, config, timeouts, on_failure
+        self._which = which
+        self._config = config
+        self._timeouts = timeouts
+        self._on_failure = on_failure
         self._kind = KINDS[which.hook]
         self._process: subprocess.Popen[bytes] | None = None
         self._connection: socket.socket | None = None
         self._peer: Peer | None = None
         self._serving: asyncio.Task[None] | None = None
         self._starting = asyncio.Lock()
-        self._exits, self._started, self._not_before = 0, 0.0, 0.0
+        self._exits = 0
+        self._started = 0.0
+        self._not_before = 0.0
         self._replayed: dict[str, tuple[tuple[Any, ...], dict[str, Any]]] = {}
         self._results: dict[str, tuple[bool, Any]] = {}
         self.is_built = self._start()

@@ -123,7 +123,9 @@ class _Call:
 
     def __init__(self, function: Callable[..., Any], arguments: tuple[Any, ...], done: Callable[[], None]) -> None:
         self.outcome: list[tuple[Any, BaseException | None]] = []
-        self._function, self._arguments, self._done = function, arguments, done
+        self._function = function
+        self._arguments = arguments
+        self._done = done
 
     def run(self) -> None:
         """Run the call in the current thread."""
@@ -174,7 +176,8 @@ class GuardedAdmission:
         self._calls = calls
         # Windlass 0.3 ignored these lists. Obeying them unasked could let writes bypass a released plugin.
         for name in ("admits", "validates") if getattr(plugin, "only_listed", False) else ():
-            if isinstance(resources := getattr(plugin, name, None), tuple | list | set | frozenset):
+            resources = getattr(plugin, name, None)
+            if isinstance(resources, tuple | list | set | frozenset):
                 setattr(self, name, resources)
 
     async def admit(self, request: AdmissionRequest) -> None:

@@ -110,7 +110,8 @@ def _named_strategy(kind: KindDefinition, strategy: Strategy, calls: PluginCalls
     """Return a copy whose methods call the original's. It keeps its class, so all other attributes stay as they are."""
     from windlass.plugin.isolation.outdated import tolerant_cell, tolerant_method  # noqa: PLC0415 - as above
 
-    named, owner = copy.copy(strategy), type(strategy).__name__
+    named = copy.copy(strategy)
+    owner = type(strategy).__name__
     members: dict[str, Any] = {
         name: _named(
             calls, f"{owner}.{name}", tolerant_method(kind.schema, strategy, name), STRATEGY_RESULTS.get(name, object)

@@ -62,7 +62,8 @@ def _selectable_fields(strategy: Strategy, obj: Obj) -> Any:
 
 
 def _validate_update(schema: type[ObjectSchema], strategy: Strategy, new: Obj, old: Obj) -> Any:
-    if not (errors := decode(schema, new).errors):
+    errors = decode(schema, new).errors
+    if not errors:
         return _call(schema, strategy.validate_update, partial(_validate_repair, strategy), new, old)
     changed = any(new.get(key) != old.get(key) for key in (new.keys() | old.keys()) - {"metadata", "status"})
     try:

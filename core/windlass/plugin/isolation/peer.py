@@ -34,7 +34,8 @@ class Remote:
     """A proxy for an object in the other process."""
 
     def __init__(self, peer: "Peer", number: int) -> None:
-        self._peer, self._number = peer, number
+        self._peer = peer
+        self._number = number
 
     def __getattr__(self, name: str) -> Callable[..., Any]:
         """Return a method of that name."""
@@ -55,13 +56,17 @@ class Peer:
         on_facts: Callable[[Any], None] = lambda _facts: None,
         facts: Callable[[], Any] = lambda: None,
     ) -> None:
-        self._reader, self._writer = reader, writer
+        self._reader = reader
+        self._writer = writer
         self._objects: dict[int, Any] = {DRIVER: driver}
-        self._numbers, self._calls = count(1), count(1)
+        self._numbers = count(1)
+        self._calls = count(1)
         self._waiting: dict[int, asyncio.Queue[tuple[str, Any]]] = {}
         self._served: dict[int, asyncio.Task[None]] = {}
         self._credit: dict[int, asyncio.Event] = {}
-        self._facts, self._on_facts, self._last_facts = facts, on_facts, facts()
+        self._facts = facts
+        self._on_facts = on_facts
+        self._last_facts = facts()
         self._loop = asyncio.get_running_loop()
 
     # -- calling the other side

@@ -68,8 +68,10 @@ class LoopWatchdog:
         owner = place = ""
         while frame is not None:
             stack.append(_place(frame))
-            if not owner and (owner := self._owner_of(str(frame.f_globals.get("__name__", "")))):
-                place = stack[-1]
+            if not owner:
+                owner = self._owner_of(str(frame.f_globals.get("__name__", "")))
+                if owner:
+                    place = stack[-1]
             frame = frame.f_back
         log.error("event_loop_blocked", plugin=owner or "none", seconds=self._seconds, stack=stack[:STACK_LINES])
         STALLS.labels(owner).inc()

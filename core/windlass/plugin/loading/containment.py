@@ -37,7 +37,8 @@ class Containment:
     """Wraps the registrations of third-party plugins."""
 
     def __init__(self, config: PluginsConfig, sections: Sections) -> None:
-        self._config, self._sections = config, sections
+        self._config = config
+        self._sections = sections
 
     def calls_of(self, record: PluginRecord) -> PluginCalls:
         """Return a guard for calls into a plugin, which records their failures."""
@@ -48,11 +49,13 @@ class Containment:
     def class_conforms(self, author: PluginRecord, hook: str, registration: Any) -> bool:
         """Check a driver whose `build` is its class. Other drivers are checked when they are built."""
         build = builder_of(registration)
-        if author.is_third_party and isinstance(build, type) and (mismatch := protocol_mismatch(hook, build)):
-            author.fail(f"{hook}: {mismatch}", breaks_contract=True)
-            if self._config.on_contract_error == "fail":
-                raise PluginError(author.describe())
-            return False
+        if author.is_third_party and isinstance(build, type):
+            mismatch = protocol_mismatch(hook, build)
+            if mismatch:
+                author.fail(f"{hook}: {mismatch}", breaks_contract=True)
+                if self._config.on_contract_error == "fail":
+                    raise PluginError(author.describe())
+                return False
         return True
 
     def guard(self, author: PluginRecord, owner: PluginRecord, hook: str, registration: Any) -> Any:
@@ -71,9 +74,11 @@ class Containment:
             except Exception as error:
                 error.add_note(f"from {author.title}")
                 raise
-            if built is not None and (mismatch := protocol_mismatch(hook, built)):
-                author.fail(f"{hook}: {mismatch}", breaks_contract=True)
-                raise PluginError(author.describe())
+            if built is not None:
+                mismatch = protocol_mismatch(hook, built)
+                if mismatch:
+                    author.fail(f"{hook}: {mismatch}", breaks_contract=True)
+                    raise PluginError(author.describe())
             return built if built is None or guard is None else guard(built, self.calls_of(author))
 
         return replace(registration, build=build)

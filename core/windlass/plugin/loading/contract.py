@@ -100,7 +100,8 @@ def _uses(one: Implementation, old: Deprecation) -> bool:
 
 def signature_error(one: Implementation) -> str:
     """Describe how an implementation of a Windlass hook differs from its spec; '' if it does not."""
-    function, spec = one.function, SPECS[one.hook]
+    function = one.function
+    spec = SPECS[one.hook]
     arguments = accepted_arguments(function, inspect.signature(spec).parameters)
     may_be_async = spec is hookspecs.on_startup and not one.is_wrapper
     if (inspect.iscoroutinefunction(function) and not may_be_async) or not _accepts(function, (), arguments):

@@ -54,7 +54,8 @@ def drop_unsatisfied(records: Mapping[str, PluginRecord], modules: dict[str, Mod
         if record.is_third_party:
             record.fail(reasons[0])
         else:
-            record.state, record.reason = PluginState.SKIPPED, reasons[0]
+            record.state = PluginState.SKIPPED
+            record.reason = reasons[0]
             log.warning("plugin_skipped", plugin=name, reason=record.reason)
         del modules[name]
         drop_unsatisfied(records, modules)

@@ -47,7 +47,8 @@ def import_plugins(
         if record.state is not PluginState.FAILED and (module := _import(record, source, config, dispatcher))
     }
     for record, _ in found:
-        if (first := records[record.name]) is not record:
+        first = records[record.name]
+        if first is not record:
             first.fail(
                 f"the name is claimed by {first.distribution} and by {record.distribution}", breaks_contract=True
             )
@@ -60,15 +61,19 @@ def import_plugins(
 def _may_load(record: PluginRecord, config: PluginsConfig) -> bool:
     """Return whether a plugin may be imported. If not, its record gets the reason."""
     if record.name in config.blocked:
-        record.state, record.reason = PluginState.BLOCKED, "blocked by the configuration"
+        record.state = PluginState.BLOCKED
+        record.reason = "blocked by the configuration"
     elif not record.is_third_party and SPLIT_FROM.get(record.name) in config.blocked:
-        record.state, record.reason = PluginState.BLOCKED, f"blocked together with {SPLIT_FROM[record.name]}"
+        record.state = PluginState.BLOCKED
+        record.reason = f"blocked together with {SPLIT_FROM[record.name]}"
     elif (
         not record.is_third_party and config.built_in is not None and record.name not in (*ESSENTIAL, *config.built_in)
     ):
-        record.state, record.reason = PluginState.SKIPPED, NOT_LISTED
+        record.state = PluginState.SKIPPED
+        record.reason = NOT_LISTED
     elif record.is_third_party and config.allowed is not None and record.name not in config.allowed:
-        record.state, record.reason = PluginState.SKIPPED, "not in the configuration's allowed list"
+        record.state = PluginState.SKIPPED
+        record.reason = "not in the configuration's allowed list"
     elif record.is_third_party and (too_old := version_error(minimum_in_source(record.module))):
         record.fail(too_old, breaks_contract=True)
     else:

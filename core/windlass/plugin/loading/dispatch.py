@@ -115,7 +115,8 @@ class Dispatcher:
     def collect(self, hook: str) -> tuple[list[Any], list[tuple[Any, str]]]:
         """Call a `register_*` hook. Return its registrations, and every one seen during the call with its plugin."""
         origins: list[tuple[Any, str]] = []
-        outer, self._state.origins = self._state.origins, origins
+        outer = self._state.origins
+        self._state.origins = origins
         try:
             return [
                 item for result in getattr(self.pm.hook, self._aliases.get(hook, hook))() for item in result

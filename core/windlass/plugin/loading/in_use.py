@@ -13,7 +13,8 @@ from windlass.config import PluginsConfig
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
 
-NOTE, SETTINGS = "drivers.json", "plugins.json"
+NOTE = "drivers.json"
+SETTINGS = "plugins.json"
 CHOSEN = ("runtimes/", "network_drivers/", "service_proxies/", "policy_drivers/", "dns_drivers/")
 """Of these a node has one each, and its extra runtimes before the default one. Other drivers take part once loaded."""
 log = get_logger(__name__)

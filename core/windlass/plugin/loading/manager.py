@@ -203,7 +203,8 @@ class PluginManager:
             missing = [reason for needed in requirements_of(value) if (reason := self._why_missing(needed))]
             if missing:
                 reasons[index] = f"left out: it {missing[0]}"
-                if (name := full_name(hook, label(value))) not in author.disabled:
+                name = full_name(hook, label(value))
+                if name not in author.disabled:
                     log.warning("registration_left_out", name=name, plugin=author.name, reason=missing[0])
                     if author.is_third_party:
                         author.warnings.append(f"{name} is {reasons[index]}")

@@ -46,7 +46,8 @@ def driver_mistakes(driver: Any, protocols: Sequence[type], *, is_complete: bool
     declared = methods_of(*protocols)
     cls = driver if isinstance(driver, type) else type(driver)
     defined = {name: getattr(driver, name) for name in declared if callable(getattr(driver, name, None))}
-    if is_complete and (missing := [name for name in methods_of(protocols[0]) if name not in defined]):
+    missing = [name for name in methods_of(protocols[0]) if name not in defined] if is_complete else []
+    if missing:
         yield f"{cls.__name__} lacks {', '.join(missing)} of the Protocol {protocols[0].__name__}"
     elif not defined:
         yield f"{cls.__name__} implements none of the expected methods: {', '.join(declared)}"
@@ -58,5 +59,7 @@ def driver_mistakes(driver: Any, protocols: Sequence[type], *, is_complete: bool
             yield f"{cls.__name__}.{name} must {'not ' * is_async}be `async def`"
     absent = {name.replace("_", ""): name for name in declared if name not in defined}
     for name in dir(cls):
-        if not name.startswith("_") and (meant := absent.get(name.replace("_", "").lower(), name)) != name:
-            yield f"{cls.__name__}.{name} is never called; did you mean {meant}?"
+        if not name.startswith("_"):
+            meant = absent.get(name.replace("_", "").lower(), name)
+            if meant != name:
+                yield f"{cls.__name__}.{name} is never called; did you mean {meant}?"

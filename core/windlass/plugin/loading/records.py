@@ -84,11 +84,13 @@ class PluginRecord:
 
         If a part of Windlass is missing, the reason says what to do.
         """
-        if "No module named 'windlass" in reason and (
-            advice := core_advice() if self.is_third_party else MISSING_FILES
-        ):
-            reason = f"{reason}; {advice}"
-        self.state, self.reason, self.traceback = PluginState.FAILED, reason, trace
+        if "No module named 'windlass" in reason:
+            advice = core_advice() if self.is_third_party else MISSING_FILES
+            if advice:
+                reason = f"{reason}; {advice}"
+        self.state = PluginState.FAILED
+        self.reason = reason
+        self.traceback = trace
         self.breaks_contract = breaks_contract
         log.error("plugin_failed", plugin=self.name, distribution=self.distribution, reason=reason)
 

@@ -27,7 +27,8 @@ def register_modules(
     """Register the modules' hook implementations. Return the names of the plugins that break the contract."""
     # pluggy calls in reverse order of registration, and hooks are to run in load order.
     found = {name: implementations(module) for name, module in reversed(list(modules.items()))}
-    pm, rejected = dispatcher.pm, []
+    pm = dispatcher.pm
+    rejected = []
     # Plugins declare their hooks first, so that a wrong implementation is blamed on the plugin that has it.
     for name, functions in found.items():
         dispatcher.register(
@@ -42,7 +43,8 @@ def register_modules(
     for name, functions in found.items():
         record = records[name]
         pm.unregister(name=name)
-        if not (reason := unknown_hook_error(functions, declared)):
+        reason = unknown_hook_error(functions, declared)
+        if not reason:
             try:
                 dispatcher.register(record, functions)
             except Exception as error:  # noqa: BLE001 - a mismatch, or whatever a replayed historic hook raises

@@ -23,7 +23,9 @@ class Sections:
         loaded: Mapping[str, PluginRecord],
         declare: Callable[[str], Declared],
     ) -> None:
-        self._written, self._loaded, self._declare = written, loaded, declare
+        self._written = written
+        self._loaded = loaded
+        self._declare = declare
         self._declared: dict[str, Declared] = {}
 
     def declared(self, plugin: str) -> Declared:
@@ -66,7 +68,8 @@ class Sections:
 
     def errors(self, installed: Collection[str]) -> list[str]:
         """Describe the sections that are invalid, or that belong to none of the `installed` plugins."""
-        errors, known = [], set(installed)
+        errors = []
+        known = set(installed)
         for plugin, record in self._loaded.items():
             try:
                 if self.declared(plugin) is None and not record.is_third_party:
@@ -83,7 +86,8 @@ class Sections:
         return errors or [f"[plugins.config.{name}]: no installed plugin has this section" for name in unknown]
 
     def _belongs_to_another(self, plugin: str) -> bool:
-        record, name = self._loaded.get(plugin), self.name(plugin)
+        record = self._loaded.get(plugin)
+        name = self.name(plugin)
         is_built_in = record is not None and not record.is_third_party
         for other in self._loaded.values():
             with suppress(PluginError):  # `errors` reports it

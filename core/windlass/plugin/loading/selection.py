@@ -45,7 +45,8 @@ def select(
 
     `third_party` are the indexes of the registrations that are not built in.
     """
-    names, group = [full_name(hook, label(registration)) for registration in registrations], hook.removeprefix(PREFIX)
+    names = [full_name(hook, label(registration)) for registration in registrations]
+    group = hook.removeprefix(PREFIX)
     wanted_off = [name for name in disabled if group in HOOKS and name.startswith(f"{group}/")]
     left_out = {index: "disabled by the configuration" for index, name in enumerate(names) if name in wanted_off}
     mistakes = [f"[plugins] disabled: {_unknown(name, names)}" for name in wanted_off if name not in names]
@@ -56,11 +57,12 @@ def select(
         positions[index] = min(positions[index], placeholder)
         replaces[index] = []  # third parties can replace or override it like any other built-in
     replacements: dict[str, str] = {}
-    for index, target in [(index, name) for index in positions for name in replaces[index]]:
+    for index, target in [(position, name) for position in positions for name in replaces[position]]:
         originals = [other for other, name in enumerate(names) if name == target and target not in replaces[other]]
         if not originals and target != names[index]:
             mistakes.append(f"{names[index]}: replaces: {_unknown(target, names)}")
-        if (first := replacements.setdefault(target, names[index])) != names[index]:
+        first = replacements.setdefault(target, names[index])
+        if first != names[index]:
             mistakes.append(f"{target} is replaced by both {first} and {names[index]}; add one to [plugins] disabled")
         for original in originals:
             left_out.setdefault(original, f"replaced by {names[index]}")
@@ -92,9 +94,9 @@ def _overrides(group: str, registrations: dict[int, Any], third_party: Collectio
         if index in third_party
         for key in _identities(registration)
     }
-    for index, one in registrations.items():
-        if taken and index not in third_party and not is_reserved(group, label(one)):
-            yield from ((index, taken[key]) for key in _identities(one) if key in taken)
+    for index, registration in registrations.items():
+        if taken and index not in third_party and not is_reserved(group, label(registration)):
+            yield from ((index, taken[key]) for key in _identities(registration) if key in taken)
 
 
 def _identities(registration: Any) -> Iterable[Hashable]:

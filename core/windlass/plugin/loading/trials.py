@@ -36,7 +36,8 @@ from windlass.plugin.node_workers import NodeWorker
 from windlass.plugin.registration import builder_of
 from windlass.plugin.traces import TraceFormat
 
-ADMISSION, SCHEDULER = hookspecs.register_admission_plugins.__name__, hookspecs.register_scheduler_plugins.__name__
+ADMISSION = hookspecs.register_admission_plugins.__name__
+SCHEDULER = hookspecs.register_scheduler_plugins.__name__
 NODE_EXTENSIONS: Mapping[str, Sequence[type]] = {
     hookspecs.register_dns_drivers.__name__: (DnsDriver,),
     hookspecs.register_device_drivers.__name__: (DeviceDriver,),
@@ -93,7 +94,8 @@ def _try(plugins: PluginManager, call: Callable[[], Any]) -> Any:
 
 
 def _build(plugins: PluginManager, hook: str, owned: Owned[Any], directory: str) -> Any:
-    section, clock = plugins.section(owned.owner), SystemClock()
+    section = plugins.section(owned.owner)
+    clock = SystemClock()
     if hook == hookspecs.register_controllers.__name__:
         return owned.value.build(ControllerContext(MagicMock(), MagicMock(), MagicMock(), clock, section))
     identities = {
@@ -130,7 +132,8 @@ class _WatchedOptions(Mapping[str, Any]):
     """Adds each key that is looked up to `read`."""
 
     def __init__(self, values: Mapping[str, Any], read: set[str]) -> None:
-        self._values, self._read = values, read
+        self._values = values
+        self._read = read
 
     def __getitem__(self, key: str) -> Any:
         self._read.add(key)
@@ -154,7 +157,8 @@ def _option_mistakes(
     keys = plugins.section_keys(owned.owner)
     read: set[str] = set()
     watched = _WatchedOptions(values, read)
-    driver, kept = _try(plugins, partial(owned.value.build, watched)), weakref.ref(watched)
+    driver = _try(plugins, partial(owned.value.build, watched))
+    kept = weakref.ref(watched)
     del watched
     gc.collect()
     if keys is None and (driver is None or kept() is not None):

@@ -126,9 +126,12 @@ async def _publish(
     build: Callable[[], Obj], write: Callable[[Obj], Awaitable[None]], clock: Clock, repeat_seconds: float
 ) -> None:
     clock = housekeeping(clock)
-    published, due, retry_seconds = None, 0.0, 1.0
+    published = None
+    due = 0.0
+    retry_seconds = 1.0
     while True:
-        if (report := build()) != published or clock.monotonic() >= due:
+        report = build()
+        if report != published or clock.monotonic() >= due:
             try:
                 await write(report)
             except (WindlassError, OSError) as error:
@@ -136,7 +139,9 @@ async def _publish(
                 await clock.sleep(retry_seconds)
                 retry_seconds = min(retry_seconds * 2, repeat_seconds)
                 continue
-            published, due, retry_seconds = report, clock.monotonic() + repeat_seconds, 1.0
+            published = report
+            due = clock.monotonic() + repeat_seconds
+            retry_seconds = 1.0
         await clock.sleep(COMPARE_SECONDS)
 
 

@@ -53,7 +53,8 @@ async def admit(backend: Backend, request: AdmissionRequest, *, large: bool = Fa
     """
     if not backend.cache.is_synced:  # it may lack webhooks, policies and quotas
         await backend.cache.read_barrier(backend.barrier_timeout_seconds)
-    chain, changed = backend.admission, False
+    chain = backend.admission
+    changed = False
     second_passes: list[SecondPass] = []
     for plugin in chain.admitting(request):
         if getattr(plugin, "reports_changes", False):

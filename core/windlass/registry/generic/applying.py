@@ -149,7 +149,8 @@ class _Merge:
 
     def _with_metadata(self, old: Obj, merged: Obj) -> Obj:
         """Add the preconditions, and the annotation that `kubectl apply view-last-applied` reads."""
-        given, metadata = self._config["metadata"], dict(merged["metadata"])
+        given = self._config["metadata"]
+        metadata = dict(merged["metadata"])
         metadata |= {key: given[key] for key in ("uid", "resourceVersion") if given.get(key)}
         annotations = metadata.get("annotations") or {}
         if self._context.manager == KUBECTL and LAST_APPLIED in annotations_of(old):

@@ -52,7 +52,8 @@ def decode_token(text: str) -> Token:
     try:
         padded = text[:MAX_TOKEN_LENGTH].encode("ascii") + b"=" * (-len(text) % 4)
         raw = orjson.loads(base64.urlsafe_b64decode(padded))
-        version, token = raw["v"], Token(raw["rv"], raw["start"])
+        version = raw["v"]
+        token = Token(raw["rv"], raw["start"])
     except (binascii.Error, ValueError, KeyError, TypeError) as error:
         raise BadRequestError(INVALID_CONTINUE) from error
     if version != TOKEN_VERSION or type(token.revision) is not int or type(token.start) is not str:

@@ -25,7 +25,8 @@ def check_kind(kind: KindDefinition, value: Any) -> Obj:
     """Return the body as an object of this kind; kind and apiVersion default to the endpoint's. Raises 400."""
     if not isinstance(value, dict):
         raise BadRequestError(f"the request body must be a JSON object, not {_json_type(value)}")
-    sent_version, sent_kind = value.get("apiVersion") or kind.api_version, value.get("kind") or kind.kind
+    sent_version = value.get("apiVersion") or kind.api_version
+    sent_kind = value.get("kind") or kind.kind
     if sent_version != kind.api_version:
         raise BadRequestError(
             f"the API version in the data ({sent_version}) does not match the expected API version ({kind.api_version})"

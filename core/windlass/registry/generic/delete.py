@@ -101,7 +101,8 @@ def _set_finalizers(kind: KindDefinition, obj: Obj, policy: str) -> None:
 
 def _set_deletion(backend: Backend, kind: KindDefinition, obj: Obj, requested: int | None) -> None:
     """Set the deletion timestamp, or shorten a deletion in progress. A grace period never grows."""
-    strategy, metadata = kind.strategy, obj["metadata"]
+    strategy = kind.strategy
+    metadata = obj["metadata"]
     if strategy.deletion_waits_for_contents:
         metadata.setdefault("deletionTimestamp", rfc3339(backend.clock.now()))
         return

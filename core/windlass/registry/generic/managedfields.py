@@ -93,7 +93,8 @@ def _same_fields(before: list[Entry], after: list[Entry]) -> bool:
     """
     if len(before) != len(after) or any(old is not new for old, new in zip(before[:-1], after[:-1], strict=True)):
         return False
-    old, new = before[-1], after[-1]
+    old = before[-1]
+    new = after[-1]
     same_except_time = {**old, "time": ""} == {**new, "time": ""}
     return same_except_time and new["fieldsV1"] is old["fieldsV1"] and len(old.get("time", "")) == len(new["time"])
 

@@ -78,7 +78,8 @@ def _normalize(kind: KindDefinition, metadata: Obj) -> None:
 
 def check_uid(kind: KindDefinition, new: Obj, old: Obj) -> None:
     """Raise 422 if a patch changes the uid. An outdated resourceVersion takes precedence, as a conflict."""
-    metadata, before = new["metadata"], old["metadata"]
+    metadata = new["metadata"]
+    before = old["metadata"]
     is_current = metadata.get("resourceVersion") in (None, "", before["resourceVersion"])
     if is_current and metadata.get("uid") not in (None, "", before["uid"]):
         raise errors.invalid(kind, before["name"], [invalid("metadata.uid", metadata["uid"], "field is immutable")])
@@ -86,7 +87,8 @@ def check_uid(kind: KindDefinition, new: Obj, old: Obj) -> None:
 
 def carry_over(kind: KindDefinition, new: Obj, old: Obj) -> None:
     """Copy the server-owned fields from the old object. Raises 409 if the uid differs."""
-    metadata, before = new["metadata"], old["metadata"]
+    metadata = new["metadata"]
+    before = old["metadata"]
     if metadata.get("uid") and metadata["uid"] != before.get("uid"):
         raise errors.conflict(
             kind,
@@ -126,7 +128,8 @@ def _validate_prefix(kind: KindDefinition, metadata: Obj) -> list[FieldError]:
 
 def validate_deletion_fields(new: Obj, old: Obj) -> list[FieldError]:
     """Check that an update does not start a deletion or change its grace period."""
-    metadata, before = new["metadata"], old["metadata"]
+    metadata = new["metadata"]
+    before = old["metadata"]
     changed = ["deletionTimestamp"] if metadata.get("deletionTimestamp") and "deletionTimestamp" not in before else []
     if metadata.get("deletionGracePeriodSeconds") not in (None, before.get("deletionGracePeriodSeconds")):
         changed.append("deletionGracePeriodSeconds")
@@ -135,9 +138,12 @@ def validate_deletion_fields(new: Obj, old: Obj) -> list[FieldError]:
 
 def validate_metadata_update(kind: KindDefinition, new: Obj, old: Obj) -> list[FieldError]:
     """Check a changed `generateName`, and that an object that is being deleted gets no new finalizers."""
-    metadata, before = new["metadata"], old["metadata"]
-    if metadata.get("generateName") != before.get("generateName") and (found := _validate_prefix(kind, metadata)):
-        return found
+    metadata = new["metadata"]
+    before = old["metadata"]
+    if metadata.get("generateName") != before.get("generateName"):
+        found = _validate_prefix(kind, metadata)
+        if found:
+            return found
     added = sorted(set(metadata.get("finalizers") or ()) - set(before.get("finalizers") or ()))
     if not added or not before.get("deletionTimestamp"):
         return validate_finalizer_domains(kind, added)

@@ -41,7 +41,8 @@ def patch_transform(kind: KindDefinition, context: RequestContext, patch: Patch)
         patched = apply_patch(kind.schema, old, patch)
         if patch.media_type == STRATEGIC_PATCH:  # it cannot change the type
             patched = {**patched, "apiVersion": kind.api_version, "kind": kind.kind}
-        name, body = old["metadata"]["name"], Body(check_kind(kind, patched), patch.body.duplicates)
+        name = old["metadata"]["name"]
+        body = Body(check_kind(kind, patched), patch.body.duplicates)
         try:
             new, errors = decode_body(kind, body, context, before)
         except BadRequestError as error:

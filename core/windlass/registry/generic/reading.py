@@ -164,7 +164,8 @@ class Lister:
         If they exceed one page, keep a snapshot. It has the whole list, so all clients that read it at this revision
         share it.
         """
-        cache, selectors = self._backend.cache, (selection.namespace, selection.labels, selection.fields)
+        cache = self._backend.cache
+        selectors = (selection.namespace, selection.labels, selection.fields)
         is_rebuilt = revision not in (None, cache.revision)
         if revision is None or not is_rebuilt:
             revision = cache.revision
@@ -183,7 +184,8 @@ class Lister:
 
     async def _continue(self, selection: Selection, options: ListOptions, token: Token) -> Listing:
         key = self._key(selection, options, token.revision)
-        if (items := self._snapshots.find(key)) is not None:
+        items = self._snapshots.find(key)
+        if items is not None:
             page = self._page(items, bisect.bisect_right(items, token.start, key=position_of), token.revision, options)
             if not page.continue_:
                 self._snapshots.finish(key)
@@ -215,7 +217,8 @@ class Lister:
         )
 
     def _check(self, options: ListOptions) -> None:
-        match, version = options.resource_version_match, options.resource_version
+        match = options.resource_version_match
+        version = options.resource_version
         problem = ""
         if match and options.continue_:
             problem = "Forbidden: resourceVersionMatch is forbidden for continue"

@@ -37,7 +37,8 @@ def _value(obj: Obj, path: str) -> Any:
 
 def scale_of(kind: KindDefinition, obj: Obj) -> Obj:
     """Return an object's Scale."""
-    paths, metadata = _paths(kind), obj["metadata"]
+    paths = _paths(kind)
+    metadata = obj["metadata"]
     selector = _value(obj, paths.selector)
     text = format_label_selector(selector) if isinstance(selector, dict) else str(selector or "")
     replicas = _value(obj, paths.spec_replicas)

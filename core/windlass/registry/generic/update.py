@@ -164,8 +164,10 @@ def _decode(
             raise invalid(target.kind, target.name, [FieldError("metadata.resourceVersion", why)])
     elif version != str(current.revision):
         raise conflict(target.kind, target.name)
-    if not target.subresource and (causes := validate_deletion_fields(new, current.obj)):
-        raise invalid(target.kind, target.name, causes)
+    if not target.subresource:
+        causes = validate_deletion_fields(new, current.obj)
+        if causes:
+            raise invalid(target.kind, target.name, causes)
     place(target.kind, new, target.namespace, target.name)
     carry_over(target.kind, new, current.obj)
     if target.subresource != "status":
@@ -191,7 +193,8 @@ def _check_schema(backend: Backend, target: Target, new: Obj, old: Obj) -> None:
 
 def _default(backend: Backend, target: Target, new: Obj, current: Current, record: Recorder) -> Envelope:
     """Reset what this endpoint may not change, apply the kind's defaults, and record the owners."""
-    strategy, sent = _strategy(target), new["metadata"].pop("managedFields", None)
+    strategy = _strategy(target)
+    sent = new["metadata"].pop("managedFields", None)
     if target.subresource == "status":
         new = status_only(target.kind, new, current.obj)
     elif not target.subresource or strategy is not target.kind.strategy:
@@ -265,7 +268,8 @@ async def _commit(
 
 def is_finalized(kind: KindDefinition, obj: Obj) -> bool:
     """Return whether an object is marked for deletion and has no grace period or finalizers left."""
-    metadata, is_namespace = obj["metadata"], kind.kind == "Namespace" and not kind.group
+    metadata = obj["metadata"]
+    is_namespace = kind.kind == "Namespace" and not kind.group
     return (
         bool(metadata.get("deletionTimestamp"))
         and not metadata.get("deletionGracePeriodSeconds")

@@ -54,7 +54,8 @@ class Versions:
     def prune(self, obj: Obj, fields: FieldSet, api_version: str, owners: Sequence[Entry]) -> Obj:
         """Remove `fields`, which are paths in `api_version`, except those that an owner's fields are converted from."""
         source = self._kinds.get(api_version, self._kind)
-        shape, others = self._shape_of(source), self._others(source, owners)
+        shape = self._shape_of(source)
+        others = self._others(source, owners)
         if not others and source.api_version == self._kind.api_version:
             return dict(shape.prune(obj, fields))
         try:

@@ -106,7 +106,8 @@ def _check(first: int, length: int) -> None:
 def _frame(first: int, flags: int, payload: bytes) -> Frame:
     if not first & CONTROL_BIT:
         return Frame(0, flags, first & ID_MASK, payload)
-    kind, stream_id = first & 0xFFFF, 0
+    kind = first & 0xFFFF
+    stream_id = 0
     if kind in _STREAM_FRAME_TYPES:
         if len(payload) < 4:
             raise FrameError(f"a control frame of type {kind} is too short")

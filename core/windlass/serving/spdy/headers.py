@@ -77,7 +77,8 @@ def _parse(plain: bytes) -> dict[str, str]:
         (count,) = struct.unpack_from(">I", plain)
         if count > MAX_PAIRS:
             raise HeaderBlockError(f"the header block has more than {MAX_PAIRS} headers")
-        headers, at = {}, 4
+        headers = {}
+        at = 4
         for _ in range(count):
             name, at = _text(plain, at)
             value, at = _text(plain, at)

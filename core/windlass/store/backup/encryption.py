@@ -19,7 +19,8 @@ from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
 from windlass.errors import BackupError
 
-FORMAT, VERSION = "windlass-encrypted-backup", 1
+FORMAT = "windlass-encrypted-backup"
+VERSION = 1
 MAGIC = b'{"format":"%s"' % FORMAT.encode()
 SCRYPT_COST = 1 << 17
 NONCE = bytes(12)

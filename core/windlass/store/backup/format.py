@@ -25,8 +25,12 @@ import orjson
 from windlass.errors import BackupError
 from windlass.store.interface import LARGEST_VALUE_BYTES
 
-FORMAT, VERSION = "windlass-backup", 1
-OBJECT, PUT, DELETE, END = "O", "P", "D", "E"
+FORMAT = "windlass-backup"
+VERSION = 1
+OBJECT = "O"
+PUT = "P"
+DELETE = "D"
+END = "E"
 MAX_LINE_BYTES = 64 << 10
 COMPRESSION = 3
 SAVED_PREFIX = "windlass.dev/savedfiles/_/"

@@ -62,13 +62,16 @@ async def back_up(store: Store, file: IO[bytes], clock: Clock, saved: Mapping[st
 async def _write(store: Store, writer: BackupWriter, saved: Mapping[str, bytes]) -> Summary:
     if await store.get(UNFINISHED) is not None:
         raise BackupError("a restore into this store did not finish, so its data is incomplete")
-    start, after, more = None, "", True
+    start = None
+    after = ""
+    more = True
     while more:
         page = await store.list("", limit=PAGE, after=after)
         start = page.revision if start is None else start
         found = [Record(OBJECT, item.key, item.value, item.revision) for item in page.items if item.key != IDENTITY]
         await asyncio.to_thread(_write_all, writer, found)
-        more, after = page.more, page.items[-1].key if page.items else after
+        more = page.more
+        after = page.items[-1].key if page.items else after
     assert start is not None
     until = await store.barrier()
     if until > start:
@@ -154,12 +157,14 @@ async def _mark(store: Store, copy_at: str) -> int:
 
 async def _clear(store: Store) -> None:
     """Delete every key except `UNFINISHED`."""
-    after, more = "", True
+    after = ""
+    more = True
     while more:
         page = await store.list("", limit=PAGE, after=after)
         for some in batches([item for item in page.items if item.key != UNFINISHED], BATCH_SIZE):
             await every(*(_delete(store, item.key, item.revision) for item in some))
-        more, after = page.more, page.items[-1].key if page.items else after
+        more = page.more
+        after = page.items[-1].key if page.items else after
 
 
 async def _delete(store: Store, key: str, revision: int) -> None:

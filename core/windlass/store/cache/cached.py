@@ -37,12 +37,14 @@ class Draft:
         self.name: str = metadata["name"]
         self.labels = _LABELS.of(metadata.get("labels") or {})
         self.selectable = selectable
-        self._revision, self._encoded = -1, b""
+        self._revision = -1
+        self._encoded = b""
 
     def encoded(self, revision: int) -> bytes:
         """Return the object as clients see it."""
         if revision != self._revision:
-            value, at = self.value, self._end_of_metadata
+            value = self.value
+            at = self._end_of_metadata
             self._encoded = b"".join((value[:at], b',"resourceVersion":"%d"' % revision, value[at:]))
             self._revision = revision
         return self._encoded
@@ -128,7 +130,8 @@ class _Interner:
     """Interns equal mappings. `create` derives the shared one from the first, and at most `max_size` are kept."""
 
     def __init__(self, create: Callable[[Mapping[str, str]], Mapping[str, str]], max_size: int) -> None:
-        self._create, self._max_size = create, max_size
+        self._create = create
+        self._max_size = max_size
         self._known: dict[tuple[str, ...], Mapping[str, str]] = {}
         transient(self)
 
@@ -211,7 +214,9 @@ class ChangeEvents(dict[str, CacheEvent]):
         self.change = change
 
     def __missing__(self, event_type: str) -> CacheEvent:
-        old, new, revision = self.change.old, self.change.new, self.change.revision
+        old = self.change.old
+        new = self.change.new
+        revision = self.change.revision
         cached = old.at(revision) if old and event_type == "DELETED" else new
         assert cached is not None
         line = b"".join((b'{"type":"', event_type.encode(), b'","object":', cached.encoded, b"}\n"))

@@ -114,7 +114,8 @@ class KindCache:
         self, namespace: str, labels: LabelSelector | None, fields: FieldSelector | None
     ) -> Callable[[], Awaitable[Sequence[CachedObject]]]:
         """Return a function that selects, in slices, from the objects as they are now."""
-        candidates, requirements = self._candidates(namespace, labels, fields), _requirements(labels, fields)
+        candidates = self._candidates(namespace, labels, fields)
+        requirements = _requirements(labels, fields)
 
         async def select() -> Sequence[CachedObject]:
             if not requirements:
@@ -165,7 +166,8 @@ class KindCache:
 
     def _add_to_index(self, name: str, positions: Iterable[str]) -> None:
         for position in positions:
-            if (cached := self._objects.get(position)) is not None:
+            cached = self._objects.get(position)
+            if cached is not None:
                 self._fields.move(name, None, cached.selectable.get(name), position)
 
     def _candidates(
@@ -278,7 +280,8 @@ class KindCache:
             watcher.fail(CompactedError("the server had to relist its store"))
         changes = self.changes
         self.__init__()  # type: ignore[misc]
-        self._history_start, self.changes = history_start, changes + 1
+        self._history_start = history_start
+        self.changes = changes + 1
 
     def close_watchers(self) -> None:
         """Close all watchers once they have read their pending events, because the kind is no longer served."""

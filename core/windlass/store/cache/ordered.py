@@ -37,7 +37,8 @@ class Snapshot(Sequence[CachedObject]):
             return self._pages[page][wanted - self._starts[page]]
         if not wanted:
             return Snapshot()
-        first, last = bisect_right(self._starts, wanted.start) - 1, bisect_left(self._starts, wanted.stop) - 1
+        first = bisect_right(self._starts, wanted.start) - 1
+        last = bisect_left(self._starts, wanted.stop) - 1
         pages = [*self._pages[first : last + 1]]
         pages[-1] = pages[-1][: wanted.stop - self._starts[last]]
         pages[0] = pages[0][wanted.start - self._starts[first] :]
@@ -79,7 +80,8 @@ class OrderedObjects:
         self._unshared.clear()
         if not namespace:
             return Snapshot(self._pages[:])
-        low, high = f"{namespace}/", f"{namespace}0"  # "0" follows "/"
+        low = f"{namespace}/"
+        high = f"{namespace}0"  # "0" follows "/"
         pages = self._pages[bisect_right(self._bounds, low) : bisect_right(self._bounds, high) + 1]
         pages[-1] = pages[-1][: bisect_left(pages[-1], high, key=position_of)]
         pages[0] = pages[0][bisect_left(pages[0], low, key=position_of) :]

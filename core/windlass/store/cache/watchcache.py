@@ -36,7 +36,8 @@ __all__ = ["CacheEvent", "CachedObject", "KindCache", "SlowWatcherError", "Watch
 LIST_PAGE = 500
 CHANGES_AT_ONCE = 128
 """More than a slice, because the cache must keep up with all writers together."""
-DRAFTS, DRAFT_BYTES = 1024, 16 * 1024
+DRAFTS = 1024
+DRAFT_BYTES = 16 * 1024
 """The maximum number and size of drafts that wait for their commits. Some are never committed."""
 RETRY_SECONDS = (0.05, 0.1, 0.2, 0.5, 1.0)
 log = get_logger(__name__)
@@ -119,7 +120,8 @@ class WatchCache:
     async def run(self) -> None:
         """Follow the store until cancelled. An unreachable store is retried; lost history means a new listing."""
         start: int | None = None
-        failures, applied = 0, count(1)
+        failures = 0
+        applied = count(1)
         while True:
             try:
                 if start is None:
@@ -142,7 +144,8 @@ class WatchCache:
         """Recompute the defaults and selectable fields of a stored kind's objects after its definition changed."""
         self._kinds.pop(prefix, None)
         self._drafts.clear()
-        kinds, cache = self._kinds_of(prefix), self._cache(prefix)
+        kinds = self._kinds_of(prefix)
+        cache = self._cache(prefix)
         async for cached in each(cache.select(), parse_cost):
             if cache.get(cached.namespace, cached.name) is not cached:
                 continue  # written meanwhile, under the new definition
@@ -201,7 +204,8 @@ class WatchCache:
     async def _run_barrier(self, previous: _Barrier | None) -> None:
         if previous is not None:
             await previous.ended.wait()
-        self._barrier, self._next_barrier = self._next_barrier, None
+        self._barrier = self._next_barrier
+        self._next_barrier = None
         revision = await self._store.barrier()
         await self.wait_revision(revision, 3600)
 
@@ -229,7 +233,10 @@ class WatchCache:
             cache.reset(self.revision)
         self.bad_values.clear()
         self._last_dropped = 0
-        self.revision, start, newest, after = 0, None, 0, ""
+        self.revision = 0
+        start = None
+        newest = 0
+        after = ""
         while True:
             page = await self._store.list("", limit=LIST_PAGE, after=after)
             start = page.revision if start is None else start
@@ -257,14 +264,16 @@ class WatchCache:
             self._cache(prefix).put(position, cached)
 
     def _apply(self, item: Change | Progress) -> None:
-        if isinstance(item, Change) and (place := self._place(item.key)) is not None:
-            prefix, position = place
-            new = None
-            self.bad_values.pop(item.key, None)
-            if item.type is ChangeType.PUT:
-                new = self._decode(prefix, item.key, item.value, item.revision, item.create_revision)
-            # A corrupt value removes the cached object, which is outdated.
-            self._cache(prefix).apply(position, new, item.revision)
+        if isinstance(item, Change):
+            place = self._place(item.key)
+            if place is not None:
+                prefix, position = place
+                new = None
+                self.bad_values.pop(item.key, None)
+                if item.type is ChangeType.PUT:
+                    new = self._decode(prefix, item.key, item.value, item.revision, item.create_revision)
+                # A corrupt value removes the cached object, which is outdated.
+                self._cache(prefix).apply(position, new, item.revision)
         self._advance(item.revision)
 
     def _place(self, key: str) -> tuple[str, str] | None:

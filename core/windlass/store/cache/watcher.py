@@ -78,13 +78,16 @@ class Watcher:
 
     def replay(self, past: Iterable[CacheChange], events_of: Callable[[CacheChange], ChangeEvents]) -> None:
         """Deliver these changes before all others. Their events are encoded later, a few at a time."""
-        self._past, self._events_of = deque(past), events_of
+        self._past = deque(past)
+        self._events_of = events_of
 
     def _replay_some(self) -> list[CacheEvent]:
-        live, self._events = self._events, deque()
+        live = self._events
+        self._events = deque()
         for _ in range(min(len(self._past), REPLAYED_AT_ONCE)):
             self._filter(self._events_of(self._past.popleft()))
-        replayed, self._events = list(self._events), live
+        replayed = list(self._events)
+        self._events = live
         return replayed
 
     async def next_batch(self) -> list[CacheEvent]:

@@ -34,7 +34,8 @@ LAST = "\U0010ffff"
 _SELECT = "SELECT key, CAST(value AS BLOB), revision, create_revision FROM objects"
 """A value that was edited with the `sqlite3` command is text."""
 _PAGE = _SELECT + " WHERE key {} ? AND key < ? ORDER BY key LIMIT ?"
-PAGE_FROM, PAGE_AFTER = _PAGE.format(">="), _PAGE.format(">")
+PAGE_FROM = _PAGE.format(">=")
+PAGE_AFTER = _PAGE.format(">")
 
 
 def initialize(connection: sqlite3.Connection) -> None:

@@ -83,7 +83,8 @@ def describe_failure(path: Path, action: str, error: sqlite3.Error | OSError) ->
 def check_writable(path: Path, inode: int) -> None:
     """Raise StoreUnavailableError if the open file has lost its name, or if its file system is full."""
     try:
-        replaced, disk = path.stat().st_ino != inode, os.statvfs(path)
+        replaced = path.stat().st_ino != inode
+        disk = os.statvfs(path)
     except OSError as error:
         raise StoreUnavailableError(f"{path} is no longer accessible: {error.strerror}") from error
     if replaced:
@@ -98,7 +99,8 @@ def move_aside(path: Path, label: str) -> Path:
     path = path.resolve()
     target = path.with_name(f"{path.name}.{label}")
     for suffix in SUFFIXES:
-        if (part := Path(f"{path}{suffix}")).exists():
+        part = Path(f"{path}{suffix}")
+        if part.exists():
             part.rename(f"{target}{suffix}")
     return target
 

@@ -23,7 +23,8 @@ class FileWatch:
             self._descriptor = int(libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC))
             watched = libc.inotify_add_watch(self._descriptor, os.fsencode(path), _IN_MODIFY) >= 0
         except AttributeError:
-            self._descriptor, watched = -1, False
+            self._descriptor = -1
+            watched = False
         if watched:
             self._loop.add_reader(self._descriptor, self._on_readable)
         else:

@@ -108,7 +108,8 @@ class Group:
         return newest, {keys[position]: (revision, created) for position, revision, created in orjson.loads(found)}
 
     def _decide(self, operation: Operation) -> Change:
-        guard, key = operation.guard, operation.key
+        guard = operation.guard
+        key = operation.key
         if guard is not None:
             held = self._known.get(guard.key)
             if held is None or held[0] != guard.revision:
@@ -118,9 +119,11 @@ class Group:
             raise KeyExistsError(key)
         if operation.revision and (found is None or found[0] != operation.revision):
             raise RevisionMismatchError(f"{key} is at revision {found[0] if found else None}, not {operation.revision}")
-        kind, value = ChangeType.PUT, operation.value
+        kind = ChangeType.PUT
+        value = operation.value
         if value is None:
-            kind, value = ChangeType.DELETE, self._last_value(key)
+            kind = ChangeType.DELETE
+            value = self._last_value(key)
         self._revision += 1
         change = Change(kind, key, value, self._revision, found[1] if found else self._revision)
         if kind is ChangeType.DELETE:

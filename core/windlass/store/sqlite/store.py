@@ -88,10 +88,12 @@ class SqliteStore:
             self._poller.cancel()
             await asyncio.wait((self._poller,))
         if self._committer is not None:
-            committer, self._committer = self._committer, None
+            committer = self._committer
+            self._committer = None
             await committer.close()
         if self._reader is not None:
-            reader, self._reader = self._reader, None
+            reader = self._reader
+            self._reader = None
             await self._in_thread(reader.close)
         self._pool.shutdown()
 
@@ -160,7 +162,8 @@ class SqliteStore:
         if self._corruption is not None:
             raise CorruptStoreError(str(self._corruption))
         await self._in_thread(lambda: check_writable(self._path, self._inode))
-        if (failure := committer.failure) is not None:
+        failure = committer.failure
+        if failure is not None:
             await committer.commit(Probe())
             if committer.failure is failure:
                 committer.failure = None

@@ -70,7 +70,8 @@ def create_tree(paths: Paths, hosts: str, credentials: str, settings: ZooKeeperS
 def _create_root(client: KazooClient, root: str) -> None:
     path = ""
     for name in root.strip("/").split("/"):
-        parent, path = path or "/", f"{path}/{name}"
+        parent = path or "/"
+        path = f"{path}/{name}"
         try:
             client.create(path, acl=client.default_acl if path == root else [*client.default_acl, SHARED_PARENT])
         except NodeExistsError:

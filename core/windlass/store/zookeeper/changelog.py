@@ -11,7 +11,9 @@ from windlass.errors import CompactedError, UnknownOutcomeError
 from windlass.store.zookeeper.connection import Connection
 from windlass.store.zookeeper.layout import MalformedZnodeError, Paths, decode_entry
 
-OPEN, SEALED, TRIMMED = 0, 1, 2
+OPEN = 0
+SEALED = 1
+TRIMMED = 2
 """A segment's state is its znode's version."""
 
 SCAN_WINDOW = 128
@@ -65,7 +67,8 @@ class ChangeLog:
     def note_entry(self, segment: int, sequence: int) -> None:
         """Record that an entry exists."""
         if segment > self.current:
-            self.current, self.newest_sequence = segment, sequence
+            self.current = segment
+            self.newest_sequence = sequence
         elif segment == self.current:
             self.newest_sequence = max(self.newest_sequence, sequence)
 
@@ -131,7 +134,8 @@ class ChangeLog:
         return Place(number, await self._bisect(number, entry_count(stat), since))
 
     async def _bisect(self, segment: int, count: int, since: int) -> int:
-        low, high = 0, count
+        low = 0
+        high = count
         while low < high:
             middle = (low + high) // 2
             stat = await self._connection.call(Exists(self._paths.entry(segment, middle), None))
@@ -156,7 +160,8 @@ class ChangeLog:
                 scan = self._scans.setdefault(segment, _Scan(start))
             if not scan.complete:
                 await self._read_into(scan, segment, start, None)
-                scan.start, scan.complete = start, True
+                scan.start = start
+                scan.complete = True
             elif start < scan.start:
                 await self._read_into(scan, segment, start, scan.start)
                 scan.start = start

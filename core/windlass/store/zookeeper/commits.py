@@ -101,10 +101,12 @@ class Committer:
 
         def plan(commit_id: str, blob: str) -> _Plan:
             data = encode_object(ObjectNode(value, 0, blob))
-            path, version = self._paths.object(key), 0
+            path = self._paths.object(key)
+            version = 0
             operation: Any = Create(path, data, self._connection.acl, 0)
             if over is not None:
-                operation, version = SetData(path, data, over.version), over.version + 1
+                operation = SetData(path, data, over.version)
+                version = over.version + 1
             entry = EntryNode(ChangeType.PUT, key, 0, version, commit_id, value, blob)
             return _Plan(operation, entry, refresh)
 
@@ -186,7 +188,8 @@ class Committer:
         """
         commit_id = f"{self._prefix}-{next(self._numbers)}"
         blob = await self._store_blob(commit_id, value)
-        segment, start = self._log.current, self._log.newest_sequence + 1
+        segment = self._log.current
+        start = self._log.newest_sequence + 1
         state.in_doubt = True
         try:
             revision = await self._attempt(plan(commit_id, blob), guard)

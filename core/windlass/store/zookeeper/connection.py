@@ -125,7 +125,8 @@ class Connection:
         The server responds in order, so each reply is progress, also that to an earlier request of another task.
         """
         futures = [self.send(request) for request in requests]
-        wire, seconds = self._wire, self._settings.read_timeout_seconds
+        wire = self._wire
+        seconds = self._settings.read_timeout_seconds
         while wire is not None and futures and not futures[-1].done():
             before = wire.replies
             finished, _ = await asyncio.wait(futures[-1:], timeout=seconds)

@@ -74,7 +74,9 @@ class ZooKeeperStore:
         settings: ZooKeeperSettings | None = None,
     ) -> None:
         servers, _, root = hosts.partition("/")
-        self._hosts, self._root, self._credentials = servers, f"/{root.strip('/') or DEFAULT_ROOT}", credentials
+        self._hosts = servers
+        self._root = f"/{root.strip('/') or DEFAULT_ROOT}"
+        self._credentials = credentials
         self._settings = settings or ZooKeeperSettings()
         if session_seconds is not None:
             self._settings = replace(self._settings, session_timeout_seconds=session_seconds)
@@ -116,7 +118,8 @@ class ZooKeeperStore:
 
     async def close(self) -> None:
         """End watches and the session."""
-        parts, self._parts = self._parts, None
+        parts = self._parts
+        self._parts = None
         if parts is None:
             return
         if self._trim_task is not None:

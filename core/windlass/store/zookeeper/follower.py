@@ -84,7 +84,8 @@ class Follower:
         while not self._stopped:
             try:
                 if not located:
-                    self._place, located = await self._log.locate(since), True
+                    self._place = await self._log.locate(since)
+                    located = True
                 own = await self._own()
                 for item in own if own is not None else await self._read():
                     yield item
@@ -92,7 +93,8 @@ class Follower:
                     await self._wake.wait()
             except StoreUnavailableError as error:
                 log.info("zookeeper_follower_waits", reason=str(error))
-                self._armed, self._must_read = False, True
+                self._armed = False
+                self._must_read = True
                 if self._stopped:
                     return
                 await self._connection.wait_connected()
@@ -112,7 +114,8 @@ class Follower:
             self._place = Place(self._place.segment, self._place.sequence + 1)
             self._revision = revision
         if changes:
-            self._idle, self._must_read = False, False
+            self._idle = False
+            self._must_read = False
             return changes
         for passed in [place for place in self._offered if place < self._place]:
             del self._offered[passed]
@@ -129,7 +132,8 @@ class Follower:
     async def _read(self) -> list[Change | Progress]:
         """Read one window of entries. At the end of the log, set a watch and become idle."""
         self._wake.clear()
-        self._idle, self._must_read = False, True
+        self._idle = False
+        self._must_read = True
         segment, first = self._place
         requests: list[Any] = []
         arming = not self._armed
@@ -210,7 +214,9 @@ class Follower:
         stat = await self._connection.call(Exists(self._paths.segment(following), None))
         if stat is None:
             raise CompactedError("the next change log segment was deleted")
-        self._place, self._armed, self._sealed = Place(following, 0), False, False
+        self._place = Place(following, 0)
+        self._armed = False
+        self._sealed = False
         self._log.note_entry(following, -1)
         self._revision = max(self._revision, int(stat.czxid))
         return [Progress(self._revision)]
@@ -222,5 +228,6 @@ class Follower:
             self._wake.set()
 
     def _rearm(self) -> None:
-        self._armed, self._must_read = False, True
+        self._armed = False
+        self._must_read = True
         self._wake.set()

@@ -136,7 +136,8 @@ def encode_object(node: ObjectNode) -> bytes:
 def decode_object(data: bytes) -> ObjectNode:
     """Read an object's znode. Raises MalformedZnodeError."""
     header, value = _split(data)
-    create_revision, blob = header.get("c", 0), header.get("b", "")
+    create_revision = header.get("c", 0)
+    blob = header.get("b", "")
     if not isinstance(create_revision, int) or not isinstance(blob, str) or not ("c" in header or "d" in header):
         raise MalformedZnodeError("the header has no valid creation revision")
     return ObjectNode(value, create_revision, blob, "d" in header)

@@ -17,7 +17,8 @@ def check_ensemble(url: str, settings: ZooKeeperSettings, *, thorough: bool) -> 
 
     With `thorough`, also open a session with each, and warn about those that are down.
     """
-    reachable, failures = [], []
+    reachable = []
+    failures = []
     for host, port in server_addresses(url):
         server = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
         try:
@@ -39,7 +40,8 @@ def check_ensemble(url: str, settings: ZooKeeperSettings, *, thorough: bool) -> 
 def _inspect(servers: list[str], unreachable: list[str], settings: ZooKeeperSettings) -> Iterator[Finding]:
     from windlass.store.zookeeper.admin import describe_server  # noqa: PLC0415 - `up` does not need the client
 
-    serving, failures = [], list(unreachable)
+    serving = []
+    failures = list(unreachable)
     for server in servers:
         try:
             serving.append(f"{server} ({describe_server(server, settings)})")

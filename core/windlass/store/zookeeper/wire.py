@@ -21,7 +21,10 @@ REQUEST = struct.Struct("!iii")
 """Length of what follows, xid, type."""
 REPLY = struct.Struct("!iqi")
 """xid, zxid, error."""
-EVENT_XID, PING_XID, AUTH_XID, HELLO_XID = -1, -2, -4, 0
+EVENT_XID = -1
+PING_XID = -2
+AUTH_XID = -4
+HELLO_XID = 0
 """ZooKeeper reserves the negative xids. The connect request has none, so 0 marks it among the pending requests."""
 MAX_XID = 2**31 - 1
 MAX_BATCH_FRAMES = 16
@@ -56,7 +59,8 @@ class Wire(asyncio.Protocol):
         """Open a session with a server that has reached `zxid`. Raises StoreUnavailableError."""
         hello = Connect(0, zxid, int(session_seconds * 1000), 0, bytes(16), False)
         reply = self._submit(HELLO_XID, hello)
-        self._write(LENGTH.pack(len(body := hello.serialize())) + body)
+        body = hello.serialize()
+        self._write(LENGTH.pack(len(body)) + body)
         if (await reply).get().time_out <= 0:
             raise ReplyLostError("ZooKeeper rejected the session")
         if credentials:
@@ -96,7 +100,8 @@ class Wire(asyncio.Protocol):
             self._flush()
 
     def _flush(self) -> None:
-        frames, self._unsent = self._unsent, []
+        frames = self._unsent
+        self._unsent = []
         if frames and self._transport is not None and not self._transport.is_closing():
             self._transport.write(b"".join(frames))
 
@@ -117,7 +122,8 @@ class Wire(asyncio.Protocol):
         self.has_received = True
         received = self._received
         received += data
-        start, size = 0, len(received)
+        start = 0
+        size = len(received)
         while size - start >= LENGTH.size:
             end = start + LENGTH.size + int(LENGTH.unpack_from(received, start)[0])
             if end > size:
@@ -152,7 +158,8 @@ class Wire(asyncio.Protocol):
     def _on_reply(self, code: int, frame: bytes) -> None:
         _, request, future = self._pending.popleft()
         self.replies += 1
-        value, error = None, None
+        value = None
+        error = None
         if code == 0:
             value = None if request.type == Auth.type else request.deserialize(frame, REPLY.size)
         elif code != NoNodeError.code or request.type != Exists.type:

@@ -107,8 +107,10 @@ class InProcessCluster:
                 self._ready.set_exception(error)
 
     async def _serve(self) -> None:
-        loop, stop = asyncio.get_running_loop(), asyncio.Event()
-        self._loop, self._stop = loop, lambda: _call_if_open(loop, stop.set)
+        loop = asyncio.get_running_loop()
+        stop = asyncio.Event()
+        self._loop = loop
+        self._stop = lambda: _call_if_open(loop, stop.set)
         if self.options.out_of_process:
             self._parts = ChildCluster(self._identities.directory, self.options)
             await self._parts.run(lambda: self._ready.set_result(None), stop)

@@ -124,7 +124,8 @@ async def _resource_of_kind(client: Client, api_version: str, kind: str) -> Reso
 
 
 async def _apply(client: Client, manifest: Obj, last_applied: Mapping[str, Obj]) -> Obj:
-    version, kind = manifest["apiVersion"], manifest["kind"]
+    version = manifest["apiVersion"]
+    kind = manifest["kind"]
     resource = await _resource_of_kind(client, version, kind)
     metadata = manifest["metadata"]
     namespace = _namespace_for(resource, metadata.get("namespace") or "default")
@@ -169,7 +170,8 @@ async def wait_watching(client: Client, expected: Expectation, seconds: float) -
     try:
         async with asyncio.timeout(seconds):
             resource = await resource_of(client, expected.plural)
-            namespace, selector = _namespace_for(resource, expected.namespace), f"metadata.name={expected.name}"
+            namespace = _namespace_for(resource, expected.namespace)
+            selector = f"metadata.name={expected.name}"
             found = await client.list(resource, namespace, field_selector=selector)
             last = next(iter(found["items"]), {})
             if expected.is_met(last):

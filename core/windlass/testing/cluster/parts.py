@@ -114,8 +114,10 @@ class _InstantTransport:
     """A transport whose requests take no virtual time."""
 
     def __init__(self, transport: Transport, clock: SkippingClock) -> None:
-        self._transport, self._clock = transport, clock
-        self.stream, self.close = transport.stream, transport.close
+        self._transport = transport
+        self._clock = clock
+        self.stream = transport.stream
+        self.close = transport.close
 
     async def request(self, request: HttpRequest) -> HttpResponse:
         self._clock.note_request(request)

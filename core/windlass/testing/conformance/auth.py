@@ -61,7 +61,8 @@ def _user(authenticator: Authenticator, credentials: Credentials) -> UserInfo | 
         with _offline():
             return authenticator.authenticate(credentials)
     except UnauthorizedError as error:
-        message, token = str(error), credentials.bearer_token
+        message = str(error)
+        token = credentials.bearer_token
     assert len(token) < 16 or token not in message, "the error, which is logged, contains the token"
     return None
 
@@ -98,7 +99,8 @@ class AuthenticatorConformance:
 
     def test_altered_tokens_have_no_user(self, authenticator: Authenticator, credentials: Credentials) -> None:
         """Every part of a token counts, also after the valid one has been seen."""
-        if not (token := credentials.bearer_token):
+        token = credentials.bearer_token
+        if not token:
             pytest.skip("the authenticator does not use tokens")
         assert _user(authenticator, credentials)
         half = len(token) // 2

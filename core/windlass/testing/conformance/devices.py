@@ -27,7 +27,8 @@ class DeviceConformance:
 
     async def test_devices_have_valid_resource_names_and_unique_ids(self, build: Build) -> None:
         """The agent rejects the whole list otherwise."""
-        await _healthy(driver := build())
+        driver = build()
+        await _healthy(driver)
         for resource, devices in (await driver.list_devices()).items():
             assert is_extended(resource)
             assert all(
@@ -41,8 +42,10 @@ class DeviceConformance:
 
     async def test_allocate_is_idempotent_and_keeps_the_device_listed(self, build: Build) -> None:
         """A restarted container gets the same allocation, also from a new agent. Only the agent tracks device usage."""
-        healthy = await _healthy(driver := build())
-        await _healthy(restarted := build())
+        driver = build()
+        healthy = await _healthy(driver)
+        restarted = build()
+        await _healthy(restarted)
         for resource, ids in healthy.items():
             first = await driver.allocate(resource, ids[:1])
             assert isinstance(first, DeviceAllocation)

@@ -128,7 +128,8 @@ class DnsConformance:
     @pytest.fixture
     def dns_config(self, tmp_path: Path) -> NodeDnsConfig:
         """Return a node without upstream servers."""
-        (resolv_conf := tmp_path / "resolv.conf").write_text("")
+        resolv_conf = tmp_path / "resolv.conf"
+        resolv_conf.write_text("")
         return NodeDnsConfig([LOOPBACK], "example.test", ["10.244.0.0/16"], ["10.96.0.0/12"], resolv_conf, free_port())
 
     @pytest.fixture

@@ -74,7 +74,8 @@ class NetworkConformance:
         """`add_for_pod` is idempotent, even if the pod's annotations have changed."""
         if not isinstance(driver, PodAttaching):
             pytest.skip("the driver does not receive pods")
-        path, pod = netns(), NetworkPod("web", "shop", "uid-1", {"example.com/note": "a;b=c"}, [PortMapping(8080, 80)])
+        path = netns()
+        pod = NetworkPod("web", "shop", "uid-1", {"example.com/note": "a;b=c"}, [PortMapping(8080, 80)])
         first = await driver.add_for_pod("sandbox-w", path, pod)
         assert first.ips
         assert await driver.add_for_pod("sandbox-w", path, replace(pod, annotations={})) == first
@@ -109,7 +110,8 @@ class NetworkConformance:
 
     async def test_gc_keeps_the_valid_and_removes_the_rest(self, driver: NetworkDriver, netns: MakeNamespace) -> None:
         """`gc` releases the addresses that no valid sandbox uses."""
-        kept, lost = netns(), netns()
+        kept = netns()
+        lost = netns()
         attachment = await driver.add("kept", kept)
         await driver.add("lost", lost)
         await driver.gc(["kept"])
@@ -137,7 +139,8 @@ class NetworkConformance:
     async def test_delete_and_gc_leave_nothing(self, driver: NetworkDriver, netns: MakeNamespace) -> None:
         """A detached sandbox leaves no link, address, route or rule on the node, even while its namespace exists."""
         await driver.add("resident", netns())  # the first pod may create what all pods share
-        before, path = self._node_state(), netns()
+        before = self._node_state()
+        path = netns()
         await driver.add("deleted", path)
         await driver.delete("deleted", path)
         _assert_nothing_left("delete", self._node_state() - before)

@@ -9,9 +9,13 @@ from typing import Protocol
 
 from windlass.plugin.interfaces.policy import Place, PolicyDriver, PolicyRule, PolicyState, PortRange
 
-ONE, TWO, AWAY = "10.201.7.2", "10.201.7.3", "10.201.8.2"
-KEY, OTHER = ("default", "first"), ("default", "second")
-SOON, LATE = 0.25, 30.0
+ONE = "10.201.7.2"
+TWO = "10.201.7.3"
+AWAY = "10.201.8.2"
+KEY = ("default", "first")
+OTHER = ("default", "second")
+SOON = 0.25
+LATE = 30.0
 """The timeouts for a response that must not arrive, and for one that must."""
 
 

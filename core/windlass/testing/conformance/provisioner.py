@@ -107,7 +107,8 @@ class ProvisionerConformance:
         """Otherwise its pods would lose their data."""
         if not driver.stages:
             pytest.skip("the driver does not support staging")
-        volume, staging = await self._provision(driver), str(tmp_path / "staging")
+        volume = await self._provision(driver)
+        staging = str(tmp_path / "staging")
         await driver.node_stage_volume(volume, staging)
         with pytest.raises(VolumeDriverError):
             await driver.delete_volume(volume)
@@ -142,7 +143,8 @@ class ProvisionerConformance:
         can_expand = isinstance(driver, NodeVolumeExpander)
         if not can_expand:
             pytest.skip("the driver's volumes have no file system of their own")
-        volume, staging = await self._provision(driver), str(tmp_path / "staging")
+        volume = await self._provision(driver)
+        staging = str(tmp_path / "staging")
         sizes = []
         for _ in range(2):
             await driver.node_stage_volume(volume, staging)

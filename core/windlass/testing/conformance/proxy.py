@@ -11,9 +11,12 @@ from typing import Any, TypeAlias
 from windlass.plugin.interfaces.proxy import PodPorts, ProxyDriver, Served, ServiceKey, ServiceState
 
 Reach: TypeAlias = Callable[[str, int], Awaitable[str | None]]
-POD_CIDR, SERVICE_CIDR, NODE = "10.201.7.0/28", "10.96.0.0/16", "node-1"
+POD_CIDR = "10.201.7.0/28"
+SERVICE_CIDR = "10.96.0.0/16"
+NODE = "node-1"
 NODE_IP = "192.0.2.1"
-ONE, TWO = "10.201.7.2", "10.201.7.3"
+ONE = "10.201.7.2"
+TWO = "10.201.7.3"
 TRIES = 12
 
 

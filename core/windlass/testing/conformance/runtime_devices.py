@@ -20,7 +20,8 @@ _MAJOR = 60
 
 Opening such a device fails with ENXIO once access has been granted.
 """
-_GRANTED, _DENIED = "No such device or address", "Operation not permitted"
+_GRANTED = "No such device or address"
+_DENIED = "Operation not permitted"
 _NAME = "example.com/test=0"
 _RECORD_HOOK = """
 import json, os, sys
@@ -101,7 +102,8 @@ class RuntimeDevicesConformance(RuntimeFeaturesConformance):
 
         They can edit a read-only root.
         """
-        log, library = tmp_path / "log", tmp_path / "library"
+        log = tmp_path / "log"
+        library = tmp_path / "library"
         library.write_text("driver\n")
         stages = ["prestart", "createRuntime", "createContainer", "poststart", "poststop"]
         hooks = [_recording_hook(stage, log) for stage in stages]

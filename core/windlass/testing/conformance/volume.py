@@ -74,7 +74,8 @@ class VolumeConformance:
     ) -> None:
         """A second publish rewrites no unchanged file and mounts nothing twice."""
         first = await driver.node_publish_volume(request_, access)
-        before, mounted = _snapshot(first.path), len(mounts.mounts_at_or_below(first.path))
+        before = _snapshot(first.path)
+        mounted = len(mounts.mounts_at_or_below(first.path))
         second = await driver.node_publish_volume(request_, access)
         assert (second.path, second.readonly) == (first.path, first.readonly)
         assert _snapshot(second.path) == before

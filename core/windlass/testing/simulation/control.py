@@ -68,7 +68,8 @@ class SimulatedCluster:
     """An async context manager. `client` is an administrator's, and is subject to the store's failures too."""
 
     def __init__(self, plugins: Sequence[str | ModuleType], random: Random) -> None:
-        self._plugins, self._random = load_plugins(tuple(plugins)), random
+        self._plugins = load_plugins(tuple(plugins))
+        self._random = random
         self._others = [
             owned.value.name
             for owned in self._plugins.drivers(hookspecs.register_controllers).values()

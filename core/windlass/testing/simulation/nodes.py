@@ -41,7 +41,9 @@ class SimulatedNodes:
     """A fleet of nodes. `run` keeps them alive and their pods running until cancelled."""
 
     def __init__(self, client: Client, clock: Clock, shape: NodeShape | None = None, *, workers: int = 16) -> None:
-        self._client, self._clock, self._workers = client, clock, workers
+        self._client = client
+        self._clock = clock
+        self._workers = workers
         self._shape = shape or NodeShape()
         self._alive: dict[str, str] = {}
         self._queue = WorkQueue(clock)
@@ -104,7 +106,8 @@ class SimulatedNodes:
     async def _report_ready(self) -> None:
         """Report the nodes that were marked as lost as Ready again."""
         for node in (await self._client.list(NODES))["items"]:
-            name, conditions = node["metadata"]["name"], (node.get("status") or {}).get("conditions")
+            name = node["metadata"]["name"]
+            conditions = (node.get("status") or {}).get("conditions")
             if name in self._alive and not is_condition_true(conditions, "Ready"):
                 status = {"conditions": self._node(name)["status"]["conditions"]}
                 await self._client.patch(
@@ -140,14 +143,16 @@ class SimulatedNodes:
         pod = self._pods.get(*key.split("/"))
         if pod is None or pod["spec"].get("nodeName") not in self._alive:
             return None
-        metadata, phase = pod["metadata"], (pod.get("status") or {}).get("phase")
+        metadata = pod["metadata"]
+        phase = (pod.get("status") or {}).get("phase")
         try:
             if is_being_deleted(pod):
                 if metadata.get("finalizers") and phase in (None, "Pending", "Running"):
                     # A Job waits for the pod's final status.
                     await self._report(pod, ended_status(pod, rfc3339(self._clock.now()), code=KILLED))
                     return None
-                uid, namespace = metadata["uid"], metadata["namespace"]
+                uid = metadata["uid"]
+                namespace = metadata["namespace"]
                 await self._client.delete(PODS, metadata["name"], namespace, grace_period_seconds=0, uid=uid)
             elif phase == "Running" and is_condition_true(pod["status"].get("conditions"), "Ready"):
                 return await self._terminate_when_due(pod)
@@ -171,7 +176,8 @@ class SimulatedNodes:
 
     async def _report(self, pod: Obj, status: Obj) -> None:
         """Write the status if it has changed, as an agent does."""
-        metadata, before = pod["metadata"], pod.get("status") or {}
+        metadata = pod["metadata"]
+        before = pod.get("status") or {}
         changed = {name: value for name, value in status.items() if before.get(name) != value}
         known = {"uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"]}
         patch = {"metadata": known, "status": changed}

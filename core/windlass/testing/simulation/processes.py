@@ -14,7 +14,9 @@ class CrashingTransport:
     """The transport of a process that can crash. `before` is awaited before each write, to inject concurrent events."""
 
     def __init__(self, inner: Transport, random: Random, before: Before) -> None:
-        self._inner, self._random, self._before = inner, random, before
+        self._inner = inner
+        self._random = random
+        self._before = before
         self._writes_left: int | None = None
         self.dead = asyncio.Event()
 

@@ -68,7 +68,9 @@ class Scenario:
     """The scenario of one seed."""
 
     def __init__(self, seed: int, options: SimulationOptions) -> None:
-        self._seed, self._options, self._random = seed, options, Random(seed)  # noqa: S311 - it must be reproducible
+        self._seed = seed
+        self._options = options
+        self._random = Random(seed)  # noqa: S311 - it must be reproducible
         self._workloads: dict[str, Obj] = {}
         self._nodes = [f"node{number}" for number in range(1, self._options.nodes + 1)]
         self._number = 0
@@ -148,7 +150,8 @@ class Scenario:
                 return
 
     async def _create(self, client: Client, body: dict[str, object]) -> None:
-        resource, name = COLLECTIONS[str(body["kind"])], str(body["metadata"]["name"])  # type: ignore[index]
+        resource = COLLECTIONS[str(body["kind"])]
+        name = str(body["metadata"]["name"])  # type: ignore[index]
         # An earlier attempt may have been committed although its response was an error.
         found = await client.list(resource, "default", field_selector=f"metadata.name={name}")
         if not found["items"]:

@@ -18,7 +18,8 @@ IGNORED = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", 
 
 def new_workload(random: Random, number: int, nodes: Sequence[str]) -> Obj:
     """Return a workload of a random kind. Jobs ignore lost nodes, because one failure would fail them."""
-    kind, name = random.choice(KINDS), f"w{number}"
+    kind = random.choice(KINDS)
+    name = f"w{number}"
     template = _template(random, name)
     rules = _rules(random, kind, name, nodes)
     if rules:
@@ -116,7 +117,8 @@ def _round(template: Mapping[str, Any]) -> str | None:
 
 def _problem(workload: Obj, pods: Sequence[Obj]) -> str:
     """Return the problem with a workload's pods or its status."""
-    spec, status = workload["spec"], workload.get("status") or {}
+    spec = workload["spec"]
+    status = workload.get("status") or {}
     phases = sorted((pod.get("status") or {}).get("phase") or "" for pod in pods)
     if workload["kind"] == "Job":
         if not is_condition_true(status.get("conditions"), "Complete"):

@@ -125,7 +125,8 @@ class EventStrategy(Strategy):
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:
         """Select by the object, the reason, the type and the source."""
-        involved, source = obj.get("involvedObject") or {}, obj.get("source") or {}
+        involved = obj.get("involvedObject") or {}
+        source = obj.get("source") or {}
         names = ("kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath")
         return {
             **{f"involvedObject.{name}": involved.get(name, "") for name in names},

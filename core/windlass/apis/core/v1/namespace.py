@@ -88,7 +88,8 @@ class NamespaceStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check `spec.finalizers`."""
-        finalizers, path = (obj.get("spec") or {}).get("finalizers") or [], "spec.finalizers"
+        finalizers = (obj.get("spec") or {}).get("finalizers") or []
+        path = "spec.finalizers"
         return validate_finalizers(finalizers, path) or validate_qualified_finalizers(finalizers, path)
 
     def validate_status(self, obj: Obj) -> list[FieldError]:

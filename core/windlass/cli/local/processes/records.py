@@ -18,7 +18,8 @@ from windlass.errors import ConfigError
 SYSTEMD_VARIABLES = ("NOTIFY_SOCKET", "LISTEN_FDS", "WATCHDOG_USEC", "WATCHDOG_PID")
 DROPPED_VARIABLES = ("LANGUAGE", "PYTHONINSPECT", "PYTHONIOENCODING", "PYTHONOPTIMIZE", *SYSTEMD_VARIABLES)
 SERVERS = ("apiserver", "manager", "hostagent", "ingress")
-ZOOKEEPER, KEEPER_MODULE = "zookeeper", "windlass_cluster.zookeeper.keeper"
+ZOOKEEPER = "zookeeper"
+KEEPER_MODULE = "windlass_cluster.zookeeper.keeper"
 OPTIONAL_KEYS = {
     "bootId": "boot_id",
     "command": "command",
@@ -190,7 +191,8 @@ class Records:
         """Return every record, by name."""
         found = self._find_running()
         for path in self.run_dir.glob("*.json"):
-            if (record := self._read(path.stem)) and (record.running or record.name not in found):
+            record = self._read(path.stem)
+            if record and (record.running or record.name not in found):
                 found[record.name] = record
         return [found[name] for name in sorted(found)]
 
@@ -241,11 +243,15 @@ class Records:
 
         Such a process leads a session, runs one of our commands and writes to one of our logs, which may be deleted.
         """
-        found, log_dir = {}, self.log_dir.resolve()
+        found = {}
+        log_dir = self.log_dir.resolve()
         for directory in Path("/proc").glob("[0-9]*"):
             with suppress(OSError):
                 pid = int(directory.name)
-                if os.getsid(pid) != pid or (log := (directory / "fd/1").readlink()).parent != log_dir:
+                if os.getsid(pid) != pid:
+                    continue
+                log = (directory / "fd/1").readlink()
+                if log.parent != log_dir:
                     continue
                 command = [os.fsdecode(part) for part in (directory / "cmdline").read_bytes().split(b"\0")[:-1]]
                 known = self._read(log.stem)

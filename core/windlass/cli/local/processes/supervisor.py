@@ -29,7 +29,8 @@ from windlass.plugin.hostfs.log_rotation import rotate
 from windlass.serving.open_files import raise_open_files_limit
 
 SEND_SECONDS = 10.0
-FIRST_DELAY_SECONDS, MAX_DELAY_SECONDS = 1.0, 30.0
+FIRST_DELAY_SECONDS = 1.0
+MAX_DELAY_SECONDS = 30.0
 STABLE_SECONDS = 60.0
 """A process that has run this long is restarted after the first delay again."""
 CLEAN_EXIT_DELAY_SECONDS = 5.0
@@ -123,7 +124,10 @@ class Supervisor:
             pid = child.record.pid
             if child.record.name in self._records.unsaved:
                 self._records.save(child.record)
-            if not child.kept or child.due is not None or child.has_hung or (progress := last_beat(pid)) is None:
+            if not child.kept or child.due is not None or child.has_hung:
+                continue
+            progress = last_beat(pid)
+            if progress is None:
                 continue
             if child.silence.measure(pid, progress) >= HUNG_SECONDS:
                 child.has_hung = True
@@ -165,7 +169,9 @@ class Supervisor:
             del self._children[child.record.name]
 
     def _restart(self, child: Child) -> None:
-        child.due, child.since, child.has_hung = None, time.monotonic(), False
+        child.due = None
+        child.since = time.monotonic()
+        child.has_hung = False
         try:
             counted = replace(child.record, restarts=child.record.restarts + 1)
             child.record = self._records.launch(counted, child.environment)
@@ -180,7 +186,8 @@ class Supervisor:
     def _accept(self, listener: socket.socket) -> None:
         client, _ = listener.accept()
         client.settimeout(SEND_SECONDS)  # a client that has stopped reading must not stop the supervision
-        self._clients[client], self._wait_for_client_until = b"", 0.0
+        self._clients[client] = b""
+        self._wait_for_client_until = 0.0
         self._selector.register(client, selectors.EVENT_READ, partial(self._receive, client))
 
     def _receive(self, client: socket.socket) -> None:

@@ -22,7 +22,8 @@ until "$@" $resume; do
 done
 """
 """A shell is the supervisor's parent, and starts it again after a crash, which leaves its socket `$0` behind."""
-START_SECONDS, POLL_SECONDS = 120.0, 0.02
+START_SECONDS = 120.0
+POLL_SECONDS = 0.02
 
 
 class ProcessTable(Records):
@@ -79,12 +80,14 @@ class ProcessTable(Records):
 
     def supervisor_pid(self) -> int | None:
         """Return the supervisor's process id; None if none runs."""
-        return control.pid if (control := self._connected()) else None
+        control = self._connected()
+        return control.pid if control else None
 
     def replace_supervisor(self) -> None:
         """Start a supervisor from the installed code, which adopts the processes. Raises WindlassError."""
         self.disconnect()
-        if (control := self._connected()) and control.pid:
+        control = self._connected()
+        if control and control.pid:
             control.terminate()
             self.disconnect()
         self._supervisor().request("keep", names=self.kept(), environment=clean_environment({}))
@@ -96,9 +99,11 @@ class ProcessTable(Records):
             self._control = None
 
     def _connected(self) -> Control | None:
-        if self._control is None and (control := Control.connect(self.run_dir)):
-            self._control = control
-            weakref.finalize(self, control.close)
+        if self._control is None:
+            control = Control.connect(self.run_dir)
+            if control:
+                self._control = control
+                weakref.finalize(self, control.close)
         return self._control
 
     def _supervisor(self) -> Control:
@@ -114,7 +119,8 @@ class ProcessTable(Records):
         return control
 
     def _start_supervisor(self) -> Control:
-        run_dir, log_dir = self.run_dir.resolve(), self.log_dir.resolve()
+        run_dir = self.run_dir.resolve()
+        log_dir = self.log_dir.resolve()
         command = [
             "/bin/sh",
             "-c",
@@ -125,7 +131,9 @@ class ProcessTable(Records):
             str(run_dir),
             str(log_dir),
         ]
-        log, deadline, pid = self.log_path(SUPERVISOR), time.monotonic() + START_SECONDS, 0
+        log = self.log_path(SUPERVISOR)
+        deadline = time.monotonic() + START_SECONDS
+        pid = 0
         while (control := self._connected()) is None:
             pid = pid or spawn(command, clean_environment({}), log)
             exited, status = os.waitpid(pid, os.WNOHANG)

@@ -31,7 +31,8 @@ class ListTests(StoreSubject):
     async def test_pages_meet_without_gap_or_overlap(self, store: Store) -> None:
         """Pages together have every key once."""
         written = await _fill(store)
-        found, after = [], ""
+        found = []
+        after = ""
         while True:
             page = await store.list("a/", limit=7, after=after)
             assert len(page.items) <= 7

@@ -83,7 +83,8 @@ class WatchTests(StoreSubject):
         async def write(opening: Store, n: int) -> list[tuple[int, str, bytes]]:
             done = []
             for i in range(20):
-                key, value = f"a/b/n{n}/{i}", b"%d" % n
+                key = f"a/b/n{n}/{i}"
+                value = b"%d" % n
                 done.append((await opening.create(key, value), key, value))
             return done
 

@@ -239,10 +239,12 @@ class HostAgent:
 
     def _build_app(self) -> Any:
         access = Access(self.settings.node_name, DelegatedAccess(self._client, self._clock))
-        helper, volumes = self.settings.rotation_helper, self.context.volumes
+        helper = self.settings.rotation_helper
+        volumes = self.context.volumes
         renew_tokens = volumes.renew_tokens if volumes else lambda: None
         rotation = Rotation(helper, renew_tokens) if helper else None
-        stats, data_dir = self.maintenance.stats, self.context.data_dir
+        stats = self.maintenance.stats
+        data_dir = self.context.data_dir
         return build_app(
             self._runtime,
             self.pods,
@@ -311,8 +313,10 @@ class HostAgent:
         while True:
             try:
                 await self._runtime.start()
-                if isinstance(self._runtime, HostChecking) and (problem := await self._runtime.check_host()):
-                    raise ConfigError(problem)
+                if isinstance(self._runtime, HostChecking):
+                    problem = await self._runtime.check_host()
+                    if problem:
+                        raise ConfigError(problem)
                 await self.context.features.refresh(self._runtime)
                 return await self._runtime.status()
             except RuntimeDriverError as error:
@@ -327,7 +331,8 @@ class HostAgent:
         mirrors = MirrorKeeper(self._client, node, self._clock)
         self.pods.mirrors = mirrors
         lease = NodeLease(self._client, node, self._clock, self.settings.lease_seconds)
-        reporter, started = NodeStatusReporter(self.context, static, self._measure), asyncio.Event()
+        reporter = NodeStatusReporter(self.context, static, self._measure)
+        started = asyncio.Event()
         async with asyncio.TaskGroup() as group:
             group.create_task(self._recorder.run(), name="events")
             group.create_task(lease.run(), name="lease")
@@ -457,7 +462,9 @@ class HostAgent:
 
     def _start_proxy(self, group: asyncio.TaskGroup, node: Obj, pods: Informer, lease: NodeLease) -> None:
         """Start the EndpointSlice informer, and the proxy for Services and host ports."""
-        context, driver, network = self.context, self.settings.proxy, self._network
+        context = self.context
+        driver = self.settings.proxy
+        network = self._network
         if context.services is None or context.endpoint_slices is None:
             return
         group.create_task(context.endpoint_slices.run(), name="endpoint-slices")
@@ -490,7 +497,8 @@ class HostAgent:
 
     def _start_probing(self, group: asyncio.TaskGroup, slices: Informer) -> ReachabilityMonitor | None:
         """Start probing the other nodes, unless that is turned off or there is no pod network."""
-        directory, name = self.settings.data_dir, self.settings.node_name
+        directory = self.settings.data_dir
+        name = self.settings.node_name
         if self._nodes is None or not self.settings.probe_nodes:
             write_verdicts(directory, {})
             return None
@@ -500,7 +508,8 @@ class HostAgent:
 
     def _start_policies(self, group: asyncio.TaskGroup, pods: Informer) -> None:
         """Enforce NetworkPolicies on this node's pods."""
-        driver, slices = self.settings.policies, self.context.endpoint_slices
+        driver = self.settings.policies
+        slices = self.context.endpoint_slices
         if driver is None or slices is None:
             log.info("policies_not_enforced", node=self.settings.node_name)
             return
@@ -520,7 +529,8 @@ class HostAgent:
 
         The wait is needed because containers keep the name servers that they start with.
         """
-        context, network = self.context, self._network
+        context = self.context
+        network = self._network
         driver = self.settings.dns and self.settings.dns.driver
         if network is not None and not (isinstance(driver, BuiltinDns) and driver.state_dir):
             await asyncio.to_thread(stop_standby, self.settings.data_dir / STATE_DIR)  # it would hold the port

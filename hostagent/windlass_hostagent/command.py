@@ -236,9 +236,12 @@ def hostagent(**options: Any) -> None:
     options["cluster_cidrs"] = options.pop("cluster_cidr")
     options["service_cidrs"] = options.pop("service_cidr")
     configure_logging(options.pop("log_level"))
-    cleanup, grace_seconds = options.pop("cleanup"), options.pop("cleanup_grace")
-    if not cleanup and (error := click.get_current_context().meta.get(CONFIG_ERROR)):
-        raise error
+    cleanup = options.pop("cleanup")
+    grace_seconds = options.pop("cleanup_grace")
+    if not cleanup:
+        error = click.get_current_context().meta.get(CONFIG_ERROR)
+        if error:
+            raise error
     if options["kubeconfig"] is None and not cleanup:
         raise click.UsageError("--kubeconfig is required to connect to the API server")
     config = AgentConfig(**options, labels={key: value for key, _, value in pairs})

@@ -286,7 +286,8 @@ def maintenance_settings(config: AgentConfig) -> MaintenanceSettings:
             f"--image-gc-low {config.image_gc_low} must be above 0 and below --image-gc-high {config.image_gc_high}, "
             "which must be at most 100"
         )
-    whole, critical = config.shutdown_grace_period, config.shutdown_grace_period_critical_pods
+    whole = config.shutdown_grace_period
+    critical = config.shutdown_grace_period_critical_pods
     if not 0 <= critical <= whole:
         raise ConfigError(
             f"--shutdown-grace-period-critical-pods {critical:g} must be between 0 and "
@@ -347,7 +348,8 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
     if config.manifest_dir is None:
         (config.data_dir / DEFAULT_MANIFESTS).mkdir(exist_ok=True, mode=0o700)
     config, runtime_name = with_replacements(config, plugins), choose_runtime(config.runtime)
-    runtime, network = build_runtime(config, node_name, plugins), build_network(config, node_name, plugins)
+    runtime = build_runtime(config, node_name, plugins)
+    network = build_network(config, node_name, plugins)
     settings = NodeSettings(
         node_name=node_name,
         node_ip=config.node_ip or default_node_ip(),

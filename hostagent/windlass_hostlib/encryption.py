@@ -16,13 +16,16 @@ from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.types import ObjView
 from windlass.plugin.hostfs.files import read_or_empty
 
-NAMESPACE, CONFIG_MAP, KEY = "kube-system", "windlass-encryption", "setting"
+NAMESPACE = "kube-system"
+CONFIG_MAP = "windlass-encryption"
+KEY = "setting"
 SETTING = "windlass.dev/encryption"
 """On a Node: the setting of the encrypted network, copied from that ConfigMap."""
 REPORT = "windlass.dev/wireguard"
 """On a Node: its public key and addresses."""
 DEFAULT_PORT = 8473
-DIRECTORY, TUNNELS = "wireguard", "tunnels.json"
+DIRECTORY = "wireguard"
+TUNNELS = "tunnels.json"
 """In the state directory of the node's network."""
 
 

@@ -18,7 +18,8 @@ class CallError(RuntimeDriverError):
 
     def __init__(self, extension: Extension[Any], method: str, why: str) -> None:
         super().__init__(f"{extension.title}: {method} failed: {why}", reason="CreateContainerError")
-        self._calls, self._method = extension.calls, method
+        self._calls = extension.calls
+        self._method = method
 
     def report(self) -> None:
         """Log and count the failure."""

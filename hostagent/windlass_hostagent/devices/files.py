@@ -28,7 +28,9 @@ class DeviceFiles:
         return await asyncio.to_thread(lambda: {resource: self._list(resource) for resource in self._offers})
 
     def _list(self, resource: str) -> list[DeviceInfo]:
-        offer, seen, found = self._offers[resource], self._seen[resource], []
+        offer = self._offers[resource]
+        seen = self._seen[resource]
+        found = []
         matches = {path for pattern in offer.get("each", ()) for path in glob.glob(pattern)}  # noqa: PTH207 - absolute
         for device_id in sorted(seen | matches if "each" in offer else {SHARED}):
             missing = [path for path in self._paths(resource, [device_id]) if not _is_device(Path(path))]

@@ -30,7 +30,9 @@ class DeviceLabels:
     """The labels that this agent or an earlier one has written."""
 
     def __init__(self, client: Client, node_name: str, data_dir: Path) -> None:
-        self._client, self._node_name, self._path = client, node_name, data_dir / FILE
+        self._client = client
+        self._node_name = node_name
+        self._path = data_dir / FILE
         self._written: dict[str, str] = {}
         with suppress(ValueError, TypeError):
             self._written = dict(json.loads(read_or_empty(self._path)))

@@ -133,7 +133,8 @@ class DeviceManager:
         The assignment is created or changed as needed.
         """
         uid = pod["metadata"]["uid"]
-        owner, held = self.inventory.owners.get(resource), self._pods.get(uid, {}).get(resource)
+        owner = self.inventory.owners.get(resource)
+        held = self._pods.get(uid, {}).get(resource)
         if owner is None:
             raise self._shortage(resource)
         if held is not None:
@@ -155,8 +156,10 @@ class DeviceManager:
 
         A pod gets its whole list at once, so that two pods cannot each wait for the other's half.
         """
-        uid, slots = pod["metadata"]["uid"], container_slots(pod["spec"], resource)
-        devices, free = self.inventory.devices[resource], self._free(resource)
+        uid = pod["metadata"]["uid"]
+        slots = container_slots(pod["spec"], resource)
+        devices = self.inventory.devices[resource]
+        free = self._free(resource)
         size = max(slot.stop for slot in slots.values())
         before = self._pods.get(uid, {}).get(resource) or Assignment([""] * size)
         healthy = {device.id for device in devices.values() if device.healthy}
@@ -220,7 +223,8 @@ class DeviceManager:
         if resource in self.awaited():
             message = f"the node has no {resource} until its device plugin reports them; check the plugin's pod"
             return RuntimeDriverError(message, reason=WAITING_REASON)
-        total, healthy = self.counts()[resource], self.counts(only_healthy=True)[resource]
+        total = self.counts()[resource]
+        healthy = self.counts(only_healthy=True)[resource]
         used = self._used(resource).total()
         message = f"not enough free {resource}: the node has {total}, {healthy} healthy, {used} in use"
         return RuntimeDriverError(message, reason=WAITING_REASON)

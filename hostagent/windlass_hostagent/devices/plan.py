@@ -21,7 +21,8 @@ def requested(container: Obj, resource: str) -> int:
 
 def container_slots(spec: Obj, resource: str) -> dict[str, range]:
     """Return each container's positions in the pod's list."""
-    slots, start = {}, 0
+    slots = {}
+    start = 0
     for field in ("initContainers", "containers"):
         for container in spec.get(field) or ():
             own = slots[container["name"]] = range(start, start + requested(container, resource))

@@ -21,7 +21,8 @@ class Share(NamedTuple):
 
 def share_of(pod: Obj, resource: str) -> Share | None:
     """Return a pod's share of a resource, or None if it gets whole units."""
-    share, number = device_share(pod), device_number(pod)
+    share = device_share(pod)
+    number = device_number(pod)
     if share is None or number is None or share.resource != resource:
         return None
     return Share(number, share.thousandths) if pod_requests(pod["spec"]).get(resource) == 1 else None

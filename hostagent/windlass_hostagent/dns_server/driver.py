@@ -27,7 +27,8 @@ from windlass_hostagent.pods.config.host_dns import HostDns
 STATE_DIR = "dns_drivers/builtin"
 """The driver's `state_dir`, below the agent's data directory."""
 STANDBY_MODULE = "windlass_hostagent.dns_server.standby"
-STANDBY_SOCKET, JOURNAL = "standby.sock", "services.jsonl"
+STANDBY_SOCKET = "standby.sock"
+JOURNAL = "services.jsonl"
 
 
 def networks(cidrs: Sequence[str]) -> list[Network]:

@@ -81,7 +81,9 @@ class Journal:
         while free_bytes > 0:
             await self._wake.wait()
             self._wake.clear()
-            began, changed, self._changed = time.process_time(), self._changed, set()
+            began = time.process_time()
+            changed = self._changed
+            self._changed = set()
             lines = await self._encode(list(changed))
             busy_seconds = time.process_time() - began
             await asyncio.to_thread(self._append, lines)
@@ -100,8 +102,10 @@ class Journal:
         spec = None if service is None else _only(service.get("spec") or {}, SERVICE_FIELDS)
         if not name and self._view.has_namespace(namespace):  # a namespace is stored as a Service without a name
             spec = {"labels": self._view.namespace_labels(namespace)}
-        if service and (annotations := _only(annotations_of(service), ANNOTATIONS)):
-            spec = {**(spec or {}), "annotations": annotations}  # here, so that lines keep their format
+        if service:
+            annotations = _only(annotations_of(service), ANNOTATIONS)
+            if annotations:
+                spec = {**(spec or {}), "annotations": annotations}  # here, so that lines keep their format
         slices = [
             {
                 **_only(endpoint_slice, ("addressType", "ports")),

@@ -173,4 +173,5 @@ class Listener:
         """Stop listening."""
         for listener in (*self._open, *self.sockets[len(self._open) :]):
             listener.close()
-        self._open, self.sockets = [], []
+        self._open = []
+        self.sockets = []

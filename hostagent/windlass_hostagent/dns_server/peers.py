@@ -56,7 +56,8 @@ class Peers:
 
     def scope_of(self, address: str) -> Scope | None:
         """Return the scope of the pod with an address, or None if no Service is visible to it."""
-        if not (listed := self._view.listed_labels()):
+        listed = self._view.listed_labels()
+        if not listed:
             return None
         namespace, labels = self._view.attached.get(address) or self._from_endpoints(address)
         relevant = frozenset(label for label in labels if label in listed)

@@ -12,7 +12,12 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 TTL_SECONDS = 5
 """The default of CoreDNS's `kubernetes` plugin."""
 SPECIFICATION = "1.1.0"
-NOERROR, FORMERR, SERVFAIL, NXDOMAIN, NOTIMP, REFUSED = 0, 1, 2, 3, 4, 5
+NOERROR = 0
+FORMERR = 1
+SERVFAIL = 2
+NXDOMAIN = 3
+NOTIMP = 4
+REFUSED = 5
 
 
 @dataclass(frozen=True, slots=True)

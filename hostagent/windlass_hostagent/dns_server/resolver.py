@@ -75,9 +75,11 @@ class Resolver:
 
     def resolve(self, labels: Labels, kind: str, scope: Scope | None = None) -> Answer | None:
         """Resolve a name. Return None if it must be forwarded upstream."""
-        if scope and (peers := self._peers_named(labels, scope)):
-            targets = [target for service in peers for target in self._targets(service)]
-            return _select(_host_records(labels, targets) or self._alias(labels, peers[0]), kind)
+        if scope:
+            peers = self._peers_named(labels, scope)
+            if peers:
+                targets = [target for service in peers for target in self._targets(service)]
+                return _select(_host_records(labels, targets) or self._alias(labels, peers[0]), kind)
         if scope and scope.neighbours:
             host = self._host_of(labels, scope)
             # The target of an ExternalName is encoded.
@@ -136,7 +138,8 @@ class Resolver:
 
     def soa(self) -> Record:
         """Return the zone's SOA record. Its serial is constant, because zone transfers are rejected."""
-        domain, ttl = self.zone.domain, self.zone.ttl
+        domain = self.zone.domain
+        ttl = self.zone.ttl
         return Record(self._origin, "SOA", (f"ns.dns.{domain}", f"hostmaster.{domain}", 1, 7200, 1800, 86400, ttl))
 
     def _service_records(self, name: Labels, parts: Labels) -> "_Found":
@@ -165,7 +168,10 @@ class Resolver:
     def _named(self, parts: Labels) -> ObjView | None:
         """Return the Service that stands for a name which no Service can have. The last part is the namespace."""
         host = ".".join(parts[:-1])
-        if not host or any("." in part for part in parts) or (encoded := service_name_for(host)) == host:
+        if not host or any("." in part for part in parts):
+            return None
+        encoded = service_name_for(host)
+        if encoded == host:
             return None
         return self._view.service(parts[-1], encoded)
 

@@ -123,7 +123,8 @@ class DnsServer:
         return await self.respond_later(data, question, source, tcp=True)
 
     def _pack(self, question: Question, answer: Answer) -> bytes:
-        zone, qname = self._resolver.zone, question.request.q.qname
+        zone = self._resolver.zone
+        qname = question.request.q.qname
         records = list(answer.records)
         random.shuffle(records)
 
@@ -173,6 +174,7 @@ class DnsServer:
     def _pack_chain(
         self, question: Question, chain: Sequence[Record], code: int, upstream: Sequence[Any] = ()
     ) -> bytes:
-        qname, ttl = question.request.q.qname, self._resolver.zone.ttl
+        qname = question.request.q.qname
+        ttl = self._resolver.zone.ttl
         answers = [*(resource_record(record, ttl, qname, question.labels) for record in chain), *upstream]
         return pack(question, code, answers=answers, authoritative=True)

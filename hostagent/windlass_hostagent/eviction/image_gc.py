@@ -29,7 +29,8 @@ class ImageGcPolicy:
 
 def bytes_to_free(sample: NodeSample, policy: ImageGcPolicy) -> int:
     """Return how many bytes to free; 0 below the high threshold."""
-    capacity, available = sample.imagefs.capacity, sample.imagefs.available
+    capacity = sample.imagefs.capacity
+    available = sample.imagefs.available
     if capacity <= 0 or (capacity - available) * 100 < capacity * policy.high_percent:
         return 0
     return capacity * (100 - policy.low_percent) // 100 - available

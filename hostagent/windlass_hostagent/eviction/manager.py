@@ -111,9 +111,11 @@ class EvictionManager:
         running = [pod for uid, pod in live.items() if uid not in self._evicted and not is_critical(pod)]
         for pod in running:
             used = usage.get(pod["metadata"]["uid"])
-            if used and (breach := limit_breach(pod, used)):
-                # No DisruptionTarget: a Job would retry for free a pod that fails by its own fault.
-                self._evict(pod, TerminationReason(EVICTED, breach, grace_seconds=0.0))
+            if used:
+                breach = limit_breach(pod, used)
+                if breach:
+                    # No DisruptionTarget: a Job would retry for free a pod that fails by its own fault.
+                    self._evict(pod, TerminationReason(EVICTED, breach, grace_seconds=0.0))
         due = self._due(found)
         # The shortage may end once an evicted pod has released its resources.
         if any(self._clock.monotonic() < at for at in self._evicted.values()):

@@ -88,7 +88,8 @@ def limit_breach(pod: Obj, used: PodUsage) -> str:
 def eviction_message(pod: Obj, used: PodUsage, resource: str, available: int, floor: int) -> str:
     """Return the kubelet's message for an evicted pod."""
     message = f"The node was low on resource: {resource}. Threshold quantity: {floor}, available: {available}. "
-    request, usage = requested(pod, resource), used.of(resource)
+    request = requested(pod, resource)
+    usage = used.of(resource)
     if usage > request:
         names = ", ".join(c["name"] for c in pod["spec"].get("containers") or ())
         message += (

@@ -131,7 +131,8 @@ def signals(sample: NodeSample) -> dict[str, tuple[int, int]]:
 def disk_floors(path: str, nodefs: str, imagefs: str, thresholds: Sequence[Threshold]) -> tuple[int, int]:
     """Return the bytes and inodes that must stay free on a path's file system. Blocks. Raises OSError."""
     watched = {"nodefs": nodefs, "imagefs": imagefs}
-    device, found = Path(path).stat().st_dev, read_filesystem(path)
+    device = Path(path).stat().st_dev
+    found = read_filesystem(path)
     # The runtime may report a directory that it has not created yet, or one in another mount namespace.
     names = [name for name, place in watched.items() if Path(place).exists() and Path(place).stat().st_dev == device]
 

@@ -14,7 +14,8 @@ from windlass.logs import get_logger
 from windlass.serving.certificate_metrics import EXPIRY
 
 RENEWALS = Resource("windlass.dev", "v1", "certificaterenewals", namespaced=False)
-MIN_INTERVAL_SECONDS, MAX_INTERVAL_SECONDS = 1.0, 600.0
+MIN_INTERVAL_SECONDS = 1.0
+MAX_INTERVAL_SECONDS = 600.0
 log = get_logger(__name__)
 
 

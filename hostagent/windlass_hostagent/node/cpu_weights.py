@@ -35,7 +35,8 @@ class CpuWeights:
 
     async def run(self, started: asyncio.Event) -> None:
         """Update the weights until cancelled. Until `started` is set, `pods` may omit pods that are running."""
-        context, applied = self._context, None
+        context = self._context
+        applied = None
         await started.wait()
         while True:
             self._changed.clear()

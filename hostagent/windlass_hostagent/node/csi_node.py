@@ -43,7 +43,8 @@ def registered_entry(driver: RegisteredDriver) -> Obj:
 
 async def write_csi_node(client: Any, clock: Clock, node: Obj, drivers: Iterable[NodeVolumeDriver]) -> None:
     """Write the CSINode with the plugins' drivers, if any, and retry until the API server responds."""
-    name, drivers = node["metadata"]["name"], list(drivers)
+    name = node["metadata"]["name"]
+    drivers = list(drivers)
     reported = ""
     while True:
         try:
@@ -59,7 +60,8 @@ async def write_csi_node(client: Any, clock: Clock, node: Obj, drivers: Iterable
 
 async def edit_csi_node(client: Any, node: Obj, edit: Callable[[dict[str, Obj]], dict[str, Obj]]) -> None:
     """Create or update a Node's CSINode. `edit` maps its entries, by name, to the desired ones. Raises ApiError."""
-    name, uid = node["metadata"]["name"], node["metadata"]["uid"]
+    name = node["metadata"]["name"]
+    uid = node["metadata"]["uid"]
     owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": uid}
     csi_node = {
         "apiVersion": "storage.k8s.io/v1",

@@ -37,12 +37,15 @@ class NodeDevices:
         update_status: Callable[[str], None] = lambda _uid: None,
     ) -> None:
         self._update_status = update_status
-        self._context, self._pods, self._on_change = context, pods, on_change
+        self._context = context
+        self._pods = pods
+        self._on_change = on_change
         self._queried = asyncio.Event()
 
     def start(self, group: asyncio.TaskGroup) -> None:
         """Start the tasks."""
-        context, manager = self._context, self._context.devices
+        context = self._context
+        manager = self._context.devices
         access = DeviceAccess(
             client=context.client,
             clock=context.clock,
@@ -59,7 +62,9 @@ class NodeDevices:
         group.create_task(self._keep_listing(), name="device-listing")
 
     async def _follow(self, extension: Extension[DeviceDriver]) -> None:
-        context, inventory, changed = self._context, self._context.devices.inventory, asyncio.Event()
+        context = self._context
+        inventory = self._context.devices.inventory
+        changed = asyncio.Event()
         async with asyncio.TaskGroup() as group:
             watching = group.create_task(_watch(extension, changed))
             while True:
@@ -92,7 +97,8 @@ class NodeDevices:
                 await self._queried.wait()
 
     async def _keep_listing(self) -> None:
-        context, manager = self._context, self._context.devices
+        context = self._context
+        manager = self._context.devices
         while True:
             manager.changed.clear()
             listing = manager.listing()

@@ -24,12 +24,15 @@ class NodeDns:
     def __init__(
         self, extension: Extension[DnsDriver], degraded: Degradations, on_ready: Callable[[Sequence[str]], None]
     ) -> None:
-        self._extension, self._degraded, self._on_ready = extension, degraded, on_ready
+        self._extension = extension
+        self._degraded = degraded
+        self._on_ready = on_ready
         self.tried = asyncio.Event()
 
     async def run(self, config: NodeDnsConfig, view: ServiceView, clock: Clock) -> None:
         """Serve until cancelled."""
-        title, last = self._extension.title, ""
+        title = self._extension.title
+        last = ""
         self._degrade(f"{title} has not started yet")
         while True:
             cause = None
@@ -39,7 +42,8 @@ class NodeDns:
             except NetworkDriverError as error:
                 why = str(error)
             except Exception as error:  # noqa: BLE001 - a driver must not end the agent
-                why, cause = f"serve raised {error!r}", error
+                why = f"serve raised {error!r}"
+                cause = error
             if why != last:
                 last = why
                 self._extension.calls.failure("serve", why, cause)

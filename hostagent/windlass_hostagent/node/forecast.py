@@ -15,7 +15,8 @@ from windlass.clock import rfc3339
 from windlass_hostagent.eviction.thresholds import CONDITIONS, Threshold, signals
 from windlass_hostagent.stats.sample import NodeSample
 
-DISK_FILLING, CERTIFICATE_EXPIRING = "DiskFilling", "CertificateExpiring"
+DISK_FILLING = "DiskFilling"
+CERTIFICATE_EXPIRING = "CertificateExpiring"
 RECOVERY = 1.2
 """A warning ends at this multiple of the margin, so that it does not flap."""
 

@@ -84,7 +84,8 @@ class NodeMaintenance:
 
     async def forecasts(self) -> dict[str, str]:
         """Return the message of each early warning, or ''. One that is not known yet is left out."""
-        settings, found = self._settings, {}
+        settings = self._settings
+        found = {}
         if self.stats.latest:
             margin = settings.disk_warning_percent * (forecast.RECOVERY if self._filling else 1)
             thresholds = [*settings.eviction.soft, *settings.eviction.hard]

@@ -76,7 +76,8 @@ class NodeNetwork:
         self._note(problem and f"{PLUGIN_NOT_READY}: {problem}")
 
     def _note(self, problem: str) -> None:
-        previous, self.problem = self.problem, problem
+        previous = self.problem
+        self.problem = problem
         if problem:
             self.ready.clear()
             if problem != previous:

@@ -41,7 +41,8 @@ def remembered_pod_cidrs(data_dir: Path) -> list[str]:
 
 def previous_pod_cidrs(data_dir: Path, cluster_cidrs: Sequence[str]) -> list[str]:
     """Return the ranges that the node last had, if they still fit the cluster's, so that it can keep them."""
-    kept, cluster = remembered_pod_cidrs(data_dir), [ipaddress.ip_network(cidr, strict=False) for cidr in cluster_cidrs]
+    kept = remembered_pod_cidrs(data_dir)
+    cluster = [ipaddress.ip_network(cidr, strict=False) for cidr in cluster_cidrs]
     with suppress(ValueError):
         fitting = [cidr for cidr in kept if any(ipaddress.ip_network(cidr).overlaps(whole) for whole in cluster)]
         return kept if len(fitting) == len(kept) == len(cluster) else []

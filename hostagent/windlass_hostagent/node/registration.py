@@ -96,7 +96,8 @@ async def register_node(client: Any, wanted: Obj, clock: Clock) -> Obj:
 
 
 def _report_reserved(wanted: Obj, keys: set[str]) -> None:
-    name, labels = wanted["metadata"]["name"], wanted["metadata"]["labels"]
+    name = wanted["metadata"]["name"]
+    labels = wanted["metadata"]["labels"]
     changes = " ".join(f"{key}={labels[key]}" if key in labels else f"{key}-" for key in sorted(keys))
     advice = f"only an administrator may change them: kubectl label --overwrite node {name} {changes}"
     log.warning("node_labels_not_set", node=name, advice=advice)
@@ -110,7 +111,8 @@ def _without_labels(obj: Obj, keys: set[str]) -> Obj:
 
 async def _register_once(client: Any, wanted: Obj, reserved: set[str]) -> Obj:
     """Create or patch the Node. The labels in `reserved` are neither set nor removed."""
-    name, wanted = wanted["metadata"]["name"], _without_labels(wanted, reserved)
+    name = wanted["metadata"]["name"]
+    wanted = _without_labels(wanted, reserved)
     # Read first: a create could be authenticated just before the Node is deleted, and be committed after that.
     try:
         node: Obj = await client.get(NODES, name)
@@ -131,7 +133,8 @@ async def until_replaced(
     missing = revoked = 0
     while True:
         await housekeeping(clock).sleep(CHECK_SECONDS)
-        if (node := registered()) is None:
+        node = registered()
+        if node is None:
             continue
         name = node["metadata"]["name"]
         try:

@@ -52,7 +52,9 @@ class Registrations:
     """
 
     def __init__(self, context: AgentContext, node: Obj, taken: Iterable[str]) -> None:
-        self._context, self._node, self._taken = context, node, set(taken)
+        self._context = context
+        self._node = node
+        self._taken = set(taken)
         self._names = set(node_ids(node))
         self._lock = asyncio.Lock()
 

@@ -13,7 +13,8 @@ import sys
 import time
 from collections.abc import Sequence
 
-V1_FILE, V2_FILE = "freezer.state", "cgroup.freeze"
+V1_FILE = "freezer.state"
+V2_FILE = "cgroup.freeze"
 POLL_SECONDS = 0.001
 GONE = (errno.ENOENT, errno.ENODEV)
 """The container has exited, and its cgroup was removed."""

@@ -223,10 +223,12 @@ def _attempt(container_id: str, name: str, attempt: int, image: str) -> Containe
 
 def _reported_attempts(entry: Obj) -> Iterator[ContainerStatus]:
     """Yield the attempts in one entry of a pod's status, newest first."""
-    attempt, newest_url = int(entry.get("restartCount") or 0), entry.get("containerID")
+    attempt = int(entry.get("restartCount") or 0)
+    newest_url = entry.get("containerID")
     for field in ("state", "lastState"):
         state = entry.get(field) or {}
-        if (details := state.get("running", state.get("terminated"))) is None or attempt < 0:
+        details = state.get("running", state.get("terminated"))
+        if details is None or attempt < 0:
             continue
         url = details.get("containerID") or newest_url or ""
         container_id = url.rpartition("/")[2] or f"lost-{entry['name']}-{attempt}"
@@ -240,7 +242,8 @@ def _reported_attempts(entry: Obj) -> Iterator[ContainerStatus]:
             reason=details.get("reason") or "",
             message=details.get("message") or "",
         )
-        attempt, newest_url = attempt - 1, None
+        attempt -= 1
+        newest_url = None
 
 
 def _seconds(timestamp: str | None) -> float:

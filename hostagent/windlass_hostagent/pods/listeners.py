@@ -38,7 +38,8 @@ class _Delivery:
     """
 
     def __init__(self, extension: Extension[ContainerListener], clock: Clock) -> None:
-        self._extension, self._clock = extension, clock
+        self._extension = extension
+        self._clock = clock
         self._queue: SimpleQueue[ContainerEvent | None] = SimpleQueue()
         self._thread: threading.Thread | None = None
         self._busy_since: float | None = None
@@ -62,7 +63,8 @@ class _Delivery:
         self._extension.calls.failure(METHOD, f"{self._extension.name} {why}", cause)
 
     def _call(self, event: ContainerEvent) -> None:
-        if inspect.iscoroutine(result := getattr(self._extension.driver, METHOD)(event)):
+        result = getattr(self._extension.driver, METHOD)(event)
+        if inspect.iscoroutine(result):
             result.close()
             raise TypeError(f"{METHOD} must not be `async def`")
 
@@ -80,7 +82,8 @@ class _Delivery:
 
     def problem(self) -> str:
         """Return a sentence about what is wrong with the listener, or ''."""
-        since, was_slow = self._busy_since, self._slow
+        since = self._busy_since
+        was_slow = self._slow
         self._slow = since is not None and self._clock.monotonic() - since > SLOW_SECONDS
         slow = f"has not returned within {SLOW_SECONDS:g} s" if self._slow else ""
         if slow and not was_slow:

@@ -239,7 +239,8 @@ class PodManager:
         await wait_event(self.adopted, clock, TRIAL_SECONDS)
         if self._group is None:
             return "the agent has not adopted the node's pods"
-        worker, removed = TrialWorker(self._context, self.probes, self._announcer), asyncio.Event()
+        worker = TrialWorker(self._context, self.probes, self._announcer)
+        removed = asyncio.Event()
         self._group.create_task(self._work_on_trial(worker, removed), name="trial")
         try:
             await wait_event(worker.synced, clock, TRIAL_SECONDS)
@@ -274,7 +275,8 @@ class PodManager:
         await first(every(self._collect_addresses(), self._collect_files(known)), clock.sleep(COLLECT_SECONDS))
         async with asyncio.TaskGroup() as group:
             self._group = group
-            early, self._early = self._early, {}
+            early = self._early
+            self._early = {}
             for uid, pod in known.items():
                 if uid not in early and not is_static(pod):  # deleted meanwhile; the relist removes a static one
                     self._adopt(pod)
@@ -328,10 +330,12 @@ class PodManager:
             log.warning("runtime_list_failed", error=str(error))
             return
         for sandbox_id, container in strays.items():
-            if sandbox_id and (uid := container.labels.get(LABEL_UID)):
-                self._sandboxes[uid].append(
-                    SandboxStatus(sandbox_id, ready=False, created_at=0.0, labels=container.labels)
-                )
+            if sandbox_id:
+                uid = container.labels.get(LABEL_UID)
+                if uid:
+                    self._sandboxes[uid].append(
+                        SandboxStatus(sandbox_id, ready=False, created_at=0.0, labels=container.labels)
+                    )
 
     async def _collect(self) -> None:
         """Remove what deleted pods left. This has its own task, because a removal may hang."""
@@ -357,7 +361,8 @@ class PodManager:
         self._sandboxes.pop(uid, None)
 
     async def _remove_orphan(self, uid: str, sandbox: SandboxStatus) -> None:
-        context, labels = self._context, sandbox.labels
+        context = self._context
+        labels = sandbox.labels
         containers = await context.runtime.list_containers(sandbox.id) if context.listeners else ()
         pod = {"metadata": {"name": labels.get(LABEL_NAME), "namespace": labels.get(LABEL_NAMESPACE), "uid": uid}}
         await remove_sandboxes(context, [sandbox], pod)

@@ -21,7 +21,8 @@ LABEL_RECURSIVE = "windlass.dev/recursive-read-only"
 """`Enabled` or `Disabled`: what became of the container's mounts that ask to be recursively read-only."""
 KILLED = 137
 """The exit code after SIGKILL."""
-LOST, LOST_MESSAGE = "ContainerStatusUnknown", "The container could not be located when the pod was terminated"
+LOST = "ContainerStatusUnknown"
+LOST_MESSAGE = "The container could not be located when the pod was terminated"
 """The reason and message of a container whose exit was not observed."""
 
 

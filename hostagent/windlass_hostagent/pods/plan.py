@@ -198,7 +198,8 @@ class _Planner:
 
     def check_running(self, container: Obj, running: ContainerStatus, policy: str) -> None:
         """Stop a running container if its definition changed, its resize needs a restart, or its probe failed."""
-        name, again = container["name"], ", will be restarted"
+        name = container["name"]
+        again = ", will be restarted"
         health = self.observed.health_of(running)
         if is_outdated(container, running):
             self.kill.append(ContainerKill(running, f"Container {name} definition changed{again}", forced=True))
@@ -225,7 +226,8 @@ class _Planner:
         if is_replaced or is_outdated(container, last) or (is_interrupted and not last.attempt):
             self.start.append(ContainerStart(container, last.attempt + 1, restart=False))
             return
-        entry, ended_at = self.back_offs.get(name), self.observed.ended_at(last)
+        entry = self.back_offs.get(name)
+        ended_at = self.observed.ended_at(last)
         wait = remaining_seconds(entry, ended_at, self.now)
         if entry is None or wait <= 0 or (is_interrupted and ended_at - entry.updated_at >= entry.delay_seconds):
             # As in the kubelet, a container that its probe killed does not wait if it ran for longer than the delay.
@@ -249,7 +251,8 @@ class _Planner:
 
     def ephemeral(self, container: Obj) -> None:
         """Start an ephemeral container once; it never runs again."""
-        name, target = container["name"], container.get("targetContainerName")
+        name = container["name"]
+        target = container.get("targetContainerName")
         last = self.observed.latest(name)
         if last is not None and last.state is not ContainerState.CREATED:
             return
@@ -273,7 +276,8 @@ def plan_pod(pod: Obj, observed: PodObservation, back_offs: Mapping[str, BackOff
         return _plan_sandbox(observed)
     if resetting := _plan_reset(pod, observed):
         return resetting
-    init, pending = spec.get("initContainers") or (), pending_init(pod, observed)
+    init = spec.get("initContainers") or ()
+    pending = pending_init(pod, observed)
     for container in filter(is_sidecar, init[: len(init) - len(pending)]):
         planner.consider(container, "Always")
     if pending:

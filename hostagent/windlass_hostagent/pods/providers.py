@@ -19,7 +19,8 @@ class ImageProviders:
     def __init__(self, providers: Sequence[Extension[ImageProvider]] = ()) -> None:
         self._providers: dict[str, Extension[ImageProvider]] = {}
         for provider in providers:
-            if not (registry := getattr(provider.driver, "registry", "")):
+            registry = getattr(provider.driver, "registry", "")
+            if not registry:
                 provider.calls.failure("registry", f"{provider.name} is not used: set its attribute `registry`")
                 continue
             if earlier := self._providers.get(registry):

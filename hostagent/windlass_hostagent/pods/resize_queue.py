@@ -10,7 +10,8 @@ from windlass_kinds.core.v1.pods.qos import pod_qos_class
 from windlass_kinds.rules.pod_resources import pod_requests, resource_amount
 
 RESIZABLE = ("cpu", "memory")
-DEFERRED, INFEASIBLE = "Deferred", "Infeasible"
+DEFERRED = "Deferred"
+INFEASIBLE = "Infeasible"
 
 
 class Pending(NamedTuple):

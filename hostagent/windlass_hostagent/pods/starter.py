@@ -43,8 +43,10 @@ class Starter:
         """Rebuild the back-offs from the containers that an earlier agent left. `started_at` is by container id."""
         for container in spec_containers(pod):
             last = observed.latest(container["name"])
-            if last and (entry := recovered_back_off(last.attempt, started_at[last.id])):
-                self._back_offs[last.name] = entry
+            if last:
+                entry = recovered_back_off(last.attempt, started_at[last.id])
+                if entry:
+                    self._back_offs[last.name] = entry
 
     def plan(self, pod: Obj, observed: PodObservation) -> PodPlan:
         """Plan the pod's next steps, and record why containers are waiting."""
@@ -101,7 +103,9 @@ class Starter:
         self._context.starts.finish_container(pod)
 
     async def _start_one(self, pod: Obj, start: ContainerStart, sandbox_id: str, ips: Sequence[str]) -> None:
-        context, name, ip = self._context, start.spec["name"], str(ips[0]) if ips else ""
+        context = self._context
+        name = start.spec["name"]
+        ip = str(ips[0]) if ips else ""
         hook = PendingHook(context, pod, start.spec, start.attempt)
         try:
             if start.existing_id:

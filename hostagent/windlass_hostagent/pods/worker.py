@@ -94,7 +94,8 @@ class PodWorker:
         """Whether the worker was woken for a change outside the runtime."""
         self._interrupt = Interrupt()
         self._must_terminate = asyncio.Event()
-        self._began, self._ages = rfc3339(context.clock.now()), Ages(context.clock)
+        self._began = rfc3339(context.clock.now())
+        self._ages = Ages(context.clock)
         self._retry = RETRY_SECONDS
         self._is_queued = False
         """Whether the last sync ended with a wait for a start slot.
@@ -211,7 +212,8 @@ class PodWorker:
             error=str(error) or type(error).__name__,
             exc_info=None if expected else error,
         )
-        wait, self._retry = self._retry, min(self._retry * 2, MAX_RETRY_SECONDS)
+        wait = self._retry
+        self._retry = min(self._retry * 2, MAX_RETRY_SECONDS)
         if isinstance(error, ApiError):  # all pods fail together while the API server is down
             wait = jittered(wait)
         return min(wait, self._active_seconds_left() or wait)
@@ -489,7 +491,8 @@ class PodWorker:
 
     async def _start(self, wanted: Sequence[ContainerStart]) -> bool:
         """Start the planned containers that are due, and return whether there were any."""
-        current, starts = self._observed.sandbox, self._starter.due(wanted)
+        current = self._observed.sandbox
+        starts = self._starter.due(wanted)
         if current is None or not starts or self._must_terminate.is_set():
             return False
         await self._unless_interrupted(self._starter.start(self.pod, starts, current.id, self._observed.ips))
@@ -526,7 +529,8 @@ class PodWorker:
         async def follow() -> None:
             reported = self._observed.health
             while True:
-                if (health := self._probes.health(self._uid)) != reported:
+                health = self._probes.health(self._uid)
+                if health != reported:
                     reported = health
                     try:
                         await self._reporter.report()

@@ -25,7 +25,8 @@ from windlass_kinds.rules.policy_peers import PEER_LABEL, POLICY_LABEL
 if TYPE_CHECKING:
     from windlass.client import Informer
 
-PEER_INDEX, POD_INDEX = "policy-peer", "policy-pods"
+PEER_INDEX = "policy-peer"
+POD_INDEX = "policy-pods"
 COALESCE_SECONDS = 0.02
 CHECK_SECONDS = 15.0
 FAILING = "PoliciesNotEnforced"
@@ -182,7 +183,8 @@ class PolicyEnforcer:
     async def _sync(self) -> None:
         async with self._lock:
             self._dirty.clear()
-            self._applied, self._has_begun = None, True
+            self._applied = None
+            self._has_begun = True
             states = {
                 namespaced_name(policy): self._state(namespaced_name(policy))
                 for policy in self._sources.policies.list()
@@ -206,7 +208,8 @@ class PolicyEnforcer:
                 await wait_event(self._wake, self._clock, left)
             if self._dirty:
                 await self._clock.sleep(COALESCE_SECONDS)
-                keys, self._dirty = self._dirty, set()
+                keys = self._dirty
+                self._dirty = set()
                 await self._apply(keys)
             if self._applied is None or self._clock.monotonic() >= self._check_at:
                 self._check_at = self._clock.monotonic() + CHECK_SECONDS

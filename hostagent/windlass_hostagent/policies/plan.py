@@ -115,7 +115,9 @@ def blocks_of(blocks: Iterable[ObjView]) -> tuple[str, ...]:
 
 def _without(whole: Network, holes: Iterable[Network]) -> Iterable[Network]:
     """Yield the ranges between the holes, in one pass. The API has validated that each hole is within `whole`."""
-    address, start, end = type(whole[0]), int(whole[0]), int(whole[-1]) + 1
+    address = type(whole[0])
+    start = int(whole[0])
+    end = int(whole[-1]) + 1
     for first, last in (*sorted((int(hole[0]), int(hole[-1])) for hole in holes), (end, end)):
         if start < first:
             yield from ipaddress.summarize_address_range(address(start), address(first - 1))

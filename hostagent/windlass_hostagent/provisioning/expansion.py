@@ -55,7 +55,9 @@ class VolumeExpansion:
     """Expands volumes. `staging_of` returns a volume's staging path, or None if no pod uses it. It may block."""
 
     def __init__(self, client: Any, recorder: Any, clock: Clock, staging_of: Callable[[str], str | None]) -> None:
-        self._client, self._recorder, self._clock = client, recorder, clock
+        self._client = client
+        self._recorder = recorder
+        self._clock = clock
         self._staging_of = staging_of
         self._calls = OwnedCalls(client, clock)
 
@@ -64,7 +66,8 @@ class VolumeExpansion:
 
         Safe to repeat. Raises ApiError, and VolumeDriverError after recording an Event.
         """
-        plan, version = plan_expansion(claim, volume), ""
+        plan = plan_expansion(claim, volume)
+        version = ""
         if plan is ExpansionStep.NOTHING:
             return ""
         try:

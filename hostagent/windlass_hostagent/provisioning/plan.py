@@ -130,7 +130,8 @@ def can_reschedule(claim: Mapping[str, Any], storage_class: Mapping[str, Any]) -
 
 def persistent_volume(claim: Obj, storage_class: Obj, created: CreatedVolume, node_name: str) -> Obj:
     """Build the PersistentVolume for a provisioned volume, pre-bound to its claim."""
-    metadata, policy = claim["metadata"], storage_class.get("reclaimPolicy") or "Delete"
+    metadata = claim["metadata"]
+    policy = storage_class.get("reclaimPolicy") or "Delete"
     spec: Obj = {
         **created.source,
         "accessModes": list(claim["spec"].get("accessModes") or ()),

@@ -48,7 +48,9 @@ from windlass_kinds.rules.claimed_volumes import PROVISIONER_FINALIZER, PROVISIO
 from windlass_kinds.rules.remote_volumes import is_remote, remote_class_of
 from windlass_kinds.rules.volume_matching import claim_ref
 
-CLAIM, VOLUME, SNAPSHOT = "claim:", "volume:", "snapshot:"
+CLAIM = "claim:"
+VOLUME = "volume:"
+SNAPSHOT = "snapshot:"
 MAKING = "making"
 FIRST_RETRY_SECONDS = 1.0
 IN_USE_SECONDS = 5.0
@@ -84,7 +86,9 @@ class Provisioner:
         staging_of: Callable[[str], str | None] = lambda _name: None,
         docker_volumes: DockerVolumes | None = None,
     ) -> None:
-        self._name, self._client, self._recorder = node.node_name, node.client, node.recorder
+        self._name = node.node_name
+        self._client = node.client
+        self._recorder = node.recorder
         self._provisioners = provisioners
         self._staging_of = staging_of
         self._docker_volumes = docker_volumes
@@ -195,7 +199,8 @@ class Provisioner:
             self._queue.add(f"{CLAIM}{reference['namespace']}/{reference['name']}")
 
     async def _provision(self, claim: Obj, provisioner: VolumeProvisioner) -> None:
-        class_name, key = storage_class_of(claim), key_of(claim)
+        class_name = storage_class_of(claim)
+        key = key_of(claim)
         storage_class: Obj = {}
         text = f'External provisioner is provisioning volume for claim "{key}"'
         self._recorder.event(claim, "Normal", "Provisioning", text)
@@ -298,7 +303,8 @@ class Provisioner:
         await self._client.patch(PERSISTENTVOLUMECLAIMS, metadata["name"], patch, metadata["namespace"])
 
     async def _reclaim(self, volume: Obj) -> float | None:
-        plan, name = plan_reclaim(volume), volume["metadata"]["name"]
+        plan = plan_reclaim(volume)
+        name = volume["metadata"]["name"]
         if plan is Reclaim.KEEP:
             # A crash can leave the intent. After a restore without the claim, `_finish` would have the data deleted.
             await asyncio.to_thread(self._intents.end, name)

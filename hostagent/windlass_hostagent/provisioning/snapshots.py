@@ -24,7 +24,10 @@ class NodeSnapshots:
     def __init__(
         self, client: Any, clock: Clock, drivers: Mapping[str, Any], volume_of: Callable[[str], Obj | None]
     ) -> None:
-        self._client, self._clock, self._drivers, self._volume_of = client, clock, drivers, volume_of
+        self._client = client
+        self._clock = clock
+        self._drivers = drivers
+        self._volume_of = volume_of
         self._calls = OwnedCalls(client, clock)
 
     async def reconcile(self, content: Obj) -> None:

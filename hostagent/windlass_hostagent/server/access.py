@@ -45,7 +45,8 @@ def check_peer(scope: Mapping[str, Any]) -> None:
 
 def _identify(scope: Mapping[str, Any], owner: str | None) -> None:
     """Lift the deadline that a connection has until it is authenticated."""
-    if (link := link_of(scope)) is not None:
+    link = link_of(scope)
+    if link is not None:
         link.identify(owner)
 
 

@@ -40,17 +40,20 @@ class AgentInfo:
 
     async def on_get_healthz(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
         """Respond with ok, which shows that the event loop runs."""
-        resp.content_type, resp.text = "text/plain; charset=utf-8", "ok"
+        resp.content_type = "text/plain; charset=utf-8"
+        resp.text = "ok"
 
     async def on_post_trial(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
         """Sync a trial pod, and respond with ok or with what did not work."""
         if problem := await self._pods.try_pod():
             raise falcon.HTTPInternalServerError(description=problem)
-        resp.content_type, resp.text = "text/plain; charset=utf-8", "ok"
+        resp.content_type = "text/plain; charset=utf-8"
+        resp.text = "ok"
 
     async def on_get_metrics(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
         """Respond with the agent's Prometheus metrics."""
-        resp.content_type, resp.data = PROMETHEUS_TEXT, generate_latest(self._registry)
+        resp.data = generate_latest(self._registry)
+        resp.content_type = PROMETHEUS_TEXT
 
     async def on_get_probes(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
         """Respond with the Prometheus metrics of the containers' probes."""

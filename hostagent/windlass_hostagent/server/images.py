@@ -93,7 +93,8 @@ class ImageImport:
 
     async def _receive(self, req: falcon.asgi.Request, file: BinaryIO) -> int:
         # Bytes that were written no longer need free space, so below the limit only the reserve is checked.
-        received, pending = 0, bytearray()
+        received = 0
+        pending = bytearray()
         async for chunk in req.stream:
             received += len(chunk)
             pending += chunk

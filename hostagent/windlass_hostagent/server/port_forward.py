@@ -170,7 +170,8 @@ class SpdyForward:
             log.debug("port_forward_client_leaves")
 
     def _open_stream(self, event: StreamOpened, group: asyncio.TaskGroup) -> None:
-        kind, request = event.headers.get("streamtype", ""), event.headers.get("requestid", "")
+        kind = event.headers.get("streamtype", "")
+        request = event.headers.get("requestid", "")
         try:
             port = parse_port(event.headers.get("port", ""))
         except BadRequestError:

@@ -30,7 +30,8 @@ class Rotation:
         if len(order) > MAX_ORDER_BYTES:
             raise falcon.HTTPError(413, description=f"the order is longer than {MAX_ORDER_BYTES} bytes")
         async with self._one:
-            resp.content_type, resp.data = falcon.MEDIA_JSON, await asyncio.to_thread(self._run, order)
+            resp.data = await asyncio.to_thread(self._run, order)
+            resp.content_type = falcon.MEDIA_JSON
         if req.get_param_as_bool("renewTokens"):
             self._renew_tokens()
 

@@ -42,7 +42,8 @@ class Sockets:
             raise falcon.HTTPError(error.code, description=error.message) from error
         except (RuntimeDriverError, OSError) as error:
             raise falcon.HTTPInternalServerError(description=str(error)) from error
-        resp.content_type, resp.data = "application/json", orjson.dumps({"listening": listening})
+        resp.data = orjson.dumps({"listening": listening})
+        resp.content_type = "application/json"
 
 
 def read_listening(netns_path: str) -> list[Obj]:

@@ -26,7 +26,8 @@ class Stats:
 
     async def on_get(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
         """Return the Summary, from which the API server builds `metrics.k8s.io`."""
-        resp.content_type, resp.data = "application/json", orjson.dumps(await _available(self._collector.summary()))
+        resp.data = orjson.dumps(await _available(self._collector.summary()))
+        resp.content_type = "application/json"
 
     async def on_get_resource(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
         """Return the series that metrics-server reads."""

@@ -124,7 +124,8 @@ class StreamRoutes:
         return serve, StreamRequest(names[0], names[1], names[2] if len(names) > 2 else "", query)
 
     async def _exec(self, request: StreamRequest, peer: WebSocketPeer) -> None:
-        command, options = request.query.get("command", ()), request.options
+        command = request.query.get("command", ())
+        options = request.options
         if not command:
             raise BadRequestError("you must specify at least one command for the container")
         container = await self._container(request)

@@ -57,7 +57,9 @@ class AddressAnnouncer:
         takeover: Takeover | None = None,
     ) -> None:
         self._scale = lease_seconds / DURATION_SECONDS
-        self._driver, self._services, self._node_name = driver, services, node_name
+        self._driver = driver
+        self._services = services
+        self._node_name = node_name
         self._last_heartbeat = last_heartbeat
         self._clock = clock
         self._takeover = takeover
@@ -101,7 +103,8 @@ class AddressAnnouncer:
             if self._held:
                 reason = "node heartbeats are not reaching the API server"
                 log.warning("addresses_given_up", addresses=self._held, reason=reason)
-            addresses, seconds = [], MIN_HOLD_SECONDS
+            addresses = []
+            seconds = MIN_HOLD_SECONDS
         if addresses or self._held:
             await self._driver.announce(addresses, seconds)
         if addresses != self._held:

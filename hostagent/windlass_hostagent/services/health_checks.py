@@ -109,7 +109,8 @@ class HealthChecks:
             )
             asyncio.get_running_loop().call_later(RETRY_SECONDS, self._changes.put_nowait, (key, 0, port))
             return
-        self._sites[port], self._owners[port] = site, key
+        self._sites[port] = site
+        self._owners[port] = key
 
     async def _respond(self, request: "web.BaseRequest") -> "web.Response":
         from aiohttp import web  # noqa: PLC0415 - see above

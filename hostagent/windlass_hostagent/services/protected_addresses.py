@@ -21,7 +21,8 @@ class ProtectedAddresses(Container[str]):
     def __init__(self, nodes: "Informer", slices: "Informer") -> None:
         """`slices` must have the index `service` before the first lookup."""
         nodes.add_index("address", node_addresses)
-        self._nodes, self._slices = nodes, slices
+        self._nodes = nodes
+        self._slices = slices
 
     def __contains__(self, address: object) -> bool:
         """Return whether an address is protected."""

@@ -196,7 +196,8 @@ class ServiceProxier:
                 await self._driver.check()
 
     async def _apply(self) -> None:
-        keys, self._dirty = self._dirty, set()
+        keys = self._dirty
+        self._dirty = set()
         changes = {key: self._state(key) for key in keys}
         problems = await self._driver.apply(changes)
         self._counts["changes"] += len(changes)
@@ -257,7 +258,8 @@ def _is_ours(service: Mapping[str, Any]) -> bool:
 
 def _pod_changed(old: Obj, new: Obj) -> bool:
     """Return whether the target of a pod's host ports may have changed."""
-    before, now = old.get("status") or {}, new.get("status") or {}
+    before = old.get("status") or {}
+    now = new.get("status") or {}
     return old["metadata"]["uid"] != new["metadata"]["uid"] or any(
         before.get(field) != now.get(field) for field in ("podIPs", "phase")
     )

@@ -60,7 +60,10 @@ class Takeover:
     def __init__(
         self, node_name: str, reachability: "ReachabilityMonitor", link: AddressQuerying, clock: Clock
     ) -> None:
-        self._node_name, self._reachability, self._link, self._clock = node_name, reachability, link, clock
+        self._node_name = node_name
+        self._reachability = reachability
+        self._link = link
+        self._clock = clock
         self._standby_states: dict[str, _StandbyState] = {}
         self._contested_since: dict[str, float] = {}
 

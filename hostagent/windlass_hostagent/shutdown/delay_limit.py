@@ -16,7 +16,8 @@ from windlass_hostagent.shutdown.logind import Logind, LogindUnavailableError
 
 DROP_IN = Path("/run/systemd/logind.conf.d/zz-windlass.conf")
 """It sorts after the file in which unattended-upgrades sets 30 s. A reboot removes it even if the agent was killed."""
-RELOAD_CHECKS, RELOAD_SECONDS = 10, 0.2
+RELOAD_CHECKS = 10
+RELOAD_SECONDS = 0.2
 RESTORE_SECONDS = 2.0
 log = get_logger(__name__)
 

@@ -64,7 +64,8 @@ class MirrorKeeper:
         while True:
             await self._wake.wait()
             self._wake.clear()
-            keys, self._open = self._open, set()
+            keys = self._open
+            self._open = set()
             failed = [key for key in sorted(keys) if not await self._try(key)]
             if failed:
                 await self._clock.sleep(RETRY_SECONDS)

@@ -82,7 +82,8 @@ class StatsCollector:
         found = await asyncio.to_thread(self.read_node, self._data_dir, status.image_filesystem, containers)
         now = replace(found, files=await self._measure_files())
         await self._measure_volumes()
-        self._before, self._now = self._now, now
+        self._before = self._now
+        self._now = now
         return now
 
     async def _measure_volumes(self) -> None:

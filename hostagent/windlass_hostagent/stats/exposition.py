@@ -168,7 +168,8 @@ def cadvisor_metrics(sample: NodeSample, pods: Mapping[str, Obj], counters: Mapp
 
 
 def _cadvisor_labels(container: _Container) -> dict[str, str]:
-    name, image = container.stats.container_id, container.status.get("image") or container.spec.get("image", "")
+    name = container.stats.container_id
+    image = container.status.get("image") or container.spec.get("image", "")
     return {
         **container.names,
         "id": f"/kubepods/pod{container.pod['metadata']['uid']}/{name}",

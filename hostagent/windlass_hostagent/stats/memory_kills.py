@@ -14,7 +14,8 @@ from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.stats.collector import HOUSEKEEPING_SECONDS, LIST_TIMEOUT_SECONDS
 from windlass_hostagent.stats.counters import CounterReader
 
-REASON, MESSAGE = "ProcessOOMKilled", "The kernel has killed a process of the container for lack of memory"
+REASON = "ProcessOOMKilled"
+MESSAGE = "The kernel has killed a process of the container for lack of memory"
 log = get_logger(__name__)
 
 
@@ -59,8 +60,12 @@ class MemoryKills:
         counts = await asyncio.to_thread(
             lambda: {container.id: self._reader.oom_kills(container) for container in watched}
         )
-        for one in watched:
+        for container in watched:
             # Kills from before the agent's start may be long past.
-            if counts[one.id] > self._counts.get(one.id, counts[one.id] if one.started_at < self._begun else 0):
-                self._context.event(limited[one.labels[LABEL_UID], one.name], "Warning", REASON, MESSAGE, one.name)
+            if counts[container.id] > self._counts.get(
+                container.id, counts[container.id] if container.started_at < self._begun else 0
+            ):
+                self._context.event(
+                    limited[container.labels[LABEL_UID], container.name], "Warning", REASON, MESSAGE, container.name
+                )
         self._counts = counts

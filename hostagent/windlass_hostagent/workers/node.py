@@ -92,7 +92,8 @@ class AgentNode:
 
     def claim_mounts(self, namespace: str, claim: str) -> Sequence[ClaimMount]:
         """Return where a claim's volume is published."""
-        mounts, volumes = [], self._context.volumes
+        mounts = []
+        volumes = self._context.volumes
         for pod, volume in self._uses_of(namespace, claim):
             published = volumes.published(pod["metadata"]["uid"], volume) if volumes else None
             if published is None:

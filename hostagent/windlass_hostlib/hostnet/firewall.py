@@ -30,7 +30,8 @@ def open_firewall(traffic: ClusterTraffic) -> list[str]:
 
     Return, for each firewall that may still drop the traffic, what to do about it.
     """
-    rules, advice = partial(iptables.accept_rules, traffic), partial(_iptables_advice, traffic)
+    rules = partial(iptables.accept_rules, traffic)
+    advice = partial(_iptables_advice, traffic)
     problems, handled = _open_iptables(traffic.bridge, traffic.versions, rules, advice)
     try:
         _sync_firewalld(traffic.bridge, traffic)

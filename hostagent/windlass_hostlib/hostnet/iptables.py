@@ -53,7 +53,8 @@ def chain_name(hook: str, bridge: str) -> str:
 
 def accept_rules(traffic: ClusterTraffic, version: int) -> dict[str, list[str]]:
     """Return the rules for each built-in chain, spelled as `iptables -S` prints them."""
-    bridge, tunnel = traffic.bridge, traffic.tunnel
+    bridge = traffic.bridge
+    tunnel = traffic.tunnel
     services = f"-m connmark --mark {SERVICE_CONNECTION_MARK:#x}/{SERVICE_CONNECTION_MARK:#x}"
     matches = {
         "INPUT": [*(f"-i {link}" for link in traffic.links), services],
@@ -71,7 +72,8 @@ def accept_rules(traffic: ClusterTraffic, version: int) -> dict[str, list[str]]:
     sources = _networks([*traffic.remote_pods, *traffic.machines], version)
     matches["FORWARD"] += [f"-s {source} -o {bridge}" for source in sources]
     for pods in _networks(traffic.unbridged_pods, version):
-        sent, received = f"-s {pods} -i veth+", f"-d {pods} -o veth+"
+        sent = f"-s {pods} -i veth+"
+        received = f"-d {pods} -o veth+"
         matches["INPUT"].append(sent)
         matches["OUTPUT"].append(received)
         matches["FORWARD"] += [sent, f"{received} -m conntrack --ctstate RELATED,ESTABLISHED,DNAT"]
@@ -105,7 +107,8 @@ def plan_accept(table: FilterTable, bridge: str, wanted: Mapping[str, Sequence[s
     """Return the iptables-restore commands that put the rules in place; none if they are in place or not needed."""
     commands: list[str] = []
     for hook, rules in wanted.items():
-        chain, present = chain_name(hook, bridge), table.chains.get(hook, ())
+        chain = chain_name(hook, bridge)
+        present = table.chains.get(hook, ())
         jump = f"-j {chain}"
         others = [rule for rule in present if rule != jump]
         position = next((index for index, rule in enumerate(others) if _is_default_drop(table, rule)), len(others))

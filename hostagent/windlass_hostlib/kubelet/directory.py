@@ -20,15 +20,19 @@ from windlass.files import atomic_file, write_atomically
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.hostfs.files import read_or_empty
 
-REGISTRY, PLUGINS, PODS = "plugins_registry", "plugins", "pods"
+REGISTRY = "plugins_registry"
+PLUGINS = "plugins"
+PODS = "pods"
 CLAIM_FILE = "windlass.json"
 CLAIMED_AS = "claimed-as"
 """A file in the node's state with the path that is in its claim. A copy of the state takes the claim over with it."""
 KUBELET_FILES = ("cpu_manager_state", "memory_manager_state", "config.yaml", "pki")
 """A kubelet writes the first two at every start. kubeadm writes the others before that."""
-OWN_SOCKET, KUBELET_SOCKET = ".windlass.sock", "kubelet.sock"
+OWN_SOCKET = ".windlass.sock"
+KUBELET_SOCKET = "kubelet.sock"
 """Two links to a socket that a node serves in a subdirectory. The first shows that the second is not a kubelet's."""
-MS_REC, MS_SHARED = 1 << 14, 1 << 20
+MS_REC = 1 << 14
+MS_SHARED = 1 << 20
 _CLAIMING = threading.Lock()
 """Several drivers of a node change the same claim."""
 
@@ -141,7 +145,9 @@ class KubeletDirectory:
     """The directory as one node uses it. The node's `state_dir` identifies it, because node names need not differ."""
 
     def __init__(self, root: Path, state_dir: Path, node_name: str, user: User) -> None:
-        self.root, self.node_name, self._user = root, node_name, user
+        self.root = root
+        self.node_name = node_name
+        self._user = user
         self.state_dir = state_dir.absolute()
 
     @classmethod
@@ -171,7 +177,8 @@ class KubeletDirectory:
         with _CLAIMING:
             if problem := self.problem():
                 raise self._user.error(problem)
-            root, former = os.path.realpath(self.root), read_claim(self.root)
+            root = os.path.realpath(self.root)
+            former = read_claim(self.root)
             folders = [self.root, *(self.root / name for name in names)]
             must_mount = shared and not mounts.is_shared(root)
             # A node whose data was deleted without a cleanup leaves what it had to undo to this one.
@@ -195,7 +202,8 @@ class KubeletDirectory:
 
     def release(self) -> None:
         """Undo `claim`. The drivers' files stay, and so do mounts of theirs. Raises OSError."""
-        claim, root = read_claim(self.root), os.path.realpath(self.root)
+        claim = read_claim(self.root)
+        root = os.path.realpath(self.root)
         if claim is None or not _is_own(claim, self.state_dir):
             return
         for socket in self.root.glob(f"*/{OWN_SOCKET}"):

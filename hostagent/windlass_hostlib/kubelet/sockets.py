@@ -29,7 +29,8 @@ from windlass_hostlib.kubelet.directory import (
 if TYPE_CHECKING:
     from grpclib.server import Server
 
-DEVICE_PLUGINS, POD_RESOURCES = "device-plugins", "pod-resources"
+DEVICE_PLUGINS = "device-plugins"
+POD_RESOURCES = "pod-resources"
 KUBELET_CHECKPOINT = "kubelet_internal_checkpoint"
 """A kubelet keeps this and its socket in /var/lib/kubelet/device-plugins even if its other files are elsewhere."""
 CHECK_SECONDS = 5.0
@@ -58,7 +59,10 @@ class KubeletSocket:
         before_open: Callable[[], None] = lambda: None,
     ) -> None:
         self.folder = directory.root / folders[0]
-        self._directory, self._folders, self._service, self._before_open = directory, folders, service, before_open
+        self._directory = directory
+        self._folders = folders
+        self._service = service
+        self._before_open = before_open
         self._server: Server | None = None
         self._lock = asyncio.Lock()
 

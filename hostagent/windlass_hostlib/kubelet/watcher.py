@@ -21,10 +21,12 @@ from windlass.logs import get_logger
 from windlass_hostlib.kubelet.calls import UNREACHABLE, RpcError, call
 from windlass_hostlib.kubelet.directory import REGISTRY, KubeletDirectory, Socket
 
-SCAN_SECONDS, IDLE_SECONDS = 0.5, 5.0
+SCAN_SECONDS = 0.5
+IDLE_SECONDS = 5.0
 """How often the directory is listed, and how often it is looked for while it does not exist."""
 HANDSHAKE_SECONDS = 10.0
-FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS = 0.5, 120.0
+FIRST_RETRY_SECONDS = 0.5
+MAX_RETRY_SECONDS = 120.0
 UNSERVED = ""
 """The type of the plugins that no handler serves."""
 log = get_logger(__name__)
@@ -72,7 +74,8 @@ class PluginWatcher:
         self._handlers: dict[str, Handler] = {}
         self._sockets: dict[Socket, _Registration] = {}
         self._running = asyncio.Lock()
-        self._wake, self._started = asyncio.Event(), asyncio.Event()
+        self._wake = asyncio.Event()
+        self._started = asyncio.Event()
 
     async def serve(self, plugin_type: str, handler: Handler, clock: Clock) -> None:
         """Pass the plugins of a type, such as `CSIPlugin`, to a handler until cancelled."""

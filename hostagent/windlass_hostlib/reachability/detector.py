@@ -16,7 +16,8 @@ from windlass.tcp_probes import SILENT_ROUNDS, Target
 
 RECOVERY_ROUNDS = 6
 """How long a peer must respond if its endpoints do not. A machine that has rebooted responds before its pods do."""
-ROUTINE_PEERS, URGENT_PEERS = 64, 32
+ROUTINE_PEERS = 64
+URGENT_PEERS = 32
 """The limits of a round: peers whose turn it is, and peers that are suspected to be unreachable."""
 DISCARD_PORT = 9
 """Normally closed, so the kernel responds with a reset and no process wakes up."""
@@ -77,7 +78,8 @@ class Peer:
         self._become(State.UNREACHABLE if self.proven else State.UNKNOWN)
 
     def _become(self, state: State) -> None:
-        self.state, self.has_live_endpoint = state, False
+        self.state = state
+        self.has_live_endpoint = False
         self.silent_rounds = self.recovery_rounds = 0
 
 

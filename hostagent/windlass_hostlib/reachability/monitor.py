@@ -45,8 +45,11 @@ class ReachabilityMonitor:
     ) -> None:
         self.pinned: Collection[str] = ()
         """Peers to probe in every round, even in a large cluster."""
-        self._nodes, self._slices = nodes, slices
-        self._clock, self._directory, self._own_name = clock, directory, own_name
+        self._nodes = nodes
+        self._slices = slices
+        self._clock = clock
+        self._directory = directory
+        self._own_name = own_name
         self.topology = Topology(nodes, slices)
         self._detector = Detector(lambda name: self.topology.endpoints_at(self._locations(name)))
         self._saved: Verdicts = {}
@@ -95,7 +98,8 @@ class ReachabilityMonitor:
 
     def _restore(self) -> None:
         """Apply the saved verdicts at once, because the proxy may sync before the Nodes are listed."""
-        self._saved, self._is_saved = read_verdicts(self._directory), False
+        self._saved = read_verdicts(self._directory)
+        self._is_saved = False
         for name, (state, address) in self._saved.items():
             if state is State.UNREACHABLE:
                 self._nodeless.add(name)
@@ -175,7 +179,8 @@ class ReachabilityMonitor:
     def _publish(self, name: str) -> None:
         """Apply a peer's new state."""
         self._is_saved = False
-        peer, before = self._detector.peers.get(name), self._unreachable.pop(name, [])
+        peer = self._detector.peers.get(name)
+        before = self._unreachable.pop(name, [])
         self._excluded.difference_update(before)
         if peer is not None and peer.state is State.UNREACHABLE:
             self._unreachable[name] = self._locations(name)
@@ -208,5 +213,6 @@ class ReachabilityMonitor:
 
     async def _save(self) -> None:
         if not self._is_saved and self._nodes.has_synced:
-            self._is_saved, self._saved = True, {}
+            self._is_saved = True
+            self._saved = {}
             await asyncio.to_thread(write_verdicts, self._directory, self._verdicts())

@@ -12,7 +12,8 @@ from windlass_hostlib.reachability.endpoints import addresses_of, endpoint_targe
 if TYPE_CHECKING:
     from windlass.client import Informer
 
-BY_LOCATION, BY_ADDRESS = "reachability-location", "reachability-address"
+BY_LOCATION = "reachability-location"
+BY_ADDRESS = "reachability-address"
 
 
 def internal_ips(node: ObjView) -> list[str]:
@@ -45,7 +46,8 @@ class Topology:
     """
 
     def __init__(self, nodes: "Informer", slices: "Informer") -> None:
-        self._nodes, self._slices = nodes, slices
+        self._nodes = nodes
+        self._slices = slices
         nodes.add_index(BY_ADDRESS, host_addresses)
         slices.add_index(BY_LOCATION, locations_of)
 

@@ -9,7 +9,10 @@ from collections.abc import Callable, Iterator
 from windlass.libc import checked, libc
 
 _EVENT = struct.Struct("=iIII")
-_IN_MODIFY, _IN_CLOSE_WRITE, _IN_MOVED_TO, _IN_CREATE = 0x2, 0x8, 0x80, 0x100
+_IN_MODIFY = 0x2
+_IN_CLOSE_WRITE = 0x8
+_IN_MOVED_TO = 0x80
+_IN_CREATE = 0x100
 
 
 class DirectoryWatch:

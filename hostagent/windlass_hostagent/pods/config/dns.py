@@ -124,7 +124,8 @@ def _unique(items: Iterable[str]) -> list[str]:
 
 def _base(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig, list[DnsWarning]]:
     """Return the configuration from `dnsPolicy`, before `dnsConfig` is merged into it."""
-    spec, meta = pod["spec"], pod["metadata"]
+    spec = pod["spec"]
+    meta = pod["metadata"]
     policy = spec.get("dnsPolicy") or "ClusterFirst"
     if policy == "None":
         return DnsConfig(), []
@@ -147,7 +148,8 @@ def merge_options(first: Sequence[str], more: Sequence[ObjView]) -> list[str]:
     """Merge resolver options by name. The later value wins."""
     merged = {option.partition(":")[0]: option for option in first}
     for option in more:
-        name, value = str(option["name"]), option.get("value")
+        name = str(option["name"])
+        value = option.get("value")
         merged[name] = name if value in (None, "") else f"{name}:{value}"
     return list(merged.values())
 
@@ -159,7 +161,8 @@ def pod_dns(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConf
     nameservers = _unique([*base.nameservers, *(own.get("nameservers") or ())])
     searches = _unique([*base.searches, *(own.get("searches") or ())])
     options = merge_options(base.options, own.get("options") or ())
-    kept_servers, kept_searches = nameservers[:MAX_NAMESERVERS], fitting_searches(searches)
+    kept_servers = nameservers[:MAX_NAMESERVERS]
+    kept_searches = fitting_searches(searches)
     if kept_servers != nameservers:
         message = (
             "Nameserver limits were exceeded, some nameservers have been omitted, "

@@ -19,7 +19,8 @@ def host_devices(pod: Obj, container: Obj, mounts: Sequence[Mount]) -> tuple[lis
     """Return a container's remaining mounts, and the devices that replace the others. Raises RuntimeDriverError."""
     devices: list[Device] = []
     for entry in annotations_of(pod).get(HOST_DEVICES, "").split():
-        if not (parsed := _ENTRY.fullmatch(entry)):
+        parsed = _ENTRY.fullmatch(entry)
+        if not parsed:
             raise _error(f"{HOST_DEVICES}: {entry!r} is not CONTAINER=MOUNT_PATH:PERMISSIONS")
         if entry.partition("=")[0] == container["name"]:
             target, permissions = parsed.groups()
@@ -32,8 +33,10 @@ def _host_path(pod: Obj, container: Obj, target: str) -> Path:
     sources = {volume["name"]: volume.get("hostPath") for volume in pod["spec"].get("volumes") or ()}
     for mount in container.get("volumeMounts") or ():
         is_restricted = any(map(mount.get, ("readOnly", "subPath", "subPathExpr")))
-        if mount["mountPath"] == target and (source := sources.get(mount["name"])) and not is_restricted:
-            return Path(source["path"]).resolve()
+        if mount["mountPath"] == target:
+            source = sources.get(mount["name"])
+            if source and not is_restricted:
+                return Path(source["path"]).resolve()
     raise _error(f"{HOST_DEVICES}: {target} is not a writable mount of a whole hostPath volume")
 
 

@@ -44,7 +44,8 @@ def domain(pod: ObjView, cluster_domain: str) -> str:
 
 def kernel_name(pod: ObjView, cluster_domain: str) -> str:
     """Return the host name inside the pod. Raises HostnameError if it is too long."""
-    name, where = short_name(pod), domain(pod, cluster_domain)
+    name = short_name(pod)
+    where = domain(pod, cluster_domain)
     if not pod["spec"].get("setHostnameAsFQDN") or not where:
         return name
     full = f"{name}.{where}"
@@ -70,7 +71,8 @@ def hosts_file(
         if not text.endswith("\n"):
             text += "\n"
     else:
-        name, where = short_name(pod), domain(pod, cluster_domain)
+        name = short_name(pod)
+        where = domain(pod, cluster_domain)
         names = f"{name}.{where}\t{name}" if where else name
         names += "".join(f"\t{own}" for own in _names_in(pod, OWN_NAMES))
         text = HEADER + LOCAL + "".join(f"{ip}\t{names}\n" for ip in ips)

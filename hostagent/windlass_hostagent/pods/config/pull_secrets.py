@@ -69,7 +69,8 @@ def _host_and_prefix(server: str) -> tuple[str, str]:
 
 def _matches_host(pattern: str, host: str) -> bool:
     """Compare label by label. `*` matches any part of one label, but never a port."""
-    ours, theirs = re.split("[.:]", pattern), re.split("[.:]", host)
+    ours = re.split("[.:]", pattern)
+    theirs = re.split("[.:]", host)
     if len(ours) != len(theirs) or pattern.partition(":")[2] != host.partition(":")[2]:
         return False
     return all(p == h or fnmatchcase(h, p) for p, h in zip(ours, theirs, strict=True))

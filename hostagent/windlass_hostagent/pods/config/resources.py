@@ -35,7 +35,8 @@ def oom_score_adj(pod: Obj, memory_request: int, memory_capacity: int) -> int:
 
 def container_resources(pod: Obj, container: Obj, memory_capacity: int) -> ContainerResources:
     """Translate one container's resources for the runtime. Where it has no limit, it gets the pod-level one."""
-    own, shared = container_limits(container), container_limits(pod["spec"])
+    own = container_limits(container)
+    shared = container_limits(pod["spec"])
     cpu_limit, memory_limit = (own.get(name) or shared.get(name, 0) for name in ("cpu", "memory"))
     return ContainerResources(
         cpu_request_millis=container_requests(container).get("cpu", cpu_limit) or MIN_CPU_MILLIS,
@@ -74,7 +75,8 @@ def pod_resources(pod: Obj, max_pids: int = 0) -> ContainerResources:
 
 @memoize_by_value
 def _pod_resources(spec: Obj, max_pids: int) -> ContainerResources:
-    requests, limits = pod_requests(spec), pod_limits(spec)
+    requests = pod_requests(spec)
+    limits = pod_limits(spec)
     bounded = {
         name: container_limits(spec).get(name) or all(container_limits(c).get(name) for c in declared_containers(spec))
         for name in ("cpu", "memory")

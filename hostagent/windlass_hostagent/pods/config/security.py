@@ -82,7 +82,8 @@ def check_non_root(pod: ObjView, container: ObjView, context: ObjView, image_use
 
 def user_of(context: ObjView, image_user: str = "") -> str:
     """Return `user[:gid]`, empty for root. As in Kubernetes, the group in the image's `USER` is not used."""
-    uid, gid = context.get("runAsUser"), context.get("runAsGroup")
+    uid = context.get("runAsUser")
+    gid = context.get("runAsGroup")
     user = str(uid) if uid is not None else image_user.partition(":")[0]
     return user if gid is None else f"{user or 0}:{gid}"
 

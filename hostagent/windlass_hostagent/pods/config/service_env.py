@@ -40,7 +40,8 @@ def service_env(services: Iterable[ObjView], namespace: str, *, links: bool) -> 
 
 
 def _variables(name: str, spec: ObjView) -> dict[str, str]:
-    address, ports = spec.get("clusterIP") or "", spec.get("ports") or ()
+    address = spec.get("clusterIP") or ""
+    ports = spec.get("ports") or ()
     if address in ("", "None") or not ports:
         return {}
     prefix = name.upper().replace("-", "_")
@@ -50,7 +51,8 @@ def _variables(name: str, spec: ObjView) -> dict[str, str]:
             env[f"{prefix}_SERVICE_PORT_{port['name'].upper().replace('-', '_')}"] = str(port["port"])
     shown = f"[{address}]" if ":" in address else address
     for place, port in enumerate(ports):
-        protocol, number = str(port.get("protocol") or "TCP"), str(port["port"])
+        protocol = str(port.get("protocol") or "TCP")
+        number = str(port["port"])
         url = f"{protocol.lower()}://{shown}:{number}"
         if place == 0:
             env[f"{prefix}_PORT"] = url

@@ -28,7 +28,8 @@ IPC = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
 
 def normal(name: str) -> str:
     """Return a sysctl's name with dots, whichever separator it was written with."""
-    slash, dot = name.find("/"), name.find(".")
+    slash = name.find("/")
+    dot = name.find(".")
     if slash < 0 or 0 <= dot < slash:
         return name
     return name.translate(str.maketrans("./", "/."))
@@ -46,7 +47,8 @@ def forbidden(pod: ObjView, allowed_unsafe: Sequence[str] = (), *, may_opt_in: b
     if may_opt_in and annotations_of(pod).get(NAMESPACED_SYSCTLS) == "true":
         allowed_unsafe = ["*"]
     for name in sysctls_of(pod):
-        ipc, net = name.startswith(IPC), name.startswith("net.")
+        ipc = name.startswith(IPC)
+        net = name.startswith("net.")
         if net and spec.get("hostNetwork"):
             return f'forbidden sysctl: "{name}" not allowed with host net enabled'
         if ipc and spec.get("hostIPC"):

@@ -77,8 +77,9 @@ async def exchange(
     if tls is not None or family is None:
         async with connect(host, port, tls) as (reader, writer):
             writer.write(request)
-            while (data := await reader.read(READ_BYTES)) and feed(data):
-                pass
+            while data := await reader.read(READ_BYTES):
+                if not feed(data):
+                    break
         return
     # Nearly all probes take this path. A bare socket costs less than half of a transport with its streams.
     loop = asyncio.get_running_loop()
@@ -86,8 +87,9 @@ async def exchange(
         with suppress(BlockingIOError):  # sending waits for the handshake, and raises its error
             connection.connect((host, port))
         await loop.sock_sendall(connection, request)
-        while (data := await loop.sock_recv(connection, READ_BYTES)) and feed(data):
-            pass
+        while data := await loop.sock_recv(connection, READ_BYTES):
+            if not feed(data):
+                break
 
 
 @lru_cache(maxsize=1024)

@@ -64,7 +64,8 @@ async def _check(host: str, port: int, service: str) -> Outcome:
     connection.send_headers(STREAM, [(":authority", f"{host_text(host)}:{port}"), *REQUEST_HEADERS])
     connection.send_data(STREAM, encode_request(service), end_stream=True)
     headers: dict[str, str] = {}
-    body, received = b"", 0
+    body = b""
+    received = 0
     async with connect(host, port) as (reader, writer):
         while received <= MAX_RESPONSE_BYTES:
             writer.write(connection.data_to_send())

@@ -52,7 +52,10 @@ class Response:
     """The status, Location and first bytes of a response. The `on_*` methods are httptools' callbacks."""
 
     def __init__(self) -> None:
-        self.status, self.location, self.body, self.complete = 0, "", b"", False
+        self.status = 0
+        self.location = ""
+        self.body = b""
+        self.complete = False
         self.received = 0
         self.parser = httptools.HttpResponseParser(self)
         # Go accepts header lines that end in a bare LF. The connection is not reused, so nothing can be smuggled.
@@ -120,7 +123,8 @@ def _tls() -> ssl.SSLContext:
 
 async def get(target: HttpTarget) -> Response:
     """Send one GET and read the response. The caller sets the timeout. Raises ProbeError and OSError."""
-    request, response = request_bytes(target), Response()
+    request = request_bytes(target)
+    response = Response()
     try:
         await exchange(target.host, target.port, _tls() if target.scheme == "https" else None, request, response.feed)
     except httptools.HttpParserError as error:

@@ -106,7 +106,9 @@ class ProbeTable:
             found = known.pop(status.id, None)
             if found is None:
                 found = self._begin(pod, container, status, specs)
-            found.pod, found.container, found.ip = pod, container, ip
+            found.pod = pod
+            found.container = container
+            found.ip = ip
             kept[status.id] = found
         for lost in known.values():
             lost.gone = True
@@ -206,7 +208,8 @@ class ProbeTable:
 
     async def _try(self, probe: _Probe) -> None:
         """Run a probe once, record its outcome, and schedule the next attempt."""
-        watched, spec = probe.watched, probe.spec
+        watched = probe.watched
+        spec = probe.spec
         slots = self._execs if spec.handler.get("exec") else self._connections
         async with slots:
             if not self._wanted(probe):
@@ -227,7 +230,8 @@ class ProbeTable:
             self._record_outcome(probe, outcome)
 
     def _record_outcome(self, probe: _Probe, outcome: Outcome) -> None:
-        watched, spec = probe.watched, probe.spec
+        watched = probe.watched
+        spec = probe.spec
         self._record_event(probe, outcome)
         # On a busy node, the first attempt may be late and still come before the server listens.
         is_first = probe.tally.passed is None and outcome.result is Result.FAILURE and not spec.initial_delay_seconds
@@ -260,7 +264,8 @@ class ProbeTable:
         """Record an Event for a failure or a warning."""
         if outcome is NO_ADDRESS:
             return  # a new agent has yet to check the pod's network, and that step reports its own failure
-        kind, watched = probe.spec.kind.capitalize(), probe.watched
+        kind = probe.spec.kind.capitalize()
+        watched = probe.watched
         event_text = {
             Result.FAILURE: ("Unhealthy", f"{kind} probe failed: {outcome.message}"),
             Result.UNKNOWN: ("Unhealthy", f"{kind} probe errored and resulted in unknown state: {outcome.message}"),
@@ -270,7 +275,8 @@ class ProbeTable:
             self._context.event(watched.pod, "Warning", event_text[0], event_text[1], watched.container["name"])
         # A body may differ each time, so it gets a rare Event of its own, and the failures still add up in one. With
         # `host`, a probe can reach whatever the node can, and a pod's author must not be able to read that.
-        now, (message, shown_at) = self._context.clock.monotonic(), probe.shown
+        now = self._context.clock.monotonic()
+        (message, shown_at) = probe.shown
         is_due = message != outcome.message or now - shown_at >= RESPONSE_SECONDS
         if outcome.response and is_due and not probe.spec.handler["httpGet"].get("host"):
             probe.shown = outcome.message, now

@@ -19,7 +19,8 @@ from windlass_hostagent.pods.status.conditions import RESIZE_IN_PROGRESS, RESIZE
 from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_kinds.rules.pod_resources import container_limits, container_requests, pod_requests
 
-RETRY_SECONDS, MAX_RETRY_SECONDS = 1.0, 10.0
+RETRY_SECONDS = 1.0
+MAX_RETRY_SECONDS = 10.0
 
 
 def needs_restart(container: Obj, actual: Obj) -> bool:
@@ -85,7 +86,8 @@ class Resizer:
         if self._pending is None and self._allocation.generation is None:
             return observed
         outdated = self._allocation.outdated
-        pod, running = self.allocated(pod), [container for container in observed.running() if container.id in outdated]
+        pod = self.allocated(pod)
+        running = [container for container in observed.running() if container.id in outdated]
         keys = {POD_LEVEL, *(container.id for container in running)}
         return observed._replace(
             actual_resources={key: outdated[key] for key in keys & outdated.keys()},
@@ -99,7 +101,8 @@ class Resizer:
 
     def _conditions(self) -> list[Obj]:
         found = [condition(RESIZE_PENDING, True, *self._pending)] if self._pending else []
-        if (generation := self._allocation.generation) is not None:
+        generation = self._allocation.generation
+        if generation is not None:
             built = condition(RESIZE_IN_PROGRESS, True, "Error" if self._error else "", self._error)
             found.append({**built, "observedGeneration": generation} if generation else built)
         return found
@@ -138,7 +141,8 @@ class Resizer:
         return runtime if isinstance(runtime, Resizing) and self._context.features.of().resizing else None
 
     def _allocate(self, pod: Obj, observed: PodObservation) -> None:
-        old, new = self._allocation, desired_resources(pod)
+        old = self._allocation
+        new = desired_resources(pod)
         live = (container for container in observed.containers if container.state is not ContainerState.EXITED)
         changed = {
             container.id: effective(old.resources, container.name)
@@ -150,7 +154,8 @@ class Resizer:
         generation = pod["metadata"].get("generation", 0) if observed.sandboxes else None
         self._allocation = Allocation(new, changed | old.outdated, generation)
         self._view, self.requests = (pod, pod), pod_requests(pod["spec"])
-        self._error, self.retry_seconds = "", None
+        self._error = ""
+        self.retry_seconds = None
         self._save()
         fail_point("agent.after_allocate_resize")
         self._context.resizes.leave(self._uid)
@@ -174,7 +179,8 @@ class Resizer:
             return
         self._error = ""
         if is_complete:
-            self._allocation, self.retry_seconds = Allocation(self._allocation.resources), None
+            self._allocation = Allocation(self._allocation.resources)
+            self.retry_seconds = None
             self._save()
             self._context.event(pod, "Normal", "ResizeCompleted", "Pod resize completed")
 
@@ -183,7 +189,9 @@ class Resizer:
 
         Return whether all of that is done.
         """
-        context, runtime, outdated = self._context, self._runtime(), self._allocation.outdated
+        context = self._context
+        runtime = self._runtime()
+        outdated = self._allocation.outdated
         if runtime is None:
             raise RuntimeDriverError(f"the runtime {context.runtime_name} can no longer resize pods")
         live = [
@@ -222,7 +230,8 @@ class Resizer:
         limits = {key: new.memory_limit_bytes for key, new in updates.items() if new.memory_limit_bytes}
         lowered = {key: limit for key, limit in limits.items() if limit < (old[key] or float("inf"))}
         for stats in await self._context.runtime.container_stats() if lowered else ():
-            if (limit := lowered.get(stats.container_id)) and stats.memory_working_set_bytes >= limit:
+            limit = lowered.get(stats.container_id)
+            if limit and stats.memory_working_set_bytes >= limit:
                 raise RuntimeDriverError(
                     f'cannot decrease memory limits: container "{stats.name}" uses {stats.memory_working_set_bytes} '
                     f"bytes, and its new limit is {limit}"

@@ -83,7 +83,8 @@ def build_container_status(
 
     `policy` is the restart policy to show, and `default` the state of a container that has no other.
     """
-    name, scheme = container["name"], node.scheme
+    name = container["name"]
+    scheme = node.scheme
     history = observed.history(name)
     last = history[0] if history else None
     if last is not None and (last.id in observed.reset or action_for(container, last.exit_code)):

@@ -44,7 +44,8 @@ def build_status(
 
     The phase is terminal if and only if there is an `ending`, because controllers then replace the pod.
     """
-    spec, before = pod["spec"], pod.get("status") or {}
+    spec = pod["spec"]
+    before = pod.get("status") or {}
     cause = ending.cause if ending else None
     status: Obj = {"startTime": before.get("startTime") or began, "qosClass": pod_qos_class(pod)}
     generation = {"observedGeneration": observed.generation} if observed.generation else {}
@@ -175,8 +176,10 @@ def _show_shared_limits(entries: Sequence[Obj], shared: Obj) -> None:
     """
     inherited = {name: shared[name] for name in ("cpu", "memory") if name in shared}
     for entry in entries:
-        if "running" in entry["state"] and (own := entry["resources"].get("limits")):
-            entry["resources"] = {**entry["resources"], "limits": inherited | own}
+        if "running" in entry["state"]:
+            own = entry["resources"].get("limits")
+            if own:
+                entry["resources"] = {**entry["resources"], "limits": inherited | own}
 
 
 def _phase(pod: Obj, observed: PodObservation, apps: Sequence[Obj], ending: PodTermination | None) -> str:

@@ -19,7 +19,8 @@ from windlass_hostagent.pods.status.writer import StatusWriter
 def desired_state_differs(pod: Obj, before: Obj) -> bool:
     """Return whether a pod's desired state has changed, and not only its status. Pure."""
     keys = ("labels", "annotations", "deletionTimestamp")
-    new, old = pod["metadata"], before["metadata"]
+    new = pod["metadata"]
+    old = before["metadata"]
     return bool(pod["spec"] != before["spec"] or any(new.get(key) != old.get(key) for key in keys))
 
 
@@ -114,7 +115,8 @@ class StatusReporter:
                     if has_changed:
                         self._on_change()
         finally:
-            arrived, self._arrived = self._arrived, None
+            arrived = self._arrived
+            self._arrived = None
             if arrived is not None:
                 self.update(arrived)
 

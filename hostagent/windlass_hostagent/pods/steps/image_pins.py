@@ -16,7 +16,8 @@ async def earlier_image(context: AgentContext, pod: Obj, container: Obj) -> Imag
     """Return the image that a pod has pinned, or None if the container's `image` is to be used."""
     name = container["image"]
     pins = dict(entry.partition("=")[::2] for entry in annotations_of(pod).get(IMAGE_IDS, "").split())
-    if not _ID.fullmatch(wanted := pins.get(name, "")):
+    wanted = pins.get(name, "")
+    if not _ID.fullmatch(wanted):
         return None
     current = await context.images.status(name)
     if current is not None and current.id == wanted:

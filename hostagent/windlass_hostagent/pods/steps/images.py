@@ -18,9 +18,11 @@ from windlass_hostagent.pods.steps.image_pins import earlier_image
 
 Wanted = tuple[str, tuple[RegistryAuth, ...]]
 PARALLEL_PULLS = 4
-FIRST_PROGRESS_SECONDS, MAX_PROGRESS_SECONDS = 5.0, 300.0
+FIRST_PROGRESS_SECONDS = 5.0
+MAX_PROGRESS_SECONDS = 300.0
 """The interval doubles, so that progress does not use up the pod's allowance of Events."""
-_LABEL, _COMPONENT = r"[a-zA-Z0-9]+(?:-+[a-zA-Z0-9]+)*", r"[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*"
+_LABEL = r"[a-zA-Z0-9]+(?:-+[a-zA-Z0-9]+)*"
+_COMPONENT = r"[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*"
 REFERENCE = re.compile(
     rf"(?:(?:{_LABEL}(?:\.{_LABEL})*|\[[0-9a-fA-F:]+\])(?::[0-9]+)?/)?"  # registry
     rf"{_COMPONENT}(?:/{_COMPONENT})*"  # repository
@@ -197,11 +199,15 @@ async def _may_use(context: AgentContext, pod: Obj, name: str, image: Image) -> 
 
 
 async def _ensure_provided(context: AgentContext, pod: Obj, container: Obj) -> tuple[str, Image | None]:
-    image, name, uid = container["image"], container["name"], pod["metadata"]["uid"]
+    image = container["image"]
+    name = container["name"]
+    uid = pod["metadata"]["uid"]
     local_name = context.image_providers.remembered(uid, image) if pull_policy(container) != "Always" else ""
-    if local_name and (found := await context.images.status(local_name)):
-        context.event(pod, "Normal", "Pulled", f'Container image "{image}" already present on machine', name)
-        return local_name, found
+    if local_name:
+        found = await context.images.status(local_name)
+        if found:
+            context.event(pod, "Normal", "Pulled", f'Container image "{image}" already present on machine', name)
+            return local_name, found
     context.event(pod, "Normal", "Pulling", f'Pulling image "{image}"', name)
     started = context.clock.monotonic()
     request = ImageRequest(image, pod["metadata"]["namespace"], context.client, context.runtime)
@@ -226,7 +232,8 @@ async def _ensure_other_form(context: AgentContext, pod: Obj, container: Obj) ->
 
     A plugin's runtime may accept other forms, such as paths or URLs.
     """
-    image, policy = container["image"], pull_policy(container)
+    image = container["image"]
+    policy = pull_policy(container)
     with suppress(RuntimeDriverError):
         found = await context.images.status(image) if policy != "Always" else None
         if found is not None and await _may_use(context, pod, image, found):
@@ -242,7 +249,9 @@ async def _ensure_other_form(context: AgentContext, pod: Obj, container: Obj) ->
 
 async def _report_progress(context: AgentContext, pod: Obj, container: Obj) -> None:
     """Record the progress of a pull until cancelled."""
-    runtime, image, seconds = context.runtime, container["image"], FIRST_PROGRESS_SECONDS
+    runtime = context.runtime
+    image = container["image"]
+    seconds = FIRST_PROGRESS_SECONDS
     while isinstance(runtime, PullReporting):
         await context.clock.sleep(seconds)
         seconds = min(2 * seconds, MAX_PROGRESS_SECONDS)
@@ -257,7 +266,8 @@ async def _report_progress(context: AgentContext, pod: Obj, container: Obj) -> N
 
 
 async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_restart: bool) -> Image | None:
-    image, name = container["image"], container["name"]
+    image = container["image"]
+    name = container["name"]
     if not REFERENCE.fullmatch(image):
         return await _ensure_other_form(context, pod, container)
     policy = pull_policy(container)

@@ -13,7 +13,8 @@ from windlass_hostagent.pods.steps.dns_address import add_dns_address
 
 def network_pod(pod: Obj) -> NetworkPod:
     """Return what a network driver receives of a pod. Pure."""
-    meta, spec = pod["metadata"], pod["spec"]
+    meta = pod["metadata"]
+    spec = pod["spec"]
     ports = [
         PortMapping(port["hostPort"], port["containerPort"], port.get("protocol") or "TCP", port.get("hostIP") or "")
         for container in (*filter(is_sidecar, spec.get("initContainers") or ()), *spec["containers"])
@@ -30,7 +31,8 @@ def must_wait(context: AgentContext, pod: Obj) -> bool:
 
 async def wait_until_ready(context: AgentContext, pod: Obj) -> None:
     """Record why the pod waits, and return when the node's network is ready."""
-    if (state := context.node_network) is not None:
+    state = context.node_network
+    if state is not None:
         context.event(pod, "Warning", "NetworkNotReady", f"network is not ready: {state.problem}")
         await state.ready.wait()
 

@@ -23,7 +23,8 @@ def ulimits_of(pod: Obj, container: str) -> dict[str, tuple[int, int]]:
     limits = {}
     for entry in annotations_of(pod).get(ULIMITS, "").split():
         name, _, text = entry.partition("=")
-        if not (limit := _LIMIT.fullmatch(text)):
+        limit = _LIMIT.fullmatch(text)
+        if not limit:
             message = f"{ULIMITS}: {entry!r} is not CONTAINER=NAME:SOFT:HARD, with one of the names {', '.join(NAMES)}"
             raise RuntimeDriverError(message, reason="CreateContainerConfigError")
         if name == container:
@@ -33,7 +34,8 @@ def ulimits_of(pod: Obj, container: str) -> dict[str, tuple[int, int]]:
 
 async def with_ulimits(context: AgentContext, pod: Obj, config: ContainerConfig) -> ContainerConfig:
     """Add the limits, or record an Event if the runtime cannot set them. Raises RuntimeDriverError."""
-    if not (limits := ulimits_of(pod, config.name)):
+    limits = ulimits_of(pod, config.name)
+    if not limits:
         return config
     if context.features.of(await runtime_handler_of(context, pod)).ulimits:
         return replace(config, ulimits=limits)

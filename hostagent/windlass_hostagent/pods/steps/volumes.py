@@ -8,7 +8,8 @@ from windlass_hostagent.pod_fields import image_volumes
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.volumes.manager import Mounted
 
-READY, NOT_READY = Mounted(ready=True), Mounted(ready=False)
+READY = Mounted(ready=True)
+NOT_READY = Mounted(ready=False)
 LOCAL_SOURCES = ("configMap", "downwardAPI", "emptyDir", "hostPath", "image", "projected", "secret")
 
 

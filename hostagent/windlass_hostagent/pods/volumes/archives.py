@@ -22,7 +22,8 @@ from windlass import VolumeDriverError
 from windlass.plugin.hostfs import beneath
 from windlass.plugin.hostfs.privileges import Ability, can
 
-RECORD, UNFINISHED = ".windlass-unpacked", ".windlass-unfinished"
+RECORD = ".windlass-unpacked"
+UNFINISHED = ".windlass-unfinished"
 MAX_BYTES = 256 << 20
 MODE_BITS = 0o1777
 """Without set-user-ID and set-group-ID, with which a pod could become another user."""
@@ -54,7 +55,8 @@ def unpack(parts: str, volume: str) -> list[str]:
             _write(volume, member, content, has_new_mode=has_new_mode)
         record[name] = entry
     own = tarfile.TarInfo(RECORD)
-    own.mode, own.uid = 0o600, os.geteuid()
+    own.mode = 0o600
+    own.uid = os.geteuid()
     _write(volume, own, json.dumps(record).encode(), has_new_mode=True)
     return []
 
@@ -124,11 +126,13 @@ def _write(volume: str, member: tarfile.TarInfo, content: bytes, *, has_new_mode
     """Create or replace an entry atomically. It keeps an owner and a mode that a container has set."""
     beneath.make_directories(volume, str(PurePosixPath(member.name).parent))
     with _parent(volume, member.name) as path:
-        owner, mode = (member.uid, member.gid), member.mode
+        owner = (member.uid, member.gid)
+        mode = member.mode
         with suppress(FileNotFoundError):
             old = path.lstat()
             if member.name != RECORD and not stat.S_ISLNK(old.st_mode):
-                owner, mode = (old.st_uid, old.st_gid), mode if has_new_mode else old.st_mode
+                owner = (old.st_uid, old.st_gid)
+                mode = mode if has_new_mode else old.st_mode
         new = path.with_name(UNFINISHED)
         new.unlink(missing_ok=True)
         if member.issym():

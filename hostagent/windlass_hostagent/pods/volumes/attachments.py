@@ -61,11 +61,15 @@ class NodeAttachments:
         current: Callable[[], Obj | None],
         recorded: Callable[[], Iterable[Obj]],
     ) -> None:
-        self._client, self._clock = client, clock
-        self._read, self._current, self._recorded = read, current, recorded
+        self._client = client
+        self._clock = clock
+        self._read = read
+        self._current = current
+        self._recorded = recorded
         self._in_use: set[str] | None = None
         self._stale = asyncio.Event()
-        self._loading, self._writing = asyncio.Lock(), asyncio.Lock()
+        self._loading = asyncio.Lock()
+        self._writing = asyncio.Lock()
 
     async def attach(self, volume: Obj) -> Obj:
         """Return a PersistentVolume with its attacher's `status.attachmentMetadata`, which is None without an attacher.

@@ -47,7 +47,8 @@ from windlass_kinds.core.v1.volumes.annotations import PROVISIONED_BY
 from windlass_kinds.rules.claimed_volumes import claim_of, source_of
 from windlass_kinds.rules.remote_volumes import is_remote
 
-VOLUMES, SUBPATHS = "volumes", "volume-subpaths"
+VOLUMES = "volumes"
+SUBPATHS = "volume-subpaths"
 CSI = "csi"
 IDLE_SECONDS = 3600.0
 CONCURRENT_REFRESHES = 8
@@ -123,7 +124,8 @@ class VolumeManager:
     async def mount(self, pod: Obj, ips: Sequence[str], wake: Callable[[], None]) -> Mounted:
         """Publish the missing volumes. A failure causes an Event, and does not delay other volumes or pods."""
         entry = self._entry(pod)
-        entry.ips, entry.wake = ips, wake
+        entry.ips = ips
+        entry.wake = wake
         if entry.take(pod):
             self._due.set()
         if entry.ready:
@@ -449,7 +451,8 @@ class VolumeManager:
 
     async def _stage_claim(self, pod: Obj, volume: PodVolume, claim: str, fetch: Fetch) -> tuple[Obj, str]:
         """Resolve and stage a claim's volume. Return the PersistentVolume and its staging path."""
-        uid, name = pod["metadata"]["uid"], volume.spec["name"]
+        uid = pod["metadata"]["uid"]
+        name = volume.spec["name"]
         use = await self.uses.recorded(uid, name) or await self._find(pod, volume.spec, claim, fetch)
         volume.driver = self._drivers.get(use.driver)
         volume.target = self._pod_dir(uid) / VOLUMES / use.driver / name

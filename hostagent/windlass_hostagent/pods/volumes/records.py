@@ -60,14 +60,19 @@ class PodVolume:
 
     def succeeded(self, published: Published, now: float) -> None:
         """Record a successful publication, and reset the back-off."""
-        self.published, self.error, self.stale, self.measured = published, "", False, None
-        self.retry_at, self.delay_seconds = 0.0, FIRST_RETRY_SECONDS
+        self.published = published
+        self.error = ""
+        self.stale = False
+        self.measured = None
+        self.retry_at = 0.0
+        self.delay_seconds = FIRST_RETRY_SECONDS
         wait = published.refresh_seconds
         self.refresh_at = None if wait is None else now + wait
 
     def failed(self, error: str, now: float) -> None:
         """Record a failed publication, and double the back-off."""
-        self.error, self.stale = error, True
+        self.error = error
+        self.stale = True
         self.retry_at = now + self.delay_seconds
         self.delay_seconds = min(self.delay_seconds * 2, MAX_RETRY_SECONDS)
 
@@ -82,7 +87,9 @@ class PodVolume:
 
     def changed(self) -> None:
         """Mark the content as stale, so that the volume is published again at once."""
-        self.stale, self.retry_at, self.delay_seconds = True, 0.0, FIRST_RETRY_SECONDS
+        self.stale = True
+        self.retry_at = 0.0
+        self.delay_seconds = FIRST_RETRY_SECONDS
 
     async def usage(self, seconds: float) -> VolumeUsage:
         """Start a measurement and wait at most `seconds` for it, else return the last one.
@@ -107,7 +114,8 @@ class PodVolume:
 
     async def _measure(self) -> VolumeUsage:
         """Call the driver, which walks the files."""
-        published, driver = self.published, self.driver
+        published = self.published
+        driver = self.driver
         if published is None or driver is None:
             return VolumeUsage()
         if self.measured is not None:
@@ -135,7 +143,8 @@ class PodVolumes:
 
         Return whether volumes that show its metadata or resources became stale.
         """
-        old, self.pod = self.pod, pod
+        old = self.pod
+        self.pod = pod
         if _shown(old) == _shown(pod):
             return False
         following = [v for v in self.volumes.values() if v.source in FOLLOWS_POD]

@@ -21,7 +21,8 @@ from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver, without_
 from windlass_hostagent.volume_calls import Fetch, VolumeCalls
 from windlass_kinds.rules.claimed_volumes import READ_WRITE_ONCE_POD
 
-CLAIMS, STAGING = "claims", "staging"
+CLAIMS = "claims"
+STAGING = "staging"
 ONE_POD_ONLY = "volume uses the ReadWriteOncePod access mode and is already in use by another pod"
 
 
@@ -42,7 +43,8 @@ class VolumeUses:
     """The uses of all pods of a node. One volume is staged or unstaged by one task at a time."""
 
     def __init__(self, data_dir: Path, drivers: Mapping[str, NodeVolumeDriver], client: Any = None) -> None:
-        self._pods, self._staging = data_dir / "pods", data_dir / STAGING
+        self._pods = data_dir / "pods"
+        self._staging = data_dir / STAGING
         self._drivers = drivers
         self.calls = VolumeCalls(client)
         self.admit: Callable[[str, Use], Awaitable[None]] | None = None

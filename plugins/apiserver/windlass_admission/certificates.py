@@ -22,7 +22,8 @@ class CertificateSubjectRestriction:
         """Set the requester's fields, and overwrite those that the client sent."""
         if request.obj is None or not _is_new(request):
             return
-        user, spec = request.user, request.obj["spec"]
+        user = request.user
+        spec = request.obj["spec"]
         for key in REQUESTER_FIELDS:
             spec.pop(key, None)
         spec["username"] = user.name

@@ -8,7 +8,8 @@ from windlass.errors import ErrorDetails, ForbiddenError
 from windlass_kinds.objects.quota import apply_defaults, claim_problems, pod_problems
 
 RANGES = "limitranges"
-PODS, CLAIMS = "pods", "persistentvolumeclaims"
+PODS = "pods"
+CLAIMS = "persistentvolumeclaims"
 RESIZE = "resize"
 OPERATIONS = {(PODS, ""): ("CREATE",), (PODS, RESIZE): ("UPDATE",), (CLAIMS, ""): ("CREATE", "UPDATE")}
 """The writes that can change an object's resources, by resource and subresource."""

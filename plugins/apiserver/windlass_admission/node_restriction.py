@@ -56,8 +56,10 @@ class NodeRestriction:
 
     def admit(self, request: AdmissionRequest) -> None:
         """Check a token's audience, before the API server sets the default one. Nothing is changed."""
-        if (request.resource, request.subresource) == ("serviceaccounts", "token") and (node := _node_of(request)):
-            check_audience(request, node)
+        if (request.resource, request.subresource) == ("serviceaccounts", "token"):
+            node = _node_of(request)
+            if node:
+                check_audience(request, node)
 
     def validate(self, request: AdmissionRequest) -> None:
         """Reject writes to another node's objects, and changes that would attract pods or claims to this node."""
@@ -94,7 +96,8 @@ def _node_of(request: AdmissionRequest) -> str | None:
 
 def _check_node(request: AdmissionRequest, node: str) -> None:
     """Reject another Node, and changes to the fields with which administrators place pods."""
-    new, old = request.obj or {}, request.old or {}
+    new = request.obj or {}
+    old = request.old or {}
     labels, old_labels = (_field(obj, "metadata", "labels") or {} for obj in (new, old))
     reserved = sorted(
         key for key in {*labels, *old_labels} if labels.get(key) != old_labels.get(key) and _is_reserved(key)
@@ -143,7 +146,8 @@ def _check_status(request: AdmissionRequest, node: str) -> None:
 
 
 def _pod_networks(node: ObjView) -> list[ipaddress.IPv4Network | ipaddress.IPv6Network]:
-    spec, found = node.get("spec") or {}, []
+    spec = node.get("spec") or {}
+    found = []
     for cidr in spec.get("podCIDRs") or filter(None, [spec.get("podCIDR")]):
         with suppress(ValueError):  # validation reports it
             found.append(ipaddress.ip_network(cidr, strict=False))
@@ -166,7 +170,8 @@ def _check_pod_cidrs(request: AdmissionRequest, node: str) -> None:
 def _check_mirror(request: AdmissionRequest, node: str) -> None:
     """Reject a node's new pod unless it mirrors a static pod of that node and refers to no object of the API."""
     pod = request.obj or {}
-    spec, metadata = pod.get("spec", {}), pod.get("metadata", {})
+    spec = pod.get("spec", {})
+    metadata = pod.get("metadata", {})
     containers = [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]
     sources = [entry.get("valueFrom") or {} for c in containers for entry in c.get("env") or ()]
     reason = ""

@@ -14,7 +14,8 @@ RESIZE_FIELDS = frozenset({"capacity", "conditions", "allocatedResources", "allo
 
 def check_volume(request: AdmissionRequest, node: str) -> None:
     """Reject a PersistentVolume that belongs to another node or claim, or exposes another node's files."""
-    volume, old = request.obj, request.old
+    volume = request.obj
+    old = request.old
     reason = ""
     if volume is not None and annotations_of(volume).get(GRANTED_TO) != annotations_of(old or {}).get(GRANTED_TO):
         if old is not None and changes_only_grant(volume, old):
@@ -61,7 +62,8 @@ def _is_only_for(spec: ObjView, node: str) -> bool:
 
 def check_content(request: AdmissionRequest, node: str) -> None:
     """Reject a node's changes to a snapshot content, except to its status and finalizers."""
-    new, old = request.obj, request.old
+    new = request.obj
+    old = request.old
     if new is None or old is None:
         return
     if new["spec"] != old["spec"] or annotations_of(new) != annotations_of(old):
@@ -73,7 +75,8 @@ def check_content(request: AdmissionRequest, node: str) -> None:
 
 def check_claim(request: AdmissionRequest, node: str) -> None:
     """Reject a node's changes to a claim, except for removing the node selection and reporting an expansion."""
-    claim, old = request.obj, request.old
+    claim = request.obj
+    old = request.old
     if claim is None or old is None:
         return
     selected, was_selected = (annotations_of(obj).get(SELECTED_NODE) for obj in (claim, old))
@@ -82,7 +85,8 @@ def check_claim(request: AdmissionRequest, node: str) -> None:
         allowed = is_own and selected == was_selected and _without_resize_fields(claim) == _without_resize_fields(old)
         what = "update the resize status of its own claims"
     else:
-        allowed, what = was_selected == node and selected in (None, node), "remove its own selected-node annotation"
+        allowed = was_selected == node and selected in (None, node)
+        what = "remove its own selected-node annotation"
     if not allowed or _without_selection(claim) != _without_selection(old):
         raise ForbiddenError(f'persistentvolumeclaims "{request.name}" is forbidden: node {node} may only {what}')
 

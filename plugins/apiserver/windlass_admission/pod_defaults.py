@@ -34,7 +34,8 @@ class Priority:
             return
         name = spec.get("priorityClassName", "")
         if name in BUILTIN_PRIORITIES:
-            value, policy = BUILTIN_PRIORITIES[name], "PreemptLowerPriority"
+            value = BUILTIN_PRIORITIES[name]
+            policy = "PreemptLowerPriority"
         else:
             value, policy = self._resolve(request, spec, name)
         requested = spec.get("priority")

@@ -94,7 +94,8 @@ class PersistentVolumeClaimResize:
         """Reject a larger request where the class does not allow expansion. Raises ForbiddenError."""
         if request.obj is None or request.old is None or not _is(request, "UPDATE", "persistentvolumeclaims"):
             return
-        wanted, former = requested_storage(request.obj["spec"]), requested_storage(request.old["spec"])
+        wanted = requested_storage(request.obj["spec"])
+        former = requested_storage(request.old["spec"])
         if wanted is None or former is None or compare_quantities(wanted, former) <= 0:
             return
         name = storage_class_of(request.old)

@@ -56,7 +56,9 @@ def address_of(reference: Part, reader: ObjectReader) -> str:
 
     It uses an endpoint instead of the cluster IP, because this machine may not route cluster IPs.
     """
-    namespace, name, number = reference["namespace"], reference["name"], reference["port"]
+    namespace = reference["namespace"]
+    name = reference["name"]
+    number = reference["port"]
     found = reader.get("services", namespace, name)
     if found is None:
         raise ServiceError("ServiceNotFound", f'service "{name}" not found in namespace "{namespace}"')

@@ -47,7 +47,8 @@ def is_sensitive(request: Attributes) -> bool:
 
 async def parsed_response(resp: Any) -> Obj:
     """Return the JSON object of a response, or an empty one."""
-    body, value = await resp.render_body(), None
+    body = await resp.render_body()
+    value = None
     if body and len(body) <= MAX_RESPONSE_BYTES:
         with suppress(orjson.JSONDecodeError):
             value = orjson.loads(body)

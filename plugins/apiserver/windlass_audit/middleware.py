@@ -88,7 +88,8 @@ class Audit:
         return request, decision
 
     def _event(self, req: Any, request: Attributes, decision: Decision, status: Obj) -> Obj:
-        context, authorized = req.context, req.context.get("audit_authorized", False)
+        context = req.context
+        authorized = req.context.get("audit_authorized", False)
         received = self._clock.now() - timedelta(seconds=time.perf_counter() - context.started)
         event: Obj = {
             "kind": "Event",
@@ -136,8 +137,10 @@ class Audit:
 
 def _as_in_kubernetes(request: Attributes) -> Attributes:
     """Set a Namespace's namespace to its own name, and the name of a list or watch that selects one object."""
-    if not request.name and request.verb in ("list", "watch") and (one := SELECTED_NAME.search(request.field_selector)):
-        return request._replace(name=one[1])
+    if not request.name and request.verb in ("list", "watch"):
+        one = SELECTED_NAME.search(request.field_selector)
+        if one:
+            return request._replace(name=one[1])
     return (
         request._replace(namespace=request.name) if (request.group, request.resource) == ("", "namespaces") else request
     )
@@ -145,7 +148,8 @@ def _as_in_kubernetes(request: Attributes) -> Attributes:
 
 async def _add_bodies(event: Obj, req: Any, resp: Any, decision: Decision) -> None:
     """Add the bodies that the level requires, the name of a created object, and the reason of an error."""
-    code, request = resp.status_code, req.context.attributes
+    code = resp.status_code
+    request = req.context.attributes
     is_error = code >= 400
     needs_response = is_error or code == 201 or decision.level is Level.REQUEST_RESPONSE
     response = await parsed_response(resp) if needs_response else {}
@@ -189,7 +193,8 @@ def _line(event: Obj) -> bytes:
 
 
 def _uri(scope: Obj) -> str:
-    path, query = (scope.get("raw_path") or scope["path"].encode()).partition(b"?")[0], scope["query_string"]
+    path = (scope.get("raw_path") or scope["path"].encode()).partition(b"?")[0]
+    query = scope["query_string"]
     return str((path + b"?" + query if query else path).decode("latin-1"))
 
 

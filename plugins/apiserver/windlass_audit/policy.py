@@ -152,7 +152,8 @@ def _matches(rule: Obj, request: Attributes) -> bool:
 
 
 def _matches_resource(wanted: Obj, request: Attributes) -> bool:
-    resource, subresource = request.resource, request.subresource
+    resource = request.resource
+    subresource = request.subresource
     names = (f"{resource}/{subresource}", f"*/{subresource}") if subresource else (resource,)
     return (
         wanted["group"] == request.group

@@ -11,7 +11,8 @@ from windlass_auth.service_accounts.tokens import ServiceAccountTokens
 
 
 def _build_service_accounts(context: AuthenticatorContext) -> ServiceAccountAuthenticator | None:
-    pki, reader = context.pki_dir, context.reader
+    pki = context.pki_dir
+    reader = context.reader
     if not pki or reader is None:
         return None
     tokens = ServiceAccountTokens(pki, context.clock)

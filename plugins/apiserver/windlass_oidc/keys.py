@@ -34,7 +34,8 @@ class ProviderKeys:
     """The keys that the issuer's discovery document refers to."""
 
     def __init__(self, issuer_url: str, tls: ssl.SSLContext, clock: Clock) -> None:
-        self._issuer_url, self._clock = issuer_url, clock
+        self._issuer_url = issuer_url
+        self._clock = clock
         self._keys: Sequence[jwt.PyJWK] = ()
         self._attempted = -math.inf
         self._thread: threading.Thread | None = None

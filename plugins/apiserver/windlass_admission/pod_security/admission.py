@@ -174,7 +174,8 @@ class PodSecurity:
 
     def _warn_and_audit(self, request: AdmissionRequest, labels: Mapping[str, str], pod: Mapping[str, Any]) -> None:
         """Warn the user and log the violations of the modes `warn` and `audit`."""
-        warned, audited = self.policy(labels, "warn"), self.policy(labels, "audit")
+        warned = self.policy(labels, "warn")
+        audited = self.policy(labels, "audit")
         if violated := warned.violations_of(pod):
             request.warnings.append(f'would violate PodSecurity "{warned}": {violated}')
         if violated := audited.violations_of(pod):
@@ -245,7 +246,8 @@ def _namespace_labels(request: AdmissionRequest) -> Mapping[str, str]:
 
 def _label_errors(labels: Mapping[str, str]) -> Iterator[FieldError]:
     for mode in MODES:
-        level, version = labels.get(PREFIX + mode), labels.get(f"{PREFIX}{mode}-version")
+        level = labels.get(PREFIX + mode)
+        version = labels.get(f"{PREFIX}{mode}-version")
         if level is not None and level not in LEVELS:
             message = f"must be one of {', '.join(LEVELS)}"
             yield invalid(f"metadata.labels[{PREFIX}{mode}]", level, message)

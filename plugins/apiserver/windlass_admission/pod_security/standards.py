@@ -152,7 +152,8 @@ def _privileged(spec: Spec, _: Mapping[str, str]) -> str:
 
 def _added(spec: Spec, allowed: frozenset[str]) -> str:
     """Describe the containers that add forbidden capabilities, or return '' if none does."""
-    names, extra = [], set()
+    names = []
+    extra = set()
     for container in containers(spec):
         beyond = set((_context(container).get("capabilities") or {}).get("add") or ()) - allowed
         if beyond:
@@ -202,7 +203,8 @@ def _host_ports(spec: Spec, _: Mapping[str, str]) -> str:
     if not names:
         return ""
     used = sorted({port for found in ports.values() for port in found})
-    verb, noun = ("use" if len(names) > 1 else "uses"), ("hostPorts" if len(used) > 1 else "hostPort")
+    verb = "use" if len(names) > 1 else "uses"
+    noun = "hostPorts" if len(used) > 1 else "hostPort"
     return f"hostPort ({_named('container', names)} {verb} {noun} {', '.join(map(str, used))})"
 
 

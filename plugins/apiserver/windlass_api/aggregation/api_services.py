@@ -42,7 +42,8 @@ SETTINGS = ("kube-system", "extension-apiserver-authentication")
 AGGREGATOR_USER = UserInfo("system:kube-aggregator", ("system:masters",))
 APISERVER_USER = UserInfo("system:apiserver", ("system:masters",))
 LOCAL = Availability("Local", "Local APIServices are always available")
-PASSED, FAILED = "Passed", "FailedDiscoveryCheck"
+PASSED = "Passed"
+FAILED = "FailedDiscoveryCheck"
 log = get_logger(__name__)
 
 
@@ -97,7 +98,8 @@ class ApiServiceController:
 
     async def _reconcile(self, service: Mapping[str, Any]) -> None:
         """Check an APIService and update its condition if that has changed."""
-        spec, name = service["spec"], service["metadata"]["name"]
+        spec = service["spec"]
+        name = service["metadata"]["name"]
         key = (spec["group"], spec["version"])
         if not spec.get("service"):
             availability = LOCAL
@@ -121,7 +123,8 @@ class ApiServiceController:
 
     async def _check(self, service: Mapping[str, Any]) -> Availability:
         """Check a server, or return its last successful result if that is recent."""
-        spec, name = service["spec"], service["metadata"]["name"]
+        spec = service["spec"]
+        name = service["metadata"]["name"]
         now = self._backend.clock.monotonic()
         known = self._checks.pop(name, None)
         try:
@@ -136,7 +139,8 @@ class ApiServiceController:
 
     async def _discover(self, service: Mapping[str, Any]) -> Availability:
         """Fetch a server's discovery document."""
-        group, version = service["spec"]["group"], service["spec"]["version"]
+        group = service["spec"]["group"]
+        version = service["spec"]["version"]
         path = f"/apis/{group}/{version}"
         try:
             resources = read_resources(await self._fetch(service, path), group, version)

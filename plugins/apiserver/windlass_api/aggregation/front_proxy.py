@@ -17,8 +17,12 @@ from windlass.plugin.interfaces.authn import UserInfo
 from windlass.tls import client_context, unverified_context
 from windlass_api.connections.rules import Headers
 
-CLIENT_CA, PROXY_CA = "client-ca-file", "requestheader-client-ca-file"
-USER, UID, GROUP, EXTRA = "X-Remote-User", "X-Remote-Uid", "X-Remote-Group", "X-Remote-Extra-"
+CLIENT_CA = "client-ca-file"
+PROXY_CA = "requestheader-client-ca-file"
+USER = "X-Remote-User"
+UID = "X-Remote-Uid"
+GROUP = "X-Remote-Group"
+EXTRA = "X-Remote-Extra-"
 SETTINGS = {
     "requestheader-allowed-names": ["front-proxy-client"],
     "requestheader-username-headers": [USER],

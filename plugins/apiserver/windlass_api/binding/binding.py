@@ -69,8 +69,10 @@ def _shallow_copy(pod: Obj) -> Obj:
 
 
 def _check_bindable(kind: KindDefinition, pod: Obj, metadata: dict[str, Any]) -> None:
-    name, bound = pod["metadata"]["name"], pod["spec"].get("nodeName")
-    uid, version = metadata.get("uid"), metadata.get("resourceVersion")
+    name = pod["metadata"]["name"]
+    bound = pod["spec"].get("nodeName")
+    uid = metadata.get("uid")
+    version = metadata.get("resourceVersion")
     if uid and uid != pod["metadata"]["uid"]:
         raise conflict(
             kind, name, f"Precondition failed: UID in precondition: {uid}, UID in object meta: {pod['metadata']['uid']}"

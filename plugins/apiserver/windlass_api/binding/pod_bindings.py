@@ -80,7 +80,8 @@ def endpoints(server: Server) -> list[RawResource | RawSubresource]:
 
 
 async def _bind_named(request: ApiRequest, pods: Registry) -> ApiResponse:
-    context, target = context_of(request), target_of(request, pods)
+    context = context_of(request)
+    target = target_of(request, pods)
     await bind(pods.backend, context, target, await read_body(request))
     return json_response(CREATED, 201)
 
@@ -124,7 +125,8 @@ class PodBindingsHandler:
 
 async def _bind_from_body(pods: Registry, req: ApiRequest) -> ApiResponse:
     """Serve `bindings`, the older form of `pods/NAME/binding`. Raises 400, 404, 409, 422."""
-    context, body = creation_context(req), await read_body(req)
+    context = creation_context(req)
+    body = await read_body(req)
     name = _metadata(body.value).get("name")
     if not isinstance(name, str) or validate_dns1123_subdomain(name):
         raise BadRequestError("a binding must name its pod in metadata.name")

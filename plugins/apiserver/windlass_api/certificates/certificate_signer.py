@@ -23,7 +23,8 @@ from windlass_kinds.rules.certificate_subject import requested_hosts, subject_of
 
 INTERVAL_SECONDS = 1.0
 LIFETIME_SECONDS = 365 * 86400
-NODE_GROUP, NODE_PREFIX = "system:nodes", "system:node:"
+NODE_GROUP = "system:nodes"
+NODE_PREFIX = "system:node:"
 SIGNERS = {
     "kubernetes.io/kube-apiserver-client": "client auth",
     "kubernetes.io/kube-apiserver-client-kubelet": "client auth",
@@ -86,7 +87,8 @@ class CertificateSigner:
     def _sign(self, spec: Mapping[str, Any]) -> bytes:
         from windlass.auth.pki import CertificateAuthority  # noqa: PLC0415 - imports cryptography, which is slow
 
-        usages, signer = spec.get("usages") or (), spec["signerName"]
+        usages = spec.get("usages") or ()
+        signer = spec["signerName"]
         if set(usages) - KEY_USAGES != {SIGNERS[signer]}:
             raise ValueError(f"usages must be {SIGNERS[signer]!r} and optionally {' and '.join(sorted(KEY_USAGES))}")
         request = base64.b64decode(spec["request"])

@@ -136,7 +136,8 @@ class AgentConnections:
 
         url = agent_url(node, *path)
         # The spare's pool is keyed by address and TLS context, so another node or certificate gets a new connection.
-        session, self._spare = self._spare or _websocket_session(), None
+        session = self._spare or _websocket_session()
+        self._spare = None
         async with session:
             try:
                 opened = await session.ws_connect(

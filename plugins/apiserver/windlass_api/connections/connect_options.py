@@ -26,7 +26,8 @@ async def admitted_options(request: ApiRequest, registry: Registry) -> Obj:
 
     Other admission plugins are not called, because they expect an object with metadata. Raises 400, or the denial.
     """
-    path, backend = request.parsed_path, registry.backend
+    path = request.parsed_path
+    backend = registry.backend
     kind = options_kind(registry.kind.kind, path.subresource)
     options = {"kind": kind, "apiVersion": "v1", **{name: value for name, value in _fields(request).items() if value}}
     review = AdmissionRequest(

@@ -107,7 +107,8 @@ def log_params(request: ApiRequest) -> dict[str, str]:
 
 def choose_container(pod: Mapping[str, Any], requested: str) -> str:
     """Return the requested container, by default the pod's only regular one. Raises 400 if unknown or ambiguous."""
-    spec, name = pod["spec"], pod["metadata"]["name"]
+    spec = pod["spec"]
+    name = pod["metadata"]["name"]
     main = _names(spec.get("containers"))
     every = [*main, *_names(spec.get("initContainers")), *_names(spec.get("ephemeralContainers"))]
     if requested:

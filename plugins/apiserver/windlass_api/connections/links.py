@@ -95,15 +95,21 @@ class Links:
         return gzip.compress(self._html(plain), 1) if encoding == "gzip" else zlib.compress(self._html(plain), 1)
 
     def _html(self, body: bytes) -> bytes:
-        text, parts, copied, position = body.decode("latin-1"), [], 0, 0
+        text = body.decode("latin-1")
+        parts = []
+        copied = 0
+        position = 0
         while tag := _TAG.search(text, position):
-            name, position = (tag[1] or "").lower(), tag.end()
+            name = (tag[1] or "").lower()
+            position = tag.end()
             if name in LINK_ATTRIBUTES:
                 rewrite = partial(self._attribute, LINK_ATTRIBUTES[name].split())
                 parts += [text[copied : tag.start(2)], _ATTRIBUTE.sub(rewrite, tag[2])]
                 copied = position
-            if name in _END_OF_TEXT and (end := _END_OF_TEXT[name].search(text, position)):
-                position = end.end()
+            if name in _END_OF_TEXT:
+                end = _END_OF_TEXT[name].search(text, position)
+                if end:
+                    position = end.end()
         return "".join([*parts, text[copied:]]).encode("latin-1")
 
     def _attribute(self, names: list[str], found: re.Match[str]) -> str:

@@ -71,7 +71,8 @@ class Relay:
 
     def _extend_deadline(self) -> None:
         """Extend the idle deadline, at most once a second because each extension costs a timer."""
-        wanted, when = self._loop.time() + self._idle_seconds, self._deadline.when()
+        wanted = self._loop.time() + self._idle_seconds
+        when = self._deadline.when()
         if when is not None and wanted - when > min(1.0, self._idle_seconds / 4):
             self._deadline.reschedule(wanted)
 

@@ -193,7 +193,8 @@ class _Body:
 
     async def chunks(self) -> AsyncIterator[bytes]:
         """Yield the body. If the client stops halfway, fail, so that the backend does not treat it as complete."""
-        pieces, link = self._request.connection.chunks(), link_of(self._request.scope)
+        pieces = self._request.connection.chunks()
+        link = link_of(self._request.scope)
         while True:
             async with asyncio.timeout(self._idle_seconds):
                 piece = await anext(pieces, None)

@@ -22,7 +22,8 @@ class SocketsHandler:
 
     async def handle(self, request: ApiRequest, registry: Registry) -> ApiResponse:
         """Return the agent's response. Raises 400 for a pod without a node or a network namespace."""
-        namespace, name = request.parsed_path.namespace, request.parsed_path.name
+        namespace = request.parsed_path.namespace
+        name = request.parsed_path.name
         pod = (await registry.get(namespace, name)).obj
         node = self._reader.get("nodes", "", pod["spec"].get("nodeName") or "")
         if node is None:

@@ -19,7 +19,8 @@ from windlass.serving.spdy.session import DataReceived, GoAwayReceived, SpdySess
 from windlass.serving.spdy.upgrade import DRAIN
 from windlass.serving.websocket import INTERNAL_ERROR, NORMAL, Message, PeerGoneError, WebSocketPeer
 
-V3, V2 = "v3.channel.k8s.io", "v2.channel.k8s.io"
+V3 = "v3.channel.k8s.io"
+V2 = "v2.channel.k8s.io"
 VERSIONS = (V4, V3, V2, OLD)
 CHANNELS = {"stdin": STDIN, "stdout": STDOUT, "stderr": STDERR, "error": ERROR, "resize": RESIZE}
 OPEN_SECONDS = 30.0

@@ -83,7 +83,8 @@ class StreamingHandler:
         options = await admitted_options(request, registry)
         pod = await _pod(request, registry)
         node = self._node(request, pod, PORT_FORWARD)
-        route, query = ("portForward",), [("ports", str(port)) for port in options.get("ports") or ()]
+        route = ("portForward",)
+        query = [("ports", str(port)) for port in options.get("ports") or ()]
         if request.is_spdy:
             version = _spdy_version(request, (SPDY_PORT_FORWARD,))
             return replace(await self._open(pod, node, route, query, (SPDY_TUNNEL,)), protocol=version)
@@ -96,7 +97,8 @@ class StreamingHandler:
     async def _remote_command(
         self, request: ApiRequest, pod: ObjView, route: tuple[str, str], query: list[tuple[str, str]]
     ) -> Upgraded:
-        node, offered = self._node(request, pod, REMOTE_COMMAND), _offered(request)
+        node = self._node(request, pod, REMOTE_COMMAND)
+        offered = _offered(request)
         if request.is_spdy:
             version = _spdy_version(request, VERSIONS)
             return await self._open(pod, node, route, query, (V5,), spdy_version=version)

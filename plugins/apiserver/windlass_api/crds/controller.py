@@ -142,7 +142,8 @@ class CrdController:
 
     async def _accept(self, definition: Obj, others: list[Obj]) -> None:
         """Accept those of a CRD's names that are free."""
-        group, scheme = definition["spec"]["group"], self._backend.scheme
+        group = definition["spec"]["group"]
+        scheme = self._backend.scheme
         served = (
             kind for kind in self._builtin if kind.group == group and scheme.by_resource(*kind.resource[:3]) is kind
         )

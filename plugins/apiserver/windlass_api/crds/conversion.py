@@ -32,7 +32,8 @@ class WebhookConversion:
         self._review = next(
             (version for version in webhook["conversionReviewVersions"] if version in ("v1", "v1beta1")), "v1"
         )
-        self._served, self._stored = f"{spec['group']}/{served}", f"{spec['group']}/{stored}"
+        self._served = f"{spec['group']}/{served}"
+        self._stored = f"{spec['group']}/{stored}"
         self._kind = spec["names"]["kind"]
         self._reader = reader
         self._cache: dict[bytes, Obj] = {}

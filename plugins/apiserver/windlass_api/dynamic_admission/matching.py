@@ -37,7 +37,8 @@ def matches(match: Part | None, request: AdmissionRequest) -> bool:
     if match is None:
         return True
     exact = match.get("matchPolicy") == "Exact"
-    rules, excluded = match.get("resourceRules"), match.get("excludeResourceRules") or ()
+    rules = match.get("resourceRules")
+    excluded = match.get("excludeResourceRules") or ()
     return (
         (not rules or any(matches_rule(rule, request, exact=exact) for rule in rules))
         and not any(matches_rule(rule, request, exact=exact) for rule in excluded)
@@ -47,7 +48,8 @@ def matches(match: Part | None, request: AdmissionRequest) -> bool:
 
 def matches_rule(rule: Part, request: AdmissionRequest, *, exact: bool) -> bool:
     """Return whether a rule matches a write. Unless `exact`, it matches every version of its resources."""
-    scope, names = rule.get("scope") or "*", rule.get("resourceNames")
+    scope = rule.get("scope") or "*"
+    names = rule.get("resourceNames")
     return (
         _includes(rule.get("operations"), request.operation)
         and _includes(rule.get("apiGroups"), request.group)

@@ -66,7 +66,8 @@ def endpoints(server: Server) -> list[RawSubresource]:
 
 
 async def _handle(request: ApiRequest, pods: Registry) -> ApiResponse:
-    context, target = context_of(request), target_of(request, pods)
+    context = context_of(request)
+    target = target_of(request, pods)
     await evict(pods.backend, context, target, await read_body(request))
     return json_response(CREATED, 201)
 
@@ -175,7 +176,8 @@ async def _decrement_budget(
 
 def decremented(kind: KindDefinition, budget: Obj, pod_name: str, now: str) -> Obj:
     """Return the budget after a pod's disruption. Raises 429 or 403 if it allows none."""
-    metadata, status = budget["metadata"], dict(budget.get("status") or {})
+    metadata = budget["metadata"]
+    status = dict(budget.get("status") or {})
     if int(status.get("observedGeneration") or 0) < int(metadata.get("generation") or 0):
         raise _still_processing_error(metadata["name"])
     disrupted = dict(status.get("disruptedPods") or {})
@@ -197,7 +199,8 @@ def _exhausted_error(name: str, status: Mapping[str, Any]) -> ApiError:
     if condition.get("status") == "False" and condition.get("reason") == SYNC_FAILED:
         why = f"does not allow evicting pods currently because it failed sync: {condition.get('message')}"
     else:
-        desired, healthy = status.get("desiredHealthy") or 0, status.get("currentHealthy") or 0
+        desired = status.get("desiredHealthy") or 0
+        healthy = status.get("currentHealthy") or 0
         why = f"needs {desired} healthy pods and has {healthy} currently"
     return _too_many_requests(f"The disruption budget {name} {why}", 0)
 

@@ -83,7 +83,8 @@ class FlowControlObjects:
         await every(*writes)
 
     async def _write(self, kind: KindDefinition, name: str, value: bytes, revision: int | None) -> None:
-        store, key = self._backend.store, f"{kind.storage_prefix}_/{name}"
+        store = self._backend.store
+        key = f"{kind.storage_prefix}_/{name}"
         try:
             await (store.create(key, value) if revision is None else store.update(key, value, revision=revision))
         except (KeyExistsError, RevisionMismatchError):

@@ -6,7 +6,8 @@ API_VERSION = "flowcontrol.apiserver.k8s.io/v1"
 AUTO_UPDATE = "apf.kubernetes.io/autoupdate-spec"
 """While this annotation of a default object is `true`, changes to its spec are reverted."""
 MANAGER_USER = "system:kube-controller-manager"
-EXEMPT, CATCH_ALL = "exempt", "catch-all"
+EXEMPT = "exempt"
+CATCH_ALL = "catch-all"
 MANDATORY = (EXEMPT, CATCH_ALL)
 """The schemas and levels whose specs are fixed, so that administrators are always served and every
 request has a level.
@@ -56,7 +57,8 @@ def _everything(subjects: list[Obj]) -> Obj:
     return _only(subjects, _resources("*", "*", "*", cluster_scope=True)) | paths
 
 
-_MANAGER, _SCHEDULER = _users(MANAGER_USER), _users("system:kube-scheduler")
+_MANAGER = _users(MANAGER_USER)
+_SCHEDULER = _users("system:kube-scheduler")
 _EVERYBODY = _groups("system:unauthenticated", "system:authenticated")
 _NODES = _groups("system:nodes")
 _SYSTEM_ACCOUNTS = _system_accounts("*")

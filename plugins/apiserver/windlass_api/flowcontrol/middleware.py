@@ -174,7 +174,8 @@ def _is_heartbeat(req: ApiRequest) -> bool:
 
 
 def _request_kind(req: ApiRequest) -> str:
-    path, verb = req.parsed_path, req.context.verb
+    path = req.parsed_path
+    verb = req.context.verb
     if not path.plural and f"{path.text}/".startswith(MONITORING_PATHS):
         return "exempt"
     if verb == "watch" or path.subresource in LONG_RUNNING:

@@ -104,12 +104,15 @@ class Classifier:
 
     def _level(self, obj: Obj, all_shares: int) -> Level:
         """Update a level in place, because its open requests still count."""
-        name, spec, config = obj["metadata"]["name"], obj["spec"], self._config
+        name = obj["metadata"]["name"]
+        spec = obj["spec"]
+        config = self._config
         wait_seconds = config.request_timeout_seconds * QUEUE_TIME_SHARE
         level = self.levels.get(name) or Level(name, self._turns, wait_seconds)
         level.uid = obj["metadata"].get("uid", "")
         if name == EXEMPT:
-            level.seats, level.group.weight = UNLIMITED, EXEMPT_WEIGHT
+            level.seats = UNLIMITED
+            level.group.weight = EXEMPT_WEIGHT
             return level
         level.seats = math.ceil((config.max_read_requests + config.max_write_requests) * _shares(spec) / all_shares)
         level.group.weight = max(_shares(spec), 1)
@@ -120,7 +123,8 @@ class Classifier:
         return level
 
     def _schema(self, obj: Obj, level: Level) -> Schema:
-        name, spec = obj["metadata"]["name"], obj["spec"]
+        name = obj["metadata"]["name"]
+        spec = obj["spec"]
         schema = self.schemas.get(name)
         if schema is None or schema.level is not level:
             schema = Schema(name, level)

@@ -245,7 +245,8 @@ class FlowControlStrategy(Strategy, ABC):
     def warnings(self, obj: Obj) -> list[str]:
         """Warn about a change that is going to be reverted."""
         metadata = obj["metadata"]
-        name, is_managed = metadata.get("name"), annotations_of(obj).get(AUTO_UPDATE) == "true"
+        name = metadata.get("name")
+        is_managed = annotations_of(obj).get(AUTO_UPDATE) == "true"
         if not any(default["metadata"]["name"] == name and default["spec"] != _spec(obj) for default in self.defaults):
             return []
         if name in MANDATORY:
@@ -386,7 +387,8 @@ class PriorityLevelStrategy(FlowControlStrategy):
 
 
 def _validate_hand(queuing: Mapping[str, int], path: str) -> Iterator[FieldError]:
-    size, queues = queuing["handSize"], queuing["queues"]
+    size = queuing["handSize"]
+    queues = queuing["queues"]
     if size > queues:
         yield invalid(path, size, f"should not be greater than queues ({queues})")
     elif queues > 0 and math.log2(queues) * size > MAX_ENTROPY_BITS:

@@ -62,7 +62,8 @@ def deletion_time(now: datetime, node: ObjView, latest: datetime | None) -> date
 
 async def record_deletion(backend: Backend, node: ObjView, revision: int) -> None:
     """Record that a Node is about to be deleted. Raises RevisionMismatchError unless it is at `revision`."""
-    name, uid = node["metadata"]["name"], node["metadata"]["uid"]
+    name = node["metadata"]["name"]
+    uid = node["metadata"]["uid"]
     stored = await backend.store.get(PREFIX + name)
     before = orjson.loads(stored.value) if stored else {}
     previous = time_in_effect(before, uid) if before else None

@@ -34,7 +34,8 @@ class NodeRevocation:
 
         Waiting for two rounds ensures that a brief clock error restores no access.
         """
-        store, now = self._backend.store, self._backend.clock.now()
+        store = self._backend.store
+        now = self._backend.clock.now()
         expired_before = min(now, self._previous_time) - timedelta(seconds=LIFETIME_SECONDS)
         self._previous_time = now
         for stored in (await store.list(PREFIX)).items:

@@ -165,7 +165,8 @@ class Exposition:
     async def on_get(self, _req: "ApiRequest", resp: "Response") -> None:
         """Return all metrics in the Prometheus text format."""
         collected = _Collected([*self._registry.collect()])  # on the loop, which changes the counts
-        resp.content_type, resp.data = PROMETHEUS_TEXT, await offload(generate_latest, collected)
+        resp.data = await offload(generate_latest, collected)
+        resp.content_type = PROMETHEUS_TEXT
 
 
 def _build_middleware(server: "Server") -> RequestMetrics:

@@ -79,7 +79,8 @@ class MetricsHandler:
 
     async def _render(self, request: ApiRequest, kind: KindDefinition, build: Build) -> ApiResponse:
         """Query the nodes of the selected objects, then build and render the metrics in slices."""
-        selected, nodes = [], set()
+        selected = []
+        nodes = set()
         async for obj in self._select(request, kind.plural):
             if node := obj["spec"].get("nodeName") if kind is POD_METRICS else obj["metadata"]["name"]:
                 nodes.add(node)
@@ -93,7 +94,8 @@ class MetricsHandler:
         renderer = Renderer(kind, negotiate(request.header(b"accept")), self._clock)
         if not request.parsed_path.name:
             return await renderer.objects(selected, {}, metrics)
-        if not (found := metrics(selected)):
+        found = metrics(selected)
+        if not found:
             raise not_found(kind, request.parsed_path.name)
         return renderer.single(found[0])
 

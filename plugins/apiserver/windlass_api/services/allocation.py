@@ -129,7 +129,8 @@ class _Allocation:
             await self._reserve_requested_address(canonical_ip(address), requested)
         families = self._families(spec, requested)
         for family in families[len(requested) :]:
-            if (network := self._ranges.of_family(family)) is not None:
+            network = self._ranges.of_family(family)
+            if network is not None:
                 offered = candidate_addresses(network, self._taken(ADDRESSES))
                 requested.append(await self._take_any(ADDRESSES, offered))
         spec["clusterIP"] = requested[0]
@@ -186,7 +187,8 @@ class _Allocation:
     async def _reserve_requested_port(self, number: int, path: str) -> None:
         if (NODE_PORTS, str(number)) in self._kept:
             return
-        first, last = NODE_PORT_RANGE[0], NODE_PORT_RANGE[-1]
+        first = NODE_PORT_RANGE[0]
+        last = NODE_PORT_RANGE[-1]
         if number not in NODE_PORT_RANGE:
             detail = f"provided port is not in the valid range. The range of valid ports is {first}-{last}"
             raise self._invalid(invalid_field(path, number, detail))

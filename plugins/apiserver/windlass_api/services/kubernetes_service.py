@@ -20,7 +20,9 @@ from windlass_api.services.reservations import ADDRESSES, Owner, Reservations
 from windlass_api.services.server_leases import ServerLeases
 from windlass_api.services.server_probes import ServerProbes
 
-NAMESPACE, NAME, PORT = "default", "kubernetes", 443
+NAMESPACE = "default"
+NAME = "kubernetes"
+PORT = 443
 LABELS = {"component": "apiserver", "provider": "kubernetes"}
 INTERVAL_SECONDS = 10.0
 SLICE_KEY = "discovery.k8s.io/endpointslices/default/kubernetes"

@@ -113,7 +113,9 @@ class Reservations:
 
     async def all(self) -> list[Reservation]:
         """Return every reservation."""
-        prefix, found, after = f"{GROUP}/{self.resource}/", list[Reservation](), ""
+        prefix = f"{GROUP}/{self.resource}/"
+        found = list[Reservation]()
+        after = ""
         while True:
             page = await self._backend.store.list(prefix, limit=500, after=after)
             found += [decode_reservation(self.resource, stored) for stored in page.items]
@@ -130,7 +132,8 @@ class Taken:
     """The cache's view of reserved values."""
 
     def __init__(self, backend: Backend, resource: str) -> None:
-        self._backend, self._resource = backend, resource
+        self._backend = backend
+        self._resource = resource
 
     def __contains__(self, value: object) -> bool:
         """Return whether the cache has a reservation of the value."""

@@ -36,7 +36,8 @@ class DefaultServiceCidr:
 
     async def once(self) -> None:
         """Write the object, unless its kind is turned off or belongs to a plugin or a CRD."""
-        backend, kind = self._backend, SERVICE_CIDR_KIND
+        backend = self._backend
+        kind = SERVICE_CIDR_KIND
         await self._sources.sync()
         if backend.scheme.by_name.get(kind.resource.qualified) is kind:
             wanted = default_service_cidr(self._cidrs, rfc3339(backend.clock.now()))

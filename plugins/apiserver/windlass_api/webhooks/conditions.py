@@ -16,7 +16,8 @@ def _compiled(expression: str) -> Program:
 
 def first_failure(expressions: Sequence[str], variables: Mapping[str, Any]) -> str | bool | None:
     """Return False if any expression is false, else an evaluation error's message, or None if all are true."""
-    budget, failure = Budget(), None
+    budget = Budget()
+    failure = None
     for expression in expressions:
         try:
             if _compiled(expression).run(variables, budget) is not True:

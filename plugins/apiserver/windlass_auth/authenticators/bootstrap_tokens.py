@@ -58,7 +58,8 @@ def token_secret(token: str, expires: datetime | None, description: str = "") ->
 
 def companion_secret(prefix: str, token: Mapping[str, Any], data: Mapping[str, bytes]) -> dict[str, Any]:
     """Return a Secret that a stored token may read, and that is deleted with it. Pure."""
-    name, uid = token["metadata"]["name"], token["metadata"]["uid"]
+    name = token["metadata"]["name"]
+    uid = token["metadata"]["uid"]
     metadata = {
         "name": prefix + name.removeprefix(SECRET_PREFIX),
         "namespace": NAMESPACE,

@@ -14,7 +14,8 @@ from windlass_kinds.core.v1.volumes.annotations import GRANTED_TO, MADE_BY_NODE,
 from windlass_kinds.rules.claimed_volumes import PROVISIONER_NODE, claims_of, is_claimed_by
 from windlass_kinds.rules.remote_volumes import holder_of, needs_grant, remote_class_of, secret_of_class
 
-CONTENTS, ATTACHMENTS = "volumesnapshotcontents", "volumeattachments"
+CONTENTS = "volumesnapshotcontents"
+ATTACHMENTS = "volumeattachments"
 STORAGE = frozenset(
     {
         ("", "persistentvolumeclaims"),

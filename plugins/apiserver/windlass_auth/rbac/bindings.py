@@ -89,12 +89,14 @@ class _Namespace:
         keys = self._subjects.setdefault(name, set())
         role = (self._name if reference["kind"] == "Role" else "", reference["name"])
         for subject in binding.get("subjects") or ():
-            kind, subject_name = subject["kind"], subject["name"]
+            kind = subject["kind"]
+            subject_name = subject["name"]
             described = f'{kind} "{subject_name}"'
             if kind == ACCOUNT:
                 account_namespace = subject.get("namespace") or self._name
                 described = f'{kind} "{subject_name}/{account_namespace}"'
-                kind, subject_name = "User", f"{ACCOUNT_PREFIX}{account_namespace}:{subject_name}"
+                kind = "User"
+                subject_name = f"{ACCOUNT_PREFIX}{account_namespace}:{subject_name}"
             keys.add((kind, subject_name))
             grant = Grant(role, Decision(True, f"RBAC: allowed by {self._shown(name, reference)} to {described}"))
             self._grants.setdefault((kind, subject_name), {})[name] = grant

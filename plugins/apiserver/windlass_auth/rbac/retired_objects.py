@@ -40,7 +40,8 @@ async def delete_retired_objects(store: Store) -> None:
 def _parsed(stored: Stored) -> Obj:
     """Return a stored object. A corrupt one is empty, so that it is kept and the server starts."""
     with suppress(orjson.JSONDecodeError):
-        if isinstance(obj := orjson.loads(stored.value), dict):
+        obj = orjson.loads(stored.value)
+        if isinstance(obj, dict):
             return obj
     return {}
 
@@ -54,12 +55,14 @@ def _is_unchanged(found: Obj, role: Obj) -> bool:
 async def _is_bound(store: Store, role: str) -> bool:
     reference = {"apiGroup": GROUP, "kind": "ClusterRole", "name": role}
     for prefix in (f"{GROUP}/clusterrolebindings/", f"{GROUP}/rolebindings/"):
-        after, more = "", True
+        after = ""
+        more = True
         while more:
             page = await store.list(prefix, limit=PAGE, after=after)
             if any(_parsed(stored).get("roleRef") == reference for stored in page.items):
                 return True
-            after, more = page.items[-1].key if page.items else "", page.more
+            after = page.items[-1].key if page.items else ""
+            more = page.more
     return False
 
 

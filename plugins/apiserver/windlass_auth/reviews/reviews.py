@@ -146,7 +146,8 @@ def _validate(kind: KindDefinition, review: Obj, namespace: str) -> list[FieldEr
                 FieldError("spec.nonResourceAttributes", "Invalid value: null: disallowed on this kind of request")
             )
         elif requested != namespace:
-            field, detail = "spec.resourceAttributes.namespace", "must match metadata.namespace"
+            field = "spec.resourceAttributes.namespace"
+            detail = "must match metadata.namespace"
             found.append(FieldError(field, f'Invalid value: "{requested}": {detail}', "FieldValueInvalid"))
     return found
 

@@ -32,11 +32,13 @@ from windlass_auth.authorizers.node_authorizer import NODE_PREFIX, is_node
 from windlass_auth.service_accounts.tokens import LEGACY_ISSUER, ServiceAccountTokens
 from windlass_kinds.authentication.tokens import TOKEN_REQUESTS
 
-MIN_SECONDS, MAX_SECONDS = 600, 1 << 32
+MIN_SECONDS = 600
+MAX_SECONDS = 1 << 32
 POD_SECONDS = 3607
 """The lifetime that marks the token which admission adds to every pod, as opposed to one that its author chose."""
 BOUND_KINDS = {("v1", "Pod"): "pods", ("v1", "Secret"): "secrets", ("v1", "Node"): "nodes"}
-CONFIGURATION, KEYS = "/.well-known/openid-configuration", "/openid/v1/jwks"
+CONFIGURATION = "/.well-known/openid-configuration"
+KEYS = "/openid/v1/jwks"
 JWKS_TYPE = "application/jwk-set+json"
 
 
@@ -93,7 +95,8 @@ class TokenRequestHandler:
         if errors:
             raise invalid(TOKEN_REQUESTS, path.name, errors)
         account = (await registry.get(path.namespace, path.name)).obj
-        if (uid := sent.get("uid")) and uid != account["metadata"]["uid"]:
+        uid = sent.get("uid")
+        if uid and uid != account["metadata"]["uid"]:
             raise conflict(
                 TOKEN_REQUESTS,
                 path.name,
@@ -201,7 +204,8 @@ class IssuerDocuments:
 
     async def on_get_keys(self, _req: ApiRequest, resp: falcon.asgi.Response) -> None:
         """Return the public keys."""
-        resp.content_type, resp.data = JWKS_TYPE, orjson.dumps(self._tokens.keys.jwks())
+        resp.data = orjson.dumps(self._tokens.keys.jwks())
+        resp.content_type = JWKS_TYPE
 
 
 def _validate(spec: Obj) -> list[FieldError]:
@@ -225,7 +229,8 @@ def _check_node(user: UserInfo, ref: Obj, namespace: str, reader: ObjectReader) 
     node = user.name.removeprefix(NODE_PREFIX)
     if ref.get("kind") != "Pod" or not ref.get("name") or not ref.get("uid"):
         raise ForbiddenError(f"node {node} requested a token that is not bound to a pod by its name and UID")
-    if (pod := reader.get("pods", namespace, ref["name"])) is None:
+    pod = reader.get("pods", namespace, ref["name"])
+    if pod is None:
         raise NotFoundError(f'pods "{ref["name"]}" not found')
     if pod["spec"].get("nodeName") != node:
         raise ForbiddenError(f"node {node} requested a token bound to a pod scheduled on a different node")

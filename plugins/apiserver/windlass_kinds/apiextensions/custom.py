@@ -109,7 +109,8 @@ class _Conversion:
     """
 
     def __init__(self, group: str, version: Obj, storage: str, defaults: Mapping[str, Defaults]) -> None:
-        self._shown, self._stored = f"{group}/{version['name']}", f"{group}/{storage}"
+        self._shown = f"{group}/{version['name']}"
+        self._stored = f"{group}/{storage}"
         self._unrecognized = {name for name, found in defaults.items() if found != defaults.get(self._shown)}
         self._pruning = _content(version, defaults=False) if self._unrecognized else None
 
@@ -133,8 +134,10 @@ def _conversion(definition: Obj, version: Obj, defaults: Mapping[str, Defaults])
 
 
 def _kind_of(definition: Obj, version: Obj, defaults: Mapping[str, Defaults]) -> KindDefinition:
-    spec, accepted = definition["spec"], definition["status"]["acceptedNames"]
-    schema, conversion = version["schema"]["openAPIV3Schema"], _conversion(definition, version, defaults)
+    spec = definition["spec"]
+    accepted = definition["status"]["acceptedNames"]
+    schema = version["schema"]["openAPIV3Schema"]
+    conversion = _conversion(definition, version, defaults)
     subresources = version.get("subresources") or {}
     return KindDefinition(
         group=spec["group"],
@@ -159,7 +162,8 @@ def _kind_of(definition: Obj, version: Obj, defaults: Mapping[str, Defaults]) ->
 def object_schema(name: str, schema: Schema) -> type[ObjectSchema]:
     """Create the marshmallow schema of a kind's objects."""
     structure = compile_structure(schema)
-    defaults, wanted = dict(structure.defaults), schema.get("required") or ()
+    defaults = dict(structure.defaults)
+    wanted = schema.get("required") or ()
     fields: dict[str, Any] = {
         key: Structured(part.schema.get("description") or "", part, required=key in wanted, default=defaults.get(key))
         for key, part in structure.properties.items()
@@ -192,7 +196,8 @@ class CustomStrategy(Strategy):
         self._first_status = _default_of(self._schema["properties"].get("status") or {})
         self._terminating = terminating
         encoded = orjson.dumps(self._schema)
-        self._has_rules, self._schema_bytes = b'"x-kubernetes-validations"' in encoded, len(encoded)
+        self._has_rules = b'"x-kubernetes-validations"' in encoded
+        self._schema_bytes = len(encoded)
         self._has_ranges = b'"int32"' in encoded or b'"float"' in encoded
         self._rules: Ruled | None = None
         self._compares = False

@@ -114,7 +114,9 @@ class APIServiceStrategy(Strategy):
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the name, which must match the group and version, the priorities, and the server's TLS settings."""
         spec = obj.get("spec") or {}
-        group, version, name = spec.get("group") or "", spec.get("version") or "", obj["metadata"].get("name")
+        group = spec.get("group") or ""
+        version = spec.get("version") or ""
+        name = obj["metadata"].get("name")
         found = [
             *([] if group else [required("spec.group", "the core group is served by the API server itself")]),
             *invalid_each("spec.group", group, validate_dns1123_subdomain(group) if group else []),
@@ -129,7 +131,8 @@ class APIServiceStrategy(Strategy):
 
 
 def _server_problems(spec: Obj) -> Iterator[FieldError]:
-    service, unchecked = spec.get("service"), spec.get("insecureSkipTLSVerify")
+    service = spec.get("service")
+    unchecked = spec.get("insecureSkipTLSVerify")
     if service is None:
         if spec.get("caBundle"):
             yield invalid("spec.caBundle", spec["caBundle"], "local APIServices may not have a caBundle")

@@ -39,7 +39,8 @@ def flattened(metric: Part, side: str) -> Obj:
 
 
 def _flatten(source: str, part: Part, side: str) -> Obj:
-    amounts, identity = part.get(side) or {}, part.get("metric") or {}
+    amounts = part.get(side) or {}
+    identity = part.get("metric") or {}
     always = {"object": "value", "pods": "averageValue"}.get(source)
     if side == "current":
         always = always or ("value" if source == "external" else "averageValue")

@@ -24,7 +24,8 @@ def _shown(spec: Mapping[str, Any], status: Mapping[str, Any]) -> str:
     place = SOURCES.get(spec["type"], "")
     if not spec.get(place):
         return "<unknown type>"
-    source, current = spec[place], (status.get(place) or {}).get("current") or {}
+    source = spec[place]
+    current = (status.get(place) or {}).get("current") or {}
     wanted = source["target"]
     if spec["type"] in ("Resource", "ContainerResource"):
         if wanted.get("averageValue") is not None:

@@ -11,14 +11,16 @@ from windlass.errors import FieldError
 from windlass_kinds.core.v1.containers.resource_validation import validate_resource_name
 from windlass_kinds.rules.autoscaling import SOURCES
 
-LONGEST_WINDOW_SECONDS, LONGEST_PERIOD_SECONDS = 3600, 1800
+LONGEST_WINDOW_SECONDS = 3600
+LONGEST_PERIOD_SECONDS = 1800
 Part = Mapping[str, Any]
 
 
 def validate_spec(spec: Part) -> list[FieldError]:
     """Check a spec whose fields have the right types and defaults."""
     found: list[FieldError] = []
-    least, most = spec.get("minReplicas"), spec.get("maxReplicas") or 0
+    least = spec.get("minReplicas")
+    most = spec.get("maxReplicas") or 0
     if least is not None and least < 1:
         found.append(invalid("spec.minReplicas", least, "must be greater than or equal to 1"))
     if most < 1:
@@ -43,7 +45,8 @@ def _reference(reference: Part, path: str) -> list[FieldError]:
             if value
             else [required(f"{path}.{name}")]
         )
-    if (version := reference.get("apiVersion") or "").count("/") > 1:
+    version = reference.get("apiVersion") or ""
+    if version.count("/") > 1:
         found.append(invalid(f"{path}.apiVersion", version, "must be a version or group/version"))
     return found
 
@@ -106,7 +109,8 @@ def _target(target: Part, path: str) -> list[FieldError]:
 
 def _amount(kind: str, target: Part, path: str) -> list[FieldError]:
     """Check that the target has the values that the metric's type requires."""
-    average, value = target.get("averageValue"), target.get("value")
+    average = target.get("averageValue")
+    value = target.get("value")
     if kind == "Pods":
         return (
             []

@@ -9,8 +9,11 @@ from windlass_kinds.cel.types import Type
 
 UNKNOWN = (1 << 64) - 1
 """The size of a value that has no known limit."""
-_PER_CHARACTER, _PER_PATTERN_CHARACTER = 0.1, 0.25
-_ADDRESS_BYTES, _LONGEST_FORMAT_PATTERN, _LONGEST_FORMAT_NAME = 16, 128, 64
+_PER_CHARACTER = 0.1
+_PER_PATTERN_CHARACTER = 0.25
+_ADDRESS_BYTES = 16
+_LONGEST_FORMAT_PATTERN = 128
+_LONGEST_FORMAT_NAME = 64
 _LIST_CALL = 11
 _AUTHORIZATION_CHECK = 350_000
 
@@ -72,7 +75,8 @@ def merged_entries(first: Estimate, second: Estimate) -> Entries | None:
     """Return the largest entries of two collections."""
     if first.entries is None or second.entries is None:
         return None
-    (kind, key, value), (_, other_key, other_value) = first.entries, second.entries
+    (kind, key, value) = first.entries
+    (_, other_key, other_value) = second.entries
     return Entries(kind, max(key, other_key), max(value, other_value))
 
 

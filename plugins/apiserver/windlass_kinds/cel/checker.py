@@ -45,7 +45,9 @@ class _Checker:
     """Checks one expression. `scope` holds the variables of the enclosing macros."""
 
     def __init__(self, source: str, variables: Scope, *, can_bind: bool, can_patch: bool) -> None:
-        self._source, self._variables, self._can_bind = source, variables, can_bind
+        self._source = source
+        self._variables = variables
+        self._can_bind = can_bind
         self._can_patch = can_patch
         self._inference = Inference(source)
         self._types: dict[Node, Type] = {}
@@ -162,7 +164,8 @@ class _Checker:
             return BOOL
         if node.value not in FUNCTIONS or (node.value == ESCAPE_KEY and not self._can_patch):
             raise self._undeclared(node, node.value)
-        results, matching = [], []
+        results = []
+        matching = []
         for overload in overloads_of(node.value, len(arguments), is_method=node.kind == "method"):
             signature: Sequence[Type] = (*overload.parameters, overload.result)
             signature = self._inference.instantiate(signature) if overload.is_generic else signature

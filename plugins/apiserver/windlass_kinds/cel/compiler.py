@@ -78,14 +78,17 @@ class _Compiler:
         """Return a closure, and the steps that an enclosing loop has to charge for it."""
         if node.kind == "name":
             return self._name(node.value, bound), 1
-        inner, parts, steps = bound.union(node.variables), [], []
+        inner = bound.union(node.variables)
+        parts = []
+        steps = []
         is_call = node.kind in ("call", "method")
         if node.kind == "bind":
             self._bind_names.update(node.variables)
         for index, part in enumerate(node.parts):
             run, count = self._compile(part, inner if index else bound)
             if index and is_call and node.value in LAZY and count > _MAX_PREPAID_STEPS:
-                run, count = charged(run, count), 0
+                run = charged(run, count)
+                count = 0
             parts.append(run)
             steps.append(count)
         if node.kind in ("select", "optional_select", "has"):
@@ -135,7 +138,9 @@ def _field_name(identifier: str) -> Callable[[Any], str]:
 
 
 def _select(node: Node, parts: list[Run]) -> Run:
-    (operand,), name, key_in = parts, node.value, _field_name(node.value)
+    (operand,) = parts
+    name = node.value
+    key_in = _field_name(node.value)
 
     def select(variables: Scope) -> Any:
         value = operand(variables)
@@ -147,12 +152,15 @@ def _select(node: Node, parts: list[Run]) -> Run:
 
 
 def _optional_select(node: Node, parts: list[Run]) -> Run:
-    (operand,), key_in = parts, _field_name(node.value)
+    (operand,) = parts
+    key_in = _field_name(node.value)
     return lambda variables: lookup(value := operand(variables), key_in(value))
 
 
 def _has(node: Node, parts: list[Run]) -> Run:
-    (operand,), name, field = parts, node.value, unescaped(node.value)
+    (operand,) = parts
+    name = node.value
+    field = unescaped(node.value)
 
     def has(variables: Scope) -> bool:
         value = operand(variables)
@@ -199,7 +207,8 @@ def _entry(_node: Node, parts: list[Run]) -> Run:
 
 
 def _bind(node: Node, parts: list[Run]) -> Run:
-    (name,), (value, body) = node.variables, parts
+    (name,) = node.variables
+    (value, body) = parts
 
     def bind(variables: Scope) -> Any:
         inner = {**variables}
@@ -258,7 +267,8 @@ def _arithmetic(dispatch: Dispatch, left: Run, right: Run) -> Run:
     """Like `_calling`, but faster for binary operators."""
 
     def binary(variables: Scope) -> Any:
-        first, second = left(variables), right(variables)
+        first = left(variables)
+        second = right(variables)
         if type(first) is KeyedList:  # both are indexed by their contents
             variables[BUDGET].spend_size([first, second], 2)
         elif type(second) not in NUMBERS:
@@ -271,7 +281,8 @@ def _arithmetic(dispatch: Dispatch, left: Run, right: Run) -> Run:
 
 def _equality(left: Run, right: Run, *, wanted: bool) -> Run:
     def compare(variables: Scope) -> bool:
-        first, second = left(variables), right(variables)
+        first = left(variables)
+        second = right(variables)
         if type(second) not in NUMBERS:
             variables[BUDGET].spend_size(second)
             # A list of the type `set` or `map` is read in full, however little it has in common with the other.
@@ -286,7 +297,8 @@ def _membership(left: Run, right: Run) -> Run:
     dispatch = Dispatch("@in", overloads_of("@in", 2, is_method=False))
 
     def contains(variables: Scope) -> Any:
-        item, container = left(variables), right(variables)
+        item = left(variables)
+        container = right(variables)
         if isinstance(container, list):
             variables[BUDGET].spend_membership(item, container)
         else:

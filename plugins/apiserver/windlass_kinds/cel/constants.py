@@ -61,7 +61,8 @@ def _fold(checked: Checked, node: Node, budget: Budget, *, may_mix: bool) -> Any
 
 def _check_same_type(checked: Checked, nodes: Sequence[Node]) -> None:
     for node in nodes[1:]:
-        wanted, found = checked.types[nodes[0]], checked.types[node]
+        wanted = checked.types[nodes[0]]
+        found = checked.types[node]
         if found != wanted:
             raise CompileError(checked.source, node.at, f"expected type '{wanted}' but found '{found}'")
 

@@ -21,7 +21,8 @@ from windlass_kinds.cel.syntax import Node
 from windlass_kinds.cel.types import Type
 
 Scope = Mapping[str, Estimate]
-_NEW_LIST, _NEW_MAP = 10, 30
+_NEW_LIST = 10
+_NEW_MAP = 30
 _SCALARS = frozenset({"bool", "int", "uint", "double", "duration", "timestamp"})
 _NOWHERE = Type("nowhere")
 """The place of a value that is not in the schema."""
@@ -58,7 +59,9 @@ def _is_scalar(value_type: Type) -> bool:
 
 class _Estimator:
     def __init__(self, checked: Checked, root: Type, computed: Type) -> None:
-        self._checked, self._root, self._computed = checked, root, computed
+        self._checked = checked
+        self._root = root
+        self._computed = computed
 
     def estimate(self, node: Node, scope: Scope) -> Estimate:
         estimate: Callable[[Node, Scope], Estimate] = getattr(self, f"_{node.kind}")
@@ -93,7 +96,8 @@ class _Estimator:
         return variable._replace(cost=1, size=variable.size if size is None else size)
 
     def _select(self, node: Node, scope: Scope) -> Estimate:
-        operand, known = self.estimate(node.parts[0], scope), self._checked.types[node.parts[0]]
+        operand = self.estimate(node.parts[0], scope)
+        known = self._checked.types[node.parts[0]]
         has_fields = known.name == "map" or known.fields is not None
         return Estimate(operand.cost + has_fields, place=self._below(operand.place, node.value))
 
@@ -141,13 +145,12 @@ class _Estimator:
     _method = _call
 
     def _operand(self, node: Node, found: Estimate) -> Operand:
-        known, item_size = self._checked.types[node], UNKNOWN
-        if (
-            known.parameters
-            and found.place is not None
-            and (items := self._below(found.place, "@items")) is not _NOWHERE
-        ):
-            item_size = items.max_size
+        known = self._checked.types[node]
+        item_size = UNKNOWN
+        if known.parameters and found.place is not None:
+            items = self._below(found.place, "@items")
+            if items is not _NOWHERE:
+                item_size = items.max_size
         return Operand(found, known, node.value if node.kind == "literal" else None, item_size)
 
     def _bind(self, node: Node, scope: Scope) -> Estimate:

@@ -21,8 +21,11 @@ from windlass_kinds.cel.values import MapOfMaps, type_name
 
 __all__ = ["DeviceSelector", "SelectorError"]
 
-MAX_BYTES, MAX_COST = 10 * 1024, 1_000_000
-_DOMAIN, _NAME, _ATTRIBUTE = Type("string", max_size=63), Type("string", max_size=32), Type("any", max_size=64)
+MAX_BYTES = 10 * 1024
+MAX_COST = 1_000_000
+_DOMAIN = Type("string", max_size=63)
+_NAME = Type("string", max_size=32)
+_ATTRIBUTE = Type("any", max_size=64)
 _MAX_ENTRIES = 32
 MAX_STEPS = 100_000
 """About 50 ms of CPU time for one device. The scheduler evaluates selectors on its event loop."""

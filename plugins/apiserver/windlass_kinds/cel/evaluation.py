@@ -93,7 +93,8 @@ def _looping(items: Run, names: tuple[str, ...], steps: int) -> Loop:
     (name,) = names
 
     def loop(variables: Scope) -> Iterator[tuple[Scope, Any]]:
-        spend, inner = variables[BUDGET].spend, {**variables}
+        spend = variables[BUDGET].spend
+        inner = {**variables}
         for item in _range(items(variables)):
             spend(steps)
             inner[name] = item
@@ -106,10 +107,13 @@ def _looping_in_pairs(items: Run, names: tuple[str, ...], steps: int) -> Loop:
     first, second = names
 
     def loop(variables: Scope) -> Iterator[tuple[Scope, Any]]:
-        values, spend, inner = _range(items(variables)), variables[BUDGET].spend, {**variables}
+        values = _range(items(variables))
+        spend = variables[BUDGET].spend
+        inner = {**variables}
         for key, value in values.items() if isinstance(values, dict) else enumerate(values):
             spend(steps + 1)
-            inner[first], inner[second] = key, value
+            inner[first] = key
+            inner[second] = value
             yield inner, key
 
     return loop

@@ -15,7 +15,8 @@ class Inference:
     """What is known about the type variables of one expression."""
 
     def __init__(self, source: str) -> None:
-        self._source, self._steps_left = source, _STEPS_PER_CHARACTER * len(source)
+        self._source = source
+        self._steps_left = _STEPS_PER_CHARACTER * len(source)
         self._bound: dict[str, Type] = {}
         self._trial: dict[str, Type] = {}
         self._numbers = count()

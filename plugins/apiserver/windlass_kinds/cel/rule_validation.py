@@ -13,7 +13,8 @@ from windlass_kinds.cel.schemas import MAX_REQUEST_BYTES, children, type_of_sche
 from windlass_kinds.cel.types import BOOL, STRING, Type
 
 REASONS = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired")
-MAX_COST, MAX_TOTAL_COST = 10_000_000, 100_000_000
+MAX_COST = 10_000_000
+MAX_TOTAL_COST = 100_000_000
 """Kubernetes' limits for one expression, and for all expressions of a schema."""
 _EXPRESSIONS = {
     "rule": (BOOL, "compilation failed", "cel expression must evaluate to a bool"),
@@ -92,7 +93,9 @@ def _most_children(schema: Schema) -> int | None:
 
 def _validate_fields(schema: Schema, declared: Mapping[str, Any], path: str) -> Iterator[FieldError]:
     """Check what needs no compiler."""
-    rule, message, field_path = declared["rule"].strip(), declared.get("message") or "", declared.get("fieldPath")
+    rule = declared["rule"].strip()
+    message = declared.get("message") or ""
+    field_path = declared.get("fieldPath")
     if not rule:
         yield required(f"{path}.rule", "rule is not specified")
     elif message and len(message.strip().splitlines()) != 1:

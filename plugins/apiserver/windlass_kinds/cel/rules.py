@@ -85,7 +85,8 @@ def _compile_node(schema: Schema, known: Type | None) -> Ruled | None:
 
 
 def _compile_rule(declared: Mapping[str, Any], known: Type) -> Rule:
-    variables, message = variables_of(declared, known), declared.get("messageExpression")
+    variables = variables_of(declared, known)
+    message = declared.get("messageExpression")
     program = compile_expression(declared["rule"], variables)
     return Rule(declared, program, compile_expression(message, variables) if message else None)
 
@@ -158,7 +159,8 @@ def _apply(
     if rule.optional:
         old = NONE if old is ABSENT else Optional(old)
     variables = {"self": value, OLD: old}
-    declared, path = rule.declared, path_of(place)
+    declared = rule.declared
+    path = path_of(place)
     text = declared.get("message") or f"failed rule: {declared['rule'].strip()}"
     try:
         if rule.program.run(variables, budget) is True:

@@ -106,7 +106,8 @@ def children(schema: Schema, known: Type | None) -> Iterator[tuple[str, str, Sch
         found = (fields or {}).get(escaped(name)) if name not in TYPE_FIELDS else None
         yield "properties", name, child, found or type_of_schema(child)
     for keyword in ("additionalProperties", "items"):
-        if isinstance(child := schema.get(keyword), Mapping):
+        child = schema.get(keyword)
+        if isinstance(child, Mapping):
             yield keyword, "", child, known.parameters[-1] if known and known.parameters else type_of_schema(child)
 
 
@@ -126,7 +127,8 @@ def _list_type(schema: Schema, name: str) -> Type | None:
     item = type_of_schema(schema.get("items") or {}, name=f"{name}.@idx")
     if item is None:
         return None
-    read_item, keys = item.read, tuple(schema.get("x-kubernetes-list-map-keys") or ())
+    read_item = item.read
+    keys = tuple(schema.get("x-kubernetes-list-map-keys") or ())
     read: Read | None = None
     if schema.get("x-kubernetes-list-type") in ("set", "map"):
         read = _tolerant(list, lambda items: KeyedList(map(read_item, items) if read_item else items, keys))
@@ -159,7 +161,10 @@ def _with_type_fields(schema: Schema) -> Schema:
 
 
 def _object_type(schema: Schema, name: str) -> Type:
-    fields, readers, nullable, min_bytes = {}, {}, [], len("{}")
+    fields = {}
+    readers = {}
+    nullable = []
+    min_bytes = len("{}")
     required = set(schema.get("required") or ())
     for key, part in (schema.get("properties") or {}).items():
         if part.get("nullable"):

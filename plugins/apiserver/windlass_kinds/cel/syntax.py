@@ -125,7 +125,8 @@ class _Parser:
         return CompileError(self._source, self._token.at, f"Syntax error: mismatched input '{self._token.text}'")
 
     def _next(self) -> Token:
-        token, self._token = self._token, self._tokens.pop()
+        token = self._token
+        self._token = self._tokens.pop()
         return token
 
     def _take(self, text: str) -> bool:
@@ -144,7 +145,8 @@ class _Parser:
         self._depth += 1
         if self._depth > MAX_DEPTH:
             raise CompileError(self._source, self._token.at, "the expression is nested too deeply")
-        node, at = self._binary(0), self._token.at
+        node = self._binary(0)
+        at = self._token.at
         if self._take("?"):
             then = self._binary(0)
             self._expect(":")
@@ -166,7 +168,8 @@ class _Parser:
         return node
 
     def _unary(self) -> Node:
-        first, count = self._token, 0
+        first = self._token
+        count = 0
         while first.text in ("!", "-") and self._token.text == first.text and not self._is_at_negative_number():
             self._next()
             count += 1
@@ -199,7 +202,8 @@ class _Parser:
         return Node("construct", at, type_name, tuple(parts))
 
     def _selection(self, operand: Node, at: int) -> Node:
-        is_optional, name = self._take("?"), self._identifier().text
+        is_optional = self._take("?")
+        name = self._identifier().text
         flaw = "Syntax error: mismatched input 'in'" if name == "in" else ""
         if is_optional:
             return Node("optional_select", at, name, (operand,), flaw=flaw)
@@ -305,7 +309,8 @@ class _Parser:
         return Node("entry", at, None, (self._expression(),)) if self._take("?") else self._expression()
 
     def _entry(self) -> tuple[Node, Node]:
-        is_optional, key = self._take("?"), self._expression()
+        is_optional = self._take("?")
+        key = self._expression()
         self._expect(":")
         value = self._expression()
         return key, Node("entry", value.at, None, (value,)) if is_optional else value

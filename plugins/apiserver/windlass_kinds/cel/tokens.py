@@ -40,7 +40,9 @@ def tokenize(source: str) -> list[Token]:
     """Return the tokens of an expression, and a last one of the kind `end`. Raises CompileError."""
     tokens = []
     for found in _TOKEN.finditer(source):
-        kind, text, at = found.lastgroup or "", found[0], found.start()
+        kind = found.lastgroup or ""
+        text = found[0]
+        at = found.start()
         if kind == "other":
             raise CompileError(source, at, f"Syntax error: token recognition error at: '{text}'")
         if text in _CONSTANTS:
@@ -63,8 +65,10 @@ def _number(kind: str, text: str) -> tuple[int | float, str]:
 
 def _string(kind: str, text: str) -> tuple[str | bytes, str]:
     quoted = text.lstrip("bBrR")
-    prefix, marks = text.removesuffix(quoted).lower(), 3 if quoted[:3] in ('"""', "'''") else 1
-    body, is_bytes = re.sub("\r\n?", "\n", quoted[marks:-marks]), "b" in prefix
+    prefix = text.removesuffix(quoted).lower()
+    marks = 3 if quoted[:3] in ('"""', "'''") else 1
+    body = re.sub("\r\n?", "\n", quoted[marks:-marks])
+    is_bytes = "b" in prefix
     flaws = ["Syntax error: the prefix of raw bytes is 'br'"] if prefix == "rb" else []
 
     def unescaped(found: re.Match[str]) -> str:

@@ -6,9 +6,13 @@ from typing import Any, ClassVar, cast
 
 from windlass_kinds.cel.errors import EvaluationError, no_overload
 
-MIN_INT, MAX_INT, MAX_UINT = -(1 << 63), (1 << 63) - 1, (1 << 64) - 1
+MIN_INT = -(1 << 63)
+MAX_INT = (1 << 63) - 1
+MAX_UINT = (1 << 64) - 1
 SECOND = 10**9
-_FIRST_SECOND, _LAST_SECOND = -62135596800, 253402300799  # the years 1 to 9999
+# the years 1 to 9999
+_FIRST_SECOND = -62135596800
+_LAST_SECOND = 253402300799
 
 
 class Uint(int):
@@ -145,7 +149,8 @@ NUMBERS = frozenset({int, Uint, float})
 
 def equal(first: Any, second: Any) -> bool:
     """Compare any two values. Values of different types are unequal, except for numbers."""
-    kind, other_kind = type(first), type(second)
+    kind = type(first)
+    other_kind = type(second)
     if kind is str:
         return bool(first == second)
     if isinstance(first, list | dict):

@@ -158,7 +158,8 @@ class ApprovalStrategy(CertificateSigningRequestStrategy):
         """Keep the request and the certificate."""
         written = {key: value for key, value in (new.get("status") or {}).items() if key == "conditions"}
         kept = {key: value for key, value in (old.get("status") or {}).items() if key != "conditions"}
-        new["spec"], new["status"] = old["spec"], kept | written
+        new["spec"] = old["spec"]
+        new["status"] = kept | written
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the conditions."""

@@ -138,7 +138,8 @@ class EndpointSliceStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the slice's size, the family of its addresses, and that its port names are unique."""
-        endpoints, ports = obj.get("endpoints") or [], obj.get("ports") or []
+        endpoints = obj.get("endpoints") or []
+        ports = obj.get("ports") or []
         found = []
         if len(endpoints) > MAX_ENDPOINTS:
             found.append(too_many("endpoints", len(endpoints), MAX_ENDPOINTS))

@@ -58,7 +58,8 @@ class RuntimeClassStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check handler, overhead and scheduling."""
-        handler, scheduling = obj.get("handler") or "", obj.get("scheduling") or {}
+        handler = obj.get("handler") or ""
+        scheduling = obj.get("scheduling") or {}
         found = (
             invalid_each("handler", handler, names.validate_dns1123_label(handler))
             if handler

@@ -112,7 +112,8 @@ class PodDisruptionBudgetStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check `minAvailable`, `maxUnavailable` and the counts."""
-        spec, status = obj.get("spec") or {}, obj.get("status") or {}
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         found = validate_status_conditions(obj)
         if spec.get("minAvailable") is not None and spec.get("maxUnavailable") is not None:
             found.append(invalid("spec", spec, "minAvailable and maxUnavailable cannot be both set"))

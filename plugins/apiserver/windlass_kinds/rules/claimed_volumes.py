@@ -41,7 +41,8 @@ def is_owned(claim: ObjView, pod: ObjView) -> bool:
 
 def is_bound(claim: ObjView) -> bool:
     """Return whether the claim's binding is complete."""
-    spec, status = claim.get("spec") or {}, claim.get("status") or {}
+    spec = claim.get("spec") or {}
+    status = claim.get("status") or {}
     return bool(spec.get("volumeName")) and status.get("phase") == "Bound"
 
 

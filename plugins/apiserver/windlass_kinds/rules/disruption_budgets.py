@@ -14,7 +14,8 @@ SYNC_FAILED = "SyncFailed"
 
 def covers(budget: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
     """Return whether a PodDisruptionBudget selects a pod."""
-    metadata, selector = pod["metadata"], (budget.get("spec") or {}).get("selector")
+    metadata = pod["metadata"]
+    selector = (budget.get("spec") or {}).get("selector")
     same = budget["metadata"].get("namespace") == metadata.get("namespace")
     return same and from_label_selector(selector).matches(labels_of(pod))
 

@@ -44,7 +44,8 @@ def subscript(path: str) -> tuple[str, str] | None:
 
 def field_value(path: str, pod: ObjView, ips: Sequence[str] = (), host_ips: Sequence[str] = ()) -> str:
     """Return the value of a pod's field. Raises KeyError for a path that the downward API does not support."""
-    meta, spec = pod["metadata"], pod["spec"]
+    meta = pod["metadata"]
+    spec = pod["spec"]
     keyed = subscript(path)
     if keyed is not None and keyed[0] in ("metadata.labels", "metadata.annotations"):
         return str((meta.get(keyed[0].removeprefix("metadata.")) or {}).get(keyed[1], ""))

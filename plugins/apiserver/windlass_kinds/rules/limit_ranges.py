@@ -74,13 +74,17 @@ def claim_problems(claim: Mapping[str, Any], limit_range: Mapping[str, Any]) -> 
 def _problems(item: Mapping[str, Any], requests: Amounts, limits: Amounts) -> Iterable[str]:
     kind = item["type"]
     for name, bound in (item.get("min") or {}).items():
-        constraint, request, limit = f"minimum {name} usage per {kind} is {bound}", requests.get(name), limits.get(name)
+        constraint = f"minimum {name} usage per {kind} is {bound}"
+        request = requests.get(name)
+        limit = limits.get(name)
         below = list(_below(constraint, bound, request))
         yield from below
         if not below and limit is not None and parse_quantity(limit) < parse_quantity(bound):
             yield f"{constraint}, but limit is {limit}"
     for name, bound in (item.get("max") or {}).items():
-        constraint, request, limit = f"maximum {name} usage per {kind} is {bound}", requests.get(name), limits.get(name)
+        constraint = f"maximum {name} usage per {kind} is {bound}"
+        request = requests.get(name)
+        limit = limits.get(name)
         if limit is None:
             yield f"{constraint}.  No limit is specified"
         elif parse_quantity(limit) > parse_quantity(bound):

@@ -17,7 +17,8 @@ def _number(text: str) -> int | None:
 
 
 def _expression(labels: Mapping[str, str], expression: ObjView) -> bool:
-    value, values = labels.get(expression["key"]), expression.get("values") or ()
+    value = labels.get(expression["key"])
+    values = expression.get("values") or ()
     match expression["operator"]:
         case "In":
             return value in values
@@ -28,7 +29,8 @@ def _expression(labels: Mapping[str, str], expression: ObjView) -> bool:
         case "DoesNotExist":
             return value is None
         case "Gt" | "Lt" as operator:
-            ours, bound = _number(value or ""), _number(values[0]) if values else None
+            ours = _number(value or "")
+            bound = _number(values[0]) if values else None
             if ours is None or bound is None:
                 return False
             return ours > bound if operator == "Gt" else ours < bound

@@ -85,7 +85,8 @@ def reserved_spec(pod: Mapping[str, Any]) -> Mapping[str, Any]:
     Until a resize is complete, a container counts with the larger of its desired and its actual resources. A resize
     that the node has found infeasible does not count. Without a resize, the result is the spec itself.
     """
-    spec, status = pod.get("spec") or {}, pod.get("status") or {}
+    spec = pod.get("spec") or {}
+    status = pod.get("status") or {}
     statuses = (*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ()))
     reported = {entry["name"]: entry for entry in statuses if entry.get("resources") is not None}
     if not reported:
@@ -121,5 +122,6 @@ def _with_actual(container: Mapping[str, Any], status: Mapping[str, Any], *, is_
     if (requests, limits) == desired:
         return container
     if not is_infeasible:
-        requests, limits = greater(desired[0], requests), greater(desired[1], limits)
+        requests = greater(desired[0], requests)
+        limits = greater(desired[1], limits)
     return {**container, "resources": {"requests": requests, "limits": limits}}

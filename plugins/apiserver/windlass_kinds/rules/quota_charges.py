@@ -111,8 +111,10 @@ def with_pending(quota: Obj, charges: Iterable[Pending]) -> Obj:
 
 def charge(quota: Obj, request: ChargeRequest) -> Obj | None:
     """Return the quota with a write charged, or None if the write does not count. Raises QuotaExceededError."""
-    status, name = quota.get("status") or {}, quota["metadata"]["name"]
-    hard, used = status.get("hard") or {}, status.get("used") or {}
+    status = quota.get("status") or {}
+    name = quota["metadata"]["name"]
+    hard = status.get("hard") or {}
+    used = status.get("used") or {}
     names = concerned(hard, request.sort) | (request.extended.keys() & hard.keys())
     if not names or not counts(quota.get("spec") or {}, request.sort, request.new):
         return None
@@ -191,7 +193,8 @@ def recount(quota: Obj, usages: Mapping[Sort, Iterable[Amounts]], is_settled: Ca
 
     `usages` has the usage of each object, for every resource that could be counted. Other resources keep their usage.
     """
-    hard, before = dict((quota.get("spec") or {}).get("hard") or {}), (quota.get("status") or {}).get("used") or {}
+    hard = dict((quota.get("spec") or {}).get("hard") or {})
+    before = (quota.get("status") or {}).get("used") or {}
     waiting = [charge for charge in pending_charges(quota) if not is_settled(charge)]
     used = {name: text for name, text in before.items() if name in hard}
     # One sum for all, because both pods and ResourceClaims use extended resources.

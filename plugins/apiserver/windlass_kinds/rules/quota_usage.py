@@ -30,7 +30,9 @@ from windlass_kinds.rules.pod_resources import reserved_spec
 
 Sort = tuple[str, str]
 """Group and plural of a resource."""
-PODS, SERVICES, CLAIMS = ("", "pods"), ("", "services"), ("", "persistentvolumeclaims")
+PODS = ("", "pods")
+SERVICES = ("", "services")
+CLAIMS = ("", "persistentvolumeclaims")
 DEVICE_CLAIMS = ("resource.k8s.io", "resourceclaims")
 DETAILED = frozenset({PODS, SERVICES, CLAIMS, DEVICE_CLAIMS})
 """The resources whose contents count towards a quota. Other resources are counted only by number."""
@@ -89,13 +91,15 @@ def has_ended(pod: ObjView, now: datetime) -> bool:
     metadata = pod["metadata"]
     if (pod.get("status") or {}).get("phase") in ENDED:
         return True
-    deleted, grace = metadata.get("deletionTimestamp"), metadata.get("deletionGracePeriodSeconds")
+    deleted = metadata.get("deletionTimestamp")
+    grace = metadata.get("deletionGracePeriodSeconds")
     # Like Kubernetes, wait for another grace period after the deletion timestamp.
     return bool(deleted) and grace is not None and now > parse_rfc3339(deleted) + timedelta(seconds=int(grace))
 
 
 def _pod_usage(pod: ObjView) -> Amounts:
-    spec, used = reserved_spec(pod), {"pods": ONE}
+    spec = reserved_spec(pod)
+    used = {"pods": ONE}
     for name, text in pod_amounts(spec, "requests").items():
         used.update(dict.fromkeys(_request_keys(name), text))
     for name, text in pod_amounts(spec, "limits").items():
@@ -111,7 +115,9 @@ def _request_keys(name: str) -> tuple[str, ...]:
 
 
 def _service_usage(spec: ObjView) -> Amounts:
-    kind, ports, used = spec.get("type"), spec.get("ports") or (), {"services": ONE}
+    kind = spec.get("type")
+    ports = spec.get("ports") or ()
+    used = {"services": ONE}
     if kind == "LoadBalancer":
         used["services.loadbalancers"] = ONE
         if spec.get("allocateLoadBalancerNodePorts") is False:
@@ -122,7 +128,8 @@ def _service_usage(spec: ObjView) -> Amounts:
 
 
 def _claim_usage(claim: ObjView) -> Amounts:
-    spec, used = claim.get("spec") or {}, {"persistentvolumeclaims": ONE}
+    spec = claim.get("spec") or {}
+    used = {"persistentvolumeclaims": ONE}
     annotations = annotations_of(claim)
     name = annotations.get(CLASS_ANNOTATION) or spec.get("storageClassName")
     # A failed expansion can be withdrawn, but the storage that was allocated for it still counts.
@@ -200,7 +207,8 @@ def _pod_in_scope(spec: ObjView, requirement: ObjView) -> bool:
 
 
 def _selects(requirement: ObjView, name: str) -> bool:
-    operator, values = requirement.get("operator"), requirement.get("values") or ()
+    operator = requirement.get("operator")
+    values = requirement.get("values") or ()
     if operator == "In":
         return name in list(values)
     if operator == "NotIn":
@@ -220,7 +228,8 @@ def _crosses_namespaces(affinity: ObjView) -> bool:
 
 def missing(names: Iterable[str], sort: Sort, obj: ObjView) -> str:
     """Describe the compute resources that a quota limits and some containers omit, or return '' if there are none."""
-    wanted, spec = sorted(set(names) & COMPUTE), obj.get("spec") or {}
+    wanted = sorted(set(names) & COMPUTE)
+    spec = obj.get("spec") or {}
     if sort != PODS or container_amounts(spec, "requests") or container_amounts(spec, "limits"):
         return ""  # with pod-level resources, containers need none of their own
     containers = (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))

@@ -36,8 +36,10 @@ def node_ids(node: ObjView | None) -> dict[str, str]:
     """
     annotations = annotations_of(node or {})
     with suppress(ValueError):
-        if NODE_IDS in annotations and isinstance(found := json.loads(annotations[NODE_IDS]), dict):
-            return found
+        if NODE_IDS in annotations:
+            found = json.loads(annotations[NODE_IDS])
+            if isinstance(found, dict):
+                return found
     return {}
 
 

@@ -61,7 +61,8 @@ def _has_same_attributes(claim: Mapping[str, Any], volume: Mapping[str, Any]) ->
 
 def mismatch(claim: Mapping[str, Any], volume: Mapping[str, Any]) -> str:
     """Return why a volume does not match a claim, in Kubernetes' wording, or '' if it matches."""
-    wants, has = claim["spec"], volume["spec"]
+    wants = claim["spec"]
+    has = volume["spec"]
     if capacity(volume) < requested(claim):
         return "requested PV is too small"
     if storage_class_of(volume) != storage_class_of(claim):

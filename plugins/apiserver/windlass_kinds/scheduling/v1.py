@@ -53,7 +53,8 @@ class PriorityClassStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Reserve the system names and priorities for the system's own classes."""
-        name, value = (obj.get("metadata") or {}).get("name") or "", obj.get("value") or 0
+        name = (obj.get("metadata") or {}).get("name") or ""
+        value = obj.get("value") or 0
         if name.startswith(SYSTEM_PREFIX):
             if SYSTEM_CLASSES.get(name) == value:
                 return []

@@ -38,7 +38,8 @@ class Defaults:
 
 def defaults_of(structure: Structure) -> Defaults | None:
     """Return the defaults of a compiled schema, None when it has none."""
-    own, inside = dict(structure.defaults), structure.items or structure.additional
+    own = dict(structure.defaults)
+    inside = structure.items or structure.additional
     fields = {name: found for name, part in structure.properties.items() if (found := defaults_of(part))}
     each = defaults_of(inside) if inside else None
     nullable = frozenset(name for name in own if structure.properties[name].nullable)

@@ -74,7 +74,8 @@ class CompiledSchema:
         """Append the errors of a value to `found`."""
         if len(found) >= MAX_ERRORS or (old is not ABSENT and is_unchanged(value, old)):
             return
-        schema, python_type = self._schema, type(value)
+        schema = self._schema
+        python_type = type(value)
         if python_type not in self._types:
             if value is None and schema.get("nullable"):
                 found += _enum(value, schema["enum"], schema, place) if schema.get("enum") else ()
@@ -89,14 +90,16 @@ class CompiledSchema:
             self._check_combinations(value, place, found)
         if python_type is dict:
             self._check_fields(value, place, found, old)
-        elif python_type is list and (items := self._items) is not None:
+        elif python_type is list and self._items is not None:
+            items = self._items
             for index, (item, before) in enumerate(with_old_items(schema, value, old)):
                 items.collect(item, (place, index), found, before)
 
     def _check_fields(self, value: Mapping[str, Any], place: Node, found: list[FieldError], old: Any) -> None:
         properties = self._properties
         for key, item in value.items():
-            if (part := properties.get(key) or self._additional) is not None:
+            part = properties.get(key) or self._additional
+            if part is not None:
                 part.collect(item, (place, key), found, old if old is ABSENT else old_field(old, key))
             elif self._schema.get("additionalProperties") is False:
                 found.append(invalid(path_of(place), key, f"{path_of((place, key))} in body is a forbidden property"))
@@ -111,10 +114,12 @@ class CompiledSchema:
         if "anyOf" in outcomes and all(outcomes["anyOf"]):
             found.append(_combined(place, "must validate at least one schema (anyOf)"))
             found += _closest_match(outcomes["anyOf"])
-        if "oneOf" in outcomes and (matching := outcomes["oneOf"].count([])) != 1:
-            many = f"Found {matching} valid alternatives" if matching else "Found none valid"
-            found.append(_combined(place, f"must validate one and only one schema (oneOf). {many}"))
-            found += [] if matching else _closest_match(outcomes["oneOf"])
+        if "oneOf" in outcomes:
+            matching = outcomes["oneOf"].count([])
+            if matching != 1:
+                many = f"Found {matching} valid alternatives" if matching else "Found none valid"
+                found.append(_combined(place, f"must validate one and only one schema (oneOf). {many}"))
+                found += [] if matching else _closest_match(outcomes["oneOf"])
         if outcomes.get("not") == [[]]:
             found.append(_combined(place, "must not validate the schema (not)"))
 

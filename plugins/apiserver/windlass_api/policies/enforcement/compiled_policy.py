@@ -16,7 +16,9 @@ class LazyVariables(dict[str, Any]):
 
     def __init__(self, programs: Mapping[str, Program], others: Mapping[str, Any], budget: Budget) -> None:
         super().__init__()
-        self._programs, self._others, self._budget = programs, others, budget
+        self._programs = programs
+        self._others = others
+        self._budget = budget
 
     def __contains__(self, name: object) -> bool:
         return name in self._programs

@@ -14,7 +14,8 @@ Part = Mapping[str, Any]
 
 def parameters_of(policy: Part, binding: Part, request: AdmissionRequest) -> Iterator[Any]:
     """Yield each parameter object, or None for a policy without parameters, or a Violation if they are missing."""
-    kind, reference = policy.get("paramKind"), binding.get("paramRef")
+    kind = policy.get("paramKind")
+    reference = binding.get("paramRef")
     if kind is None or reference is None:
         yield None
         return

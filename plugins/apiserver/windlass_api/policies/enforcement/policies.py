@@ -92,7 +92,8 @@ class ValidatingAdmissionPolicies:
     def _compile(self, policy: Part, reader: ObjectReader) -> "CompiledPolicy":
         from windlass_api.policies.enforcement.compiled_policy import CompiledPolicy  # noqa: PLC0415 - see above
 
-        name, version = policy["metadata"]["name"], policy["metadata"]["resourceVersion"]
+        name = policy["metadata"]["name"]
+        version = policy["metadata"]["resourceVersion"]
         known = self._compiled.get(name)
         if known is None or known[0] != version:
             self._compiled = {key: kept for key, kept in self._compiled.copy().items() if reader.get(POLICIES, "", key)}
@@ -105,7 +106,8 @@ def _actions(binding: Part) -> Sequence[str]:
 
 
 def _enforce(policy: str, binding: Part, violation: Violation, request: AdmissionRequest) -> None:
-    actions, name = _actions(binding), binding["metadata"]["name"]
+    actions = _actions(binding)
+    name = binding["metadata"]["name"]
     if "Warn" in actions:
         request.warnings.append(
             f"Validation failed for ValidatingAdmissionPolicy '{policy}' with binding '{name}': {violation.message}"

@@ -14,7 +14,8 @@ URL_FORMAT = "desired format: https://host[/path]"
 
 def validate_client_config(client: Mapping[str, Any], path: str) -> Iterator[FieldError]:
     """Check that a webhook has either a URL or a Service."""
-    url, service = client.get("url"), client.get("service")
+    url = client.get("url")
+    service = client.get("service")
     if url is not None and service is None:
         yield from invalid_each(f"{path}.url", url, _url_problems(url))
     elif service is not None and url is None:

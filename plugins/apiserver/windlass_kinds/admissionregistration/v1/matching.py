@@ -72,7 +72,8 @@ def validate_rules(rules: Iterable[Mapping[str, Any]], path: str) -> Iterator[Fi
 
 def _validate_rule(rule: Mapping[str, Any], path: str) -> Iterator[FieldError]:
     for key in ("operations", "apiGroups", "apiVersions", "resources"):
-        values, wildcard = rule.get(key) or (), "*/*" if key == "resources" else "*"
+        values = rule.get(key) or ()
+        wildcard = "*/*" if key == "resources" else "*"
         if not values:
             yield required(f"{path}.{key}")
         elif wildcard in values and len(values) > 1:

@@ -198,10 +198,12 @@ def _validate_policy(spec: Obj, name: str) -> Iterator[FieldError]:
         yield from _validate_validation(rule, f"spec.validations[{index}]", environment)
     annotations = spec.get("auditAnnotations") or ()
     yield from duplicates("spec.auditAnnotations", (annotation["key"] for annotation in annotations), "key")
-    for index, one in enumerate(annotations):
+    for index, audit_annotation in enumerate(annotations):
         path = f"spec.auditAnnotations[{index}]"
-        yield from checks.qualified_name(f"{name}/{one['key']}", f"{path}.key")
-        yield from environment.validate(one["valueExpression"], f"{path}.valueExpression", "string", "null")
+        yield from checks.qualified_name(f"{name}/{audit_annotation['key']}", f"{path}.key")
+        yield from environment.validate(
+            audit_annotation["valueExpression"], f"{path}.valueExpression", "string", "null"
+        )
 
 
 def validate_policy_inputs(spec: Obj, environment: "Environment") -> Iterator[FieldError]:

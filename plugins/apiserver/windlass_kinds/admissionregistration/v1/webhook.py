@@ -135,7 +135,8 @@ class WebhookStrategy(Strategy):
 
 
 def _validate_webhook(webhook: Mapping[str, Any], path: str) -> Iterator[FieldError]:
-    name, seconds = webhook["name"], webhook["timeoutSeconds"]
+    name = webhook["name"]
+    seconds = webhook["timeoutSeconds"]
     yield from invalid_each(f"{path}.name", name, validate_dns1123_subdomain(name))
     if len(name.split(".")) < 3:
         yield invalid(f"{path}.name", name, "should be a domain with at least three segments separated by dots")

@@ -19,7 +19,8 @@ _CONFLICT_REASONS = (
 
 def names_of_kinds(kinds: Iterable[KindDefinition]) -> tuple[set[str], set[str]]:
     """Return the resource names and the kinds that the built-in kinds of a group have taken."""
-    resources, named = set[str](), set[str]()
+    resources = set[str]()
+    named = set[str]()
     for kind in kinds:
         resources.update((kind.plural, kind.singular, *kind.short_names))
         named.update((kind.kind, f"{kind.kind}List"))
@@ -28,8 +29,10 @@ def names_of_kinds(kinds: Iterable[KindDefinition]) -> tuple[set[str], set[str]]
 
 def plan_status(definition: Obj, others: Iterable[Obj], builtin: tuple[set[str], set[str]], now: str) -> Obj:
     """Return a definition's status, given the others of its group. The first definition to claim a name keeps it."""
-    spec, status = definition["spec"], definition.get("status") or {}
-    resources, kinds = set(builtin[0]), set(builtin[1])
+    spec = definition["spec"]
+    status = definition.get("status") or {}
+    resources = set(builtin[0])
+    kinds = set(builtin[1])
     ours = _accepted(definition)
     for other in others:
         if other["metadata"]["uid"] != definition["metadata"]["uid"]:
@@ -90,6 +93,7 @@ def _accept(
             if name in (kinds if key.endswith("ind") else resources) and name
         ]
         if taken:
-            reason, message = reason or conflict, message or f'"{taken[0]}" is already in use'
+            reason = reason or conflict
+            message = message or f'"{taken[0]}" is already in use'
             accepted[key] = before.get(key, [] if isinstance(requested, list) else "")
     return {key: value for key, value in accepted.items() if value or key in ("plural", "kind")}, reason, message

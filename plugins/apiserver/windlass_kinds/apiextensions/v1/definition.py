@@ -26,7 +26,9 @@ from windlass_kinds.structural.formats import unknown_formats
 
 CLEANUP = "customresourcecleanup.apiextensions.k8s.io"
 """The finalizer that keeps a definition until its objects are deleted."""
-ESTABLISHED, NAMES_ACCEPTED, TERMINATING = "Established", "NamesAccepted", "Terminating"
+ESTABLISHED = "Established"
+NAMES_ACCEPTED = "NamesAccepted"
+TERMINATING = "Terminating"
 HTTPS = 443
 SNAPSHOT_KINDS = {
     (VOLUMESNAPSHOTS.group, VOLUMESNAPSHOTS.plural, "VolumeSnapshot"),
@@ -102,7 +104,8 @@ class DefinitionStrategy(Strategy):
 
     def prepare_for_delete(self, obj: Obj) -> None:
         """Keep the definition until its objects are deleted."""
-        metadata, status = obj["metadata"], obj.get("status") or {}
+        metadata = obj["metadata"]
+        status = obj.get("status") or {}
         finalizers = metadata.get("finalizers") or []
         if CLEANUP not in finalizers:
             metadata["finalizers"] = [*finalizers, CLEANUP]
@@ -130,7 +133,8 @@ class DefinitionStrategy(Strategy):
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Reject changes to the fields that stored objects depend on."""
-        after, before = new["spec"], old["spec"]
+        after = new["spec"]
+        before = old["spec"]
         found = [
             *immutable("spec.group", after["group"], before["group"]),
             *immutable("spec.names.plural", after["names"]["plural"], before["names"]["plural"]),

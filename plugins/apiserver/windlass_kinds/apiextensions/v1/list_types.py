@@ -6,7 +6,9 @@ from windlass.apimachinery.field_errors import duplicates, forbidden, invalid, n
 from windlass.apimachinery.structural.structure import Schema
 from windlass.errors import FieldError
 
-LIST_TYPE, MAP_KEYS, MAP_TYPE = "x-kubernetes-list-type", "x-kubernetes-list-map-keys", "x-kubernetes-map-type"
+LIST_TYPE = "x-kubernetes-list-type"
+MAP_KEYS = "x-kubernetes-list-map-keys"
+MAP_TYPE = "x-kubernetes-map-type"
 CHOICES = ((LIST_TYPE, "array", ("atomic", "map", "set")), (MAP_TYPE, "object", ("atomic", "granular")))
 
 
@@ -17,7 +19,9 @@ def validate_list_types(schema: Schema, path: str) -> Iterator[FieldError]:
             yield invalid(f"{path}.type", schema.get("type") or "", f"must be {wanted} if {key} is specified")
         if key in schema and schema[key] not in choices:
             yield not_supported(f"{path}.{key}", schema[key], choices)
-    list_type, keys, items = schema.get(LIST_TYPE), schema.get(MAP_KEYS) or (), schema.get("items")
+    list_type = schema.get(LIST_TYPE)
+    keys = schema.get(MAP_KEYS) or ()
+    items = schema.get("items")
     if keys and list_type != "map":
         yield invalid(f"{path}.{LIST_TYPE}", list_type or "", f"must be map if {MAP_KEYS} is non-empty")
     if list_type == "map" and not keys:
@@ -30,7 +34,8 @@ def validate_list_types(schema: Schema, path: str) -> Iterator[FieldError]:
 
 
 def _validate_items(items: Schema, list_type: str, path: str) -> Iterator[FieldError]:
-    kind, in_set = items.get("type"), f"must be atomic as item of a list with {LIST_TYPE}=set"
+    kind = items.get("type")
+    in_set = f"must be atomic as item of a list with {LIST_TYPE}=set"
     if items.get("nullable"):
         yield forbidden(f"{path}.nullable", f"cannot be nullable when {LIST_TYPE} is {list_type}")
     if list_type == "map" and kind != "object":
@@ -42,7 +47,8 @@ def _validate_items(items: Schema, list_type: str, path: str) -> Iterator[FieldE
 
 
 def _validate_map_key(items: Schema, key: str, list_path: str) -> Iterator[FieldError]:
-    declared, path = (items.get("properties") or {}).get(key), f"{list_path}.items.properties[{key}]"
+    declared = (items.get("properties") or {}).get(key)
+    path = f"{list_path}.items.properties[{key}]"
     if declared is None:
         yield invalid(f"{list_path}.{MAP_KEYS}", key, "entries have to be the properties of the items")
     elif declared.get("type") in ("array", "object"):

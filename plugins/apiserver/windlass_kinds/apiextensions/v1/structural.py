@@ -52,7 +52,9 @@ NOT_AT_ROOT_WITH_STATUS = (
 )
 """A status update is validated against `properties.status` alone, so nothing else may restrict the status."""
 EITHER = [{"type": "integer"}, {"type": "string"}]
-ROOT, FIELD, ITEM = "at the root", "for specified object fields", "for specified array items"
+ROOT = "at the root"
+FIELD = "for specified object fields"
+ITEM = "for specified array items"
 
 
 def validate_schema(
@@ -90,7 +92,8 @@ def _nodes(schema: Schema, path: str) -> Iterator[tuple[Schema, str]]:
 
 
 def _validate_root(schema: Schema, path: str, *, has_status: bool) -> Iterator[FieldError]:
-    kind, properties = schema.get("type"), schema.get("properties") or {}
+    kind = schema.get("type")
+    properties = schema.get("properties") or {}
     if kind and kind != "object":
         yield invalid(f"{path}.type", kind, "must be object at the root")
     for key in ("additionalProperties", "nullable"):
@@ -137,7 +140,8 @@ def _validate_node(schema: Schema, path: str, level: str) -> Iterator[FieldError
 
 
 def _validate_type(schema: Schema, path: str, level: str) -> Iterator[FieldError]:
-    kind, either = schema.get("type") or "", schema.get(INT_OR_STRING)
+    kind = schema.get("type") or ""
+    either = schema.get(INT_OR_STRING)
     if kind == "null":
         yield forbidden(f"{path}.type", "type cannot be set to null, use nullable as an alternative")
     elif kind and kind not in TYPES:

@@ -36,8 +36,10 @@ APPROVAL = f'protected groups must have approval annotation "{APPROVED}", see ht
 
 def validate_definition(obj: Part, excused: Collection[str] = ()) -> list[FieldError]:
     """Check a whole definition. The cost of the `excused` CEL expressions is not limited."""
-    spec, metadata = obj["spec"], obj["metadata"]
-    group, wanted = spec["group"], f"{spec['names'].get('plural', '')}.{spec['group']}"
+    spec = obj["spec"]
+    metadata = obj["metadata"]
+    group = spec["group"]
+    wanted = f"{spec['names'].get('plural', '')}.{spec['group']}"
     found = [*_validate_group(group), *_validate_names(spec["names"], "spec.names")]
     if metadata.get("name") != wanted:
         found.append(invalid("metadata.name", metadata.get("name", ""), 'must be spec.names.plural+"."+spec.group'))
@@ -123,7 +125,8 @@ def _validate_names(declared: Part, path: str) -> Iterator[FieldError]:
 def _validate_versions(versions: Sequence[Part], excused: Collection[str]) -> Iterator[FieldError]:
     seen: set[str] = set()
     for index, version in enumerate(versions):
-        path, name = f"spec.versions[{index}]", version["name"]
+        path = f"spec.versions[{index}]"
+        name = version["name"]
         yield from invalid_each(f"{path}.name", name, names.validate_dns1035_label(name))
         if name in seen:
             yield duplicate(f"{path}.name", name)
@@ -217,7 +220,8 @@ def _validate_scale(scale: Part, path: str) -> Iterator[FieldError]:
 
 
 def _validate_conversion(conversion: Part, path: str) -> Iterator[FieldError]:
-    strategy, webhook = conversion.get("strategy"), conversion.get("webhook")
+    strategy = conversion.get("strategy")
+    webhook = conversion.get("webhook")
     if strategy not in ("None", "Webhook"):
         yield not_supported(f"{path}.strategy", strategy, ("None", "Webhook"))
     elif strategy == "None" and webhook is not None:

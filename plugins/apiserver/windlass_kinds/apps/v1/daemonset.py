@@ -161,10 +161,12 @@ class DaemonSetBehaviour(WorkloadStrategy):
 
 
 def _validate_strategy(strategy: Obj) -> list[FieldError]:
-    path, bounds = "spec.updateStrategy.rollingUpdate", strategy.get("rollingUpdate")
+    path = "spec.updateStrategy.rollingUpdate"
+    bounds = strategy.get("rollingUpdate")
     if strategy.get("type") == "OnDelete":
         return []
-    unavailable, surge = (bounds or {}).get("maxUnavailable", 1), (bounds or {}).get("maxSurge", 0)
+    unavailable = (bounds or {}).get("maxUnavailable", 1)
+    surge = (bounds or {}).get("maxSurge", 0)
     found = validate_bound(unavailable, f"{path}.maxUnavailable") + validate_bound(surge, f"{path}.maxSurge")
     found += validate_at_most_all(unavailable, f"{path}.maxUnavailable")
     found += validate_at_most_all(surge, f"{path}.maxSurge")

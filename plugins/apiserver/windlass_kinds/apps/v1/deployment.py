@@ -126,7 +126,8 @@ class DeploymentBehaviour(WorkloadStrategy):
         """Check the update strategy, the deadlines, and that the selector matches the template."""
         spec = obj.get("spec") or {}
         found = _validate_strategy(spec.get("strategy") or {})
-        deadline, minimum = spec.get("progressDeadlineSeconds"), spec.get("minReadySeconds") or 0
+        deadline = spec.get("progressDeadlineSeconds")
+        minimum = spec.get("minReadySeconds") or 0
         if deadline is not None and deadline <= minimum:
             found.append(invalid("spec.progressDeadlineSeconds", deadline, "must be greater than minReadySeconds"))
         return validate_workload(obj) + found
@@ -142,7 +143,8 @@ class DeploymentBehaviour(WorkloadStrategy):
 
 
 def _validate_strategy(strategy: Obj) -> list[FieldError]:
-    path, bounds = "spec.strategy.rollingUpdate", strategy.get("rollingUpdate")
+    path = "spec.strategy.rollingUpdate"
+    bounds = strategy.get("rollingUpdate")
     if strategy.get("type") == "Recreate":
         detail = "may not be specified when strategy `type` is 'Recreate'"
         return [forbidden(path, detail)] if bounds is not None else []

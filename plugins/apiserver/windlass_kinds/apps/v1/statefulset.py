@@ -165,7 +165,8 @@ class StatefulSetBehaviour(WorkloadStrategy):
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:
         """Drop the gated fields. Windlass implements `maxUnavailable`, so a usable value of it is kept."""
-        bounds, path = value_at(new, "spec.updateStrategy.rollingUpdate"), "spec.updateStrategy.rollingUpdate"
+        bounds = value_at(new, "spec.updateStrategy.rollingUpdate")
+        path = "spec.updateStrategy.rollingUpdate"
         value = bounds.get("maxUnavailable", 1)
         is_usable = not validate_bound(value, path) and not is_zero(value)
         dropped = [] if is_usable else drop_fields(bounds, path, "maxUnavailable")
@@ -214,7 +215,8 @@ class StatefulSetBehaviour(WorkloadStrategy):
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Reject changes to the spec, except for its few mutable fields."""
-        after, before = new.get("spec") or {}, old.get("spec") or {}
+        after = new.get("spec") or {}
+        before = old.get("spec") or {}
         frozen = (after.keys() | before.keys()) - set(MUTABLE)
         changed = any(after.get(name) != before.get(name) for name in frozen)
         return [forbidden("spec", FROZEN)] if changed else validate_collision_count(new, old)
@@ -242,7 +244,8 @@ def _with_claimed_volumes(obj: Obj) -> Obj:
 
 
 def _validate_strategy(strategy: Obj) -> list[FieldError]:
-    path, bounds = "spec.updateStrategy.rollingUpdate", strategy.get("rollingUpdate")
+    path = "spec.updateStrategy.rollingUpdate"
+    bounds = strategy.get("rollingUpdate")
     if strategy.get("type") == "OnDelete":
         detail = "only allowed for updateStrategy 'RollingUpdate'"
         return [invalid(path, bounds, detail)] if bounds is not None else []

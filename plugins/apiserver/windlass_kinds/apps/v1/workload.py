@@ -15,7 +15,8 @@ NONE = "<none>"
 
 def validate_workload(obj: Obj) -> list[FieldError]:
     """Check the template, that the selector matches its pods, and that they keep running."""
-    selector, labels = value_at(obj, "spec").get("selector"), value_at(obj, "spec.template.metadata.labels")
+    selector = value_at(obj, "spec").get("selector")
+    labels = value_at(obj, "spec.template.metadata.labels")
     return [
         *_validate_selector(selector, labels),
         *validate_long_running(value_at(obj, "spec.template.spec"), obj.get("kind", "")),

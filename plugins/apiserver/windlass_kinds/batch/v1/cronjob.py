@@ -126,7 +126,8 @@ class CronJobStrategy(WorkloadStrategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the schedule, the time zone, the name and the Job template."""
-        spec, name = _spec(obj), obj["metadata"].get("name") or ""
+        spec = _spec(obj)
+        name = obj["metadata"].get("name") or ""
         found: list[FieldError] = []
         if len(name) > MAX_NAME:
             found.append(invalid("metadata.name", name, max_length_message(MAX_NAME)))

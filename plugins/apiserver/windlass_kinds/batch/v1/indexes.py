@@ -12,7 +12,8 @@ def parse_intervals(text: str, completions: int) -> list[range]:
         match = INTERVAL.fullmatch(part)
         if match is None:
             raise ValueError(f"{part[:40]!r} is not an index or an interval such as 3-5")
-        first, last = int(match[1]), int(match[2] or match[1])
+        first = int(match[1])
+        last = int(match[2] or match[1])
         if (match[2] and last <= first) or (found and first < found[-1].stop):
             raise ValueError(f"{part!r} is not in increasing order")
         if last >= completions:

@@ -86,7 +86,8 @@ class Job(ApiObject):
 
 
 def _completions(obj: Obj, _now: datetime) -> str:
-    spec, succeeded = obj.get("spec") or {}, (obj.get("status") or {}).get("succeeded") or 0
+    spec = obj.get("spec") or {}
+    succeeded = (obj.get("status") or {}).get("succeeded") or 0
     if spec.get("completions") is not None:
         return f"{succeeded}/{spec['completions']}"
     parallelism = spec.get("parallelism") or 0
@@ -105,7 +106,10 @@ def _status(obj: Obj, _now: datetime) -> str:
 
 def _duration(obj: Obj, now: datetime) -> str:
     status = obj.get("status") or {}
-    if not status.get("startTime") or not (start := deadline_start(obj, status["startTime"])):
+    if not status.get("startTime"):
+        return ""
+    start = deadline_start(obj, status["startTime"])
+    if not start:
         return ""
     end = parse_rfc3339(status["completionTime"]) if status.get("completionTime") else now
     return human((end - parse_rfc3339(start)).total_seconds())
@@ -117,7 +121,8 @@ def _generated_labels(job: Obj) -> dict[str, str]:
 
 
 def _validate_generated(job: Obj) -> list[FieldError]:
-    generated, labels = _generated_labels(job), value_at(job, "spec.template.metadata.labels")
+    generated = _generated_labels(job)
+    labels = value_at(job, "spec.template.metadata.labels")
     found = [
         invalid(f"spec.template.metadata.labels[{key}]", labels.get(key), f"must be '{value}'; leave it out instead")
         for key, value in generated.items()
@@ -173,8 +178,10 @@ class JobStrategy(WorkloadStrategy):
         """Set the defaults of the spec. A Job without labels gets those of its template."""
         super().default(obj)
         default_job_spec(value_at(obj, "spec"))
-        if not obj["metadata"].get("labels") and (labels := value_at(obj, "spec.template.metadata.labels")):
-            obj["metadata"]["labels"] = dict(labels)
+        if not obj["metadata"].get("labels"):
+            labels = value_at(obj, "spec.template.metadata.labels")
+            if labels:
+                obj["metadata"]["labels"] = dict(labels)
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the whole spec."""
@@ -183,7 +190,8 @@ class JobStrategy(WorkloadStrategy):
 
     def validate_create(self, obj: Obj) -> list[FieldError]:
         """Check the generated labels and selector, and that the name is short enough for indexed host names."""
-        spec, name = value_at(obj, "spec"), obj["metadata"].get("name", "")
+        spec = value_at(obj, "spec")
+        name = obj["metadata"].get("name", "")
         found = [] if spec.get("manualSelector") else _validate_generated(obj)
         hostname = f"{name}-{spec.get('completions', 0) - 1}"
         if is_indexed(spec) and spec.get("completions") and validate_dns1123_label(hostname):

@@ -60,7 +60,8 @@ def validate_job_spec(spec: Mapping[str, Any], path: str) -> list[FieldError]:
         found += validate_failure_policy(spec, path)
     if spec.get("successPolicy") is not None and is_indexed(spec):
         found += validate_success_policy(spec, path)
-    if (manager := spec.get("managedBy")) is not None and not _is_manager_name(manager):
+    manager = spec.get("managedBy")
+    if manager is not None and not _is_manager_name(manager):
         detail = f'must be a domain-prefixed path, such as "acme.io/foo", of at most {MAX_MANAGED_BY} characters'
         found.append(invalid(f"{path}.managedBy", manager, detail))
     return found + _validate_index_limits(spec, path)
@@ -123,7 +124,8 @@ def validate_job_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> list[
 
     An elastic indexed Job may change its completions.
     """
-    after, before = new.get("spec") or {}, old.get("spec") or {}
+    after = new.get("spec") or {}
+    before = old.get("spec") or {}
     found: list[FieldError] = []
     if after.get("completions") != before.get("completions"):
         if not is_indexed(before):

@@ -30,7 +30,8 @@ def validate_failure_policy(spec: Spec, path: str) -> Errors:
         yield too_many(f"{path}.podFailurePolicy.rules", len(rules), MAX_RULES)
     for index, rule in enumerate(rules[:MAX_RULES]):
         where = f"{path}.podFailurePolicy.rules[{index}]"
-        codes, conditions = rule.get("onExitCodes"), rule.get("onPodConditions") or []
+        codes = rule.get("onExitCodes")
+        conditions = rule.get("onPodConditions") or []
         if (codes is None) == (not conditions):
             yield invalid(where, "", "specifying one of OnExitCodes and OnPodConditions is required")
         if codes is not None:
@@ -41,7 +42,8 @@ def validate_failure_policy(spec: Spec, path: str) -> Errors:
 
 
 def _validate_exit_codes(codes: Spec, pod_spec: Spec, path: str) -> Errors:
-    values, name = codes.get("values") or [], codes.get("containerName")
+    values = codes.get("values") or []
+    name = codes.get("containerName")
     known = {
         container.get("name") for field in ("containers", "initContainers") for container in pod_spec.get(field) or ()
     }
@@ -69,7 +71,8 @@ def _validate_conditions(patterns: list[Spec], path: str) -> Errors:
 
 def validate_success_policy(spec: Spec, path: str) -> Errors:
     """Check the `successPolicy` of an Indexed JobSpec; `path` is the spec's."""
-    rules, where = spec["successPolicy"].get("rules") or [], f"{path}.successPolicy.rules"
+    rules = spec["successPolicy"].get("rules") or []
+    where = f"{path}.successPolicy.rules"
     if not rules:
         yield required(where, "at least one rule must be specified")
     if len(rules) > MAX_RULES:
@@ -79,7 +82,8 @@ def validate_success_policy(spec: Spec, path: str) -> Errors:
 
 
 def _validate_success_rule(rule: Spec, completions: int, path: str) -> Errors:
-    count, indexes = rule.get("succeededCount"), rule.get("succeededIndexes")
+    count = rule.get("succeededCount")
+    indexes = rule.get("succeededIndexes")
     if count is None and indexes is None:
         yield required(path, "at least one of succeededCount or succeededIndexes must be specified")
     candidates = completions

@@ -57,7 +57,9 @@ def _validate_indexes(spec: Mapping[str, Any], status: Mapping[str, Any]) -> Err
 
 
 def _validate_outcome(status: Mapping[str, Any]) -> Errors:
-    conditions, start, end = _conditions(status), status.get("startTime"), status.get("completionTime")
+    conditions = _conditions(status)
+    start = status.get("startTime")
+    end = status.get("completionTime")
     if conditions & {"Complete", "SuccessCriteriaMet"} and conditions & {"Failed", "FailureTarget"}:
         yield invalid("status.conditions", sorted(conditions), "a Job cannot both succeed and fail")
     for final, interim in (("Complete", "SuccessCriteriaMet"), ("Failed", "FailureTarget")):
@@ -77,13 +79,16 @@ def _validate_finished(status: Mapping[str, Any]) -> Errors:
     for name in ("active", "terminating"):
         if status.get(name):
             yield invalid(f"status.{name}", status[name], "must be 0 for a finished Job")
-    if any((uncounted := status.get("uncountedTerminatedPods") or {}).values()):
+    uncounted = status.get("uncountedTerminatedPods") or {}
+    if any(uncounted.values()):
         yield invalid("status.uncountedTerminatedPods", uncounted, "must be empty for a finished Job")
 
 
 def validate_job_status_update(new: Job, old: Job) -> Errors:
     """Check that a status update does not revert any progress."""
-    spec, after, before = new.get("spec") or {}, new.get("status") or {}, old.get("status") or {}
+    spec = new.get("spec") or {}
+    after = new.get("status") or {}
+    before = old.get("status") or {}
     ended = _conditions(before) - _conditions(after)
     for name in sorted(ended.intersection(FINAL_CONDITIONS)):
         yield invalid("status.conditions", name, "cannot be disabled once it is True")

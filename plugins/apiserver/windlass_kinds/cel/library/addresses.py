@@ -8,7 +8,8 @@ from typing import ClassVar
 from windlass_kinds.cel.errors import EvaluationError
 from windlass_kinds.cel.library.overloads import declare, overload, succeeds
 
-_IP, _CIDR = "net.IP", "net.CIDR"
+_IP = "net.IP"
+_CIDR = "net.CIDR"
 
 
 @dataclass(frozen=True, slots=True)

@@ -58,7 +58,8 @@ class Authorizer(dict[str, Any]):
 
     def __init__(self, decide: Decide, requested: Mapping[str, str], account: tuple[str, str] | None = None) -> None:
         super().__init__(requestResource=_ResourceCheck(self, requested))
-        self.decide, self.account = decide, account
+        self.decide = decide
+        self.account = account
 
 
 def _not_empty(name: str, value: str) -> str:

@@ -71,7 +71,10 @@ def _parse_bool(text: str) -> bool:
 def parse_int(text: str) -> int:
     """Parse a decimal integer. Raises EvaluationError."""
     found = re.fullmatch("([+-]?)0*([0-9]{1,19})", text)
-    if found is None or not MIN_INT <= (value := int(found[1] + found[2])) <= MAX_INT:
+    if found is None:
+        raise conversion_error("int")
+    value = int(found[1] + found[2])
+    if not MIN_INT <= value <= MAX_INT:
         raise conversion_error("int")
     return value
 

@@ -66,7 +66,9 @@ def check_argument(verb: str, type_name: str) -> None:
 
 @overload("format(list(dyn)) -> string", on="string")
 def _format(text: str, values: list[Any]) -> str:
-    pieces, used, length = [], 0, 0
+    pieces = []
+    used = 0
+    length = 0
     for clause in clauses(text):
         if clause.verb and used == len(values):
             raise EvaluationError(f"index {used} out of range: too few arguments for format")
@@ -78,7 +80,8 @@ def _format(text: str, values: list[Any]) -> str:
 
 
 def _formatted(clause: Clause, value: Any) -> str:
-    verb, kind = clause.verb, static_name(type(value))
+    verb = clause.verb
+    kind = static_name(type(value))
     check_argument(verb, kind)
     if verb == "s":
         return _TEXTS[kind](value)

@@ -18,7 +18,8 @@ def _operator(name: str) -> Callable[[Any, Any], Any]:
     return lambda first, second: dispatch[type(first), type(second)](first, second)
 
 
-_is_less, _add = _operator("_<_"), _operator("_+_")
+_is_less = _operator("_<_")
+_add = _operator("_+_")
 
 
 def _less(first: Any, second: Any) -> bool:

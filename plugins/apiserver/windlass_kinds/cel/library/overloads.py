@@ -94,7 +94,8 @@ class Dispatch(dict[tuple[type, ...], Callable[..., Any]]):
 
     def __init__(self, name: str, overloads: Sequence[Overload]) -> None:
         super().__init__()
-        self.name, self._overloads = name, overloads
+        self.name = name
+        self._overloads = overloads
 
     def __missing__(self, classes: tuple[type, ...]) -> Callable[..., Any]:
         names = [static_name(kind) for kind in classes]

@@ -53,7 +53,8 @@ def parse_quantity(text: str) -> Quantity:
     # Negating twice turns floor division into rounding up.
     nanos = digits * 10 ** (scale + 9) if scale >= -9 else -(-digits // 10 ** -(scale + 9))
     if binary and nanos > MAX_INT * NANO:
-        nanos, scale = MAX_INT * NANO, 0
+        nanos = MAX_INT * NANO
+        scale = 0
     elif not is_small:
         scale = -9
     return Quantity(-nanos if sign == "-" else nanos, scale, is_small)

@@ -14,7 +14,9 @@ SEARCHES = frozenset({"matches", "find", "findAll"})
 """The functions whose first argument is the budget."""
 _STATES_PER_STEP = 20
 """With this, text times pattern may reach 40 million, as in one expression of Kubernetes."""
-_STEPS_PER_PATTERN_CHARACTER, _STEPS_PER_COMPILATION, _STEPS_PER_MATCH = 8, 100, 16
+_STEPS_PER_PATTERN_CHARACTER = 8
+_STEPS_PER_COMPILATION = 100
+_STEPS_PER_MATCH = 16
 
 
 def check_pattern(budget: Budget, pattern: str) -> None:

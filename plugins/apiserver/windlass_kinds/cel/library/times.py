@@ -11,7 +11,8 @@ from windlass_kinds.cel.library.overloads import Use, declare, overload
 from windlass_kinds.cel.values import MAX_INT, MIN_INT, SECOND, Duration, Timestamp, to_int
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
-_CYCLE_YEARS, _CYCLE_SECONDS = 400, 146097 * 86400
+_CYCLE_YEARS = 400
+_CYCLE_SECONDS = 146097 * 86400
 """The calendar repeats after this time. It is used to reach the years 0 and 10000, which `datetime` lacks."""
 _TIMESTAMP = re.compile(
     r"(\d{4})-(\d\d)-(\d\d)T(\d\d?):(\d\d):(\d\d)(?:[.,](\d+))?(?:Z|([+-])([01]\d|2[0-4]):([0-5]\d|60))", re.ASCII

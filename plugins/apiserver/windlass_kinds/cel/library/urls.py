@@ -82,7 +82,8 @@ def _url(text: str) -> Url:
 def _host_and_port(url: Url) -> tuple[str, str]:
     host, colon, port = url.host.rpartition(":")
     if not colon or port.endswith("]"):
-        host, port = url.host, ""
+        host = url.host
+        port = ""
     return host[1:-1] if host.startswith("[") else host, port
 
 

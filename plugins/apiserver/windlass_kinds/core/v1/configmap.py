@@ -69,8 +69,10 @@ class ConfigMapStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check that the keys are valid and unique across `data` and `binaryData`, and the size limit of 1 MiB."""
-        data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
-        found, size = validate_keys(data, "data"), text_bytes(data)
+        data = obj.get("data") or {}
+        binary = obj.get("binaryData") or {}
+        found = validate_keys(data, "data")
+        size = text_bytes(data)
         if binary:
             both = sorted(data.keys() & binary.keys())
             found += validate_keys(binary, "binaryData")

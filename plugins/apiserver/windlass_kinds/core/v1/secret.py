@@ -63,7 +63,8 @@ class SecretStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the keys that the type requires, and the size limit of 1 MiB."""
-        data, sort = obj.get("data") or {}, obj.get("type", OPAQUE)
+        data = obj.get("data") or {}
+        sort = obj.get("type", OPAQUE)
         found = validate_keys(data, "data")
         found += [required(f"data[{key}]") for key in REQUIRED_KEYS.get(sort, ()) if key not in data]
         if sort == BASIC_AUTH and not {"username", "password"} & data.keys():

@@ -210,7 +210,8 @@ def _validate_rule(rule: Mapping[str, Any], path: str) -> list[FieldError]:
 
 
 def _validate_path(one: Mapping[str, Any], path: str) -> list[FieldError]:
-    text, kind = one.get("path") or "", one.get("pathType")
+    text = one.get("path") or ""
+    kind = one.get("pathType")
     found: list[FieldError] = []
     if kind in ABSOLUTE_TYPES:
         if not text.startswith("/"):
@@ -234,14 +235,16 @@ def validate_typed_reference(reference: Mapping[str, Any], path: str) -> list[Fi
 
 def validate_backend(backend: Mapping[str, Any], path: str) -> list[FieldError]:
     """Check that a backend is either a Service or a resource, and its name and port."""
-    service, resource = backend.get("service"), backend.get("resource")
+    service = backend.get("service")
+    resource = backend.get("resource")
     if resource is not None and service is not None:
         return [invalid(path, "", "cannot set both resource and service backends")]
     if resource is not None:
         return validate_typed_reference(resource, f"{path}.resource")
     if service is None:
         return [required(path, "port name or number is required")]
-    name, port = service.get("name") or "", service.get("port") or {}
+    name = service.get("name") or ""
+    port = service.get("port") or {}
     found = invalid_each(f"{path}.service.name", name, names.validate_dns1123_label(name)) if name else []
     if not name:
         found.append(required(f"{path}.service.name"))

@@ -66,7 +66,8 @@ class IngressClassStrategy(Strategy):
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the controller's name and the parameters' scope."""
         spec = obj.get("spec") or {}
-        controller, parameters = spec.get("controller") or "", spec.get("parameters")
+        controller = spec.get("controller") or ""
+        parameters = spec.get("parameters")
         found = []
         if len(controller) > MAX_CONTROLLER_LENGTH:
             found.append(invalid("spec.controller", controller, names.max_length_message(MAX_CONTROLLER_LENGTH)))

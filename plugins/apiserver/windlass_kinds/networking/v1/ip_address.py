@@ -70,7 +70,8 @@ class _Reservation:
 
     def fill(self, value: Obj) -> bool:
         """Add the fields of an IPAddress."""
-        metadata, owner = value["metadata"], value["owner"]
+        metadata = value["metadata"]
+        owner = value["owner"]
         address = metadata["name"]
         metadata["uid"] = str(uuid.uuid5(uuid.NAMESPACE_URL, f"{owner['uid']}/{address}"))
         metadata["labels"] = {FAMILY: "IPv6" if ":" in address else "IPv4", MANAGED_BY: ALLOCATOR}

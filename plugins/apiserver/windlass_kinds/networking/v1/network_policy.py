@@ -156,7 +156,8 @@ def _validate_size(spec: Mapping[str, Any]) -> list[FieldError]:
 
 
 def _validate_port(port: Mapping[str, Any], path: str) -> list[FieldError]:
-    first, last = port.get("port"), port.get("endPort")
+    first = port.get("port")
+    last = port.get("endPort")
     if first == "":
         return [invalid(f"{path}.port", first, "must be a port number or name")]
     if last is None:

@@ -160,7 +160,8 @@ def prune_status(status: Obj, old: Obj) -> None:
 
 def validate_claim_status(status: Obj, requests: Collection[str]) -> list[FieldError]:
     """Check a status. `requests` are the names of the claim's requests."""
-    consumers, reported = status.get("reservedFor") or (), status.get("devices") or ()
+    consumers = status.get("reservedFor") or ()
+    reported = status.get("devices") or ()
     found = duplicates("status.reservedFor", (consumer["uid"] for consumer in consumers), "uid")
     found += duplicates("status.devices", map(_identity, reported))
     if "allocation" in status:
@@ -197,7 +198,8 @@ def _validate_allocation(allocation: Obj, requests: Collection[str], path: str) 
 
 def validate_status_change(new: Obj, old: Obj) -> list[FieldError]:
     """Reject a change of an allocation, and new users of a claim that is being deleted."""
-    status, before = new.get("status") or {}, old.get("status") or {}
+    status = new.get("status") or {}
+    before = old.get("status") or {}
     found = []
     if "allocation" in status and "allocation" in before:
         found += immutable("status.allocation", status["allocation"], before["allocation"])

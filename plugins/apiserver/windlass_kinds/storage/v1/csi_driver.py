@@ -16,7 +16,8 @@ from windlass_kinds.tolerated import drop_invalid
 
 MIN_UPDATE_SECONDS = 10
 LIFECYCLES = ("Ephemeral", "Persistent")
-MIN_TOKEN_SECONDS, MAX_TOKEN_SECONDS = 600, 1 << 32
+MIN_TOKEN_SECONDS = 600
+MAX_TOKEN_SECONDS = 1 << 32
 
 
 class TokenRequest(ObjectSchema):
@@ -134,7 +135,8 @@ class CSIDriverStrategy(Strategy):
         ]
         audiences: set[str] = set()
         for index, request in enumerate(spec.get("tokenRequests") or []):
-            path, audience = f"spec.tokenRequests[{index}]", request.get("audience") or ""
+            path = f"spec.tokenRequests[{index}]"
+            audience = request.get("audience") or ""
             if audience in audiences:
                 found.append(duplicate(f"{path}.audience", audience))
             audiences.add(audience)
@@ -145,7 +147,8 @@ class CSIDriverStrategy(Strategy):
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Reject changes to `attachRequired` and the lifecycle modes."""
-        after, before = new.get("spec") or {}, old.get("spec") or {}
+        after = new.get("spec") or {}
+        before = old.get("spec") or {}
         return [
             # Kubernetes misspells the path in this error too.
             *immutable("spec.attachedRequired", after.get("attachRequired"), before.get("attachRequired")),

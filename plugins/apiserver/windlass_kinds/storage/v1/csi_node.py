@@ -66,7 +66,8 @@ class CSINodeStrategy(Strategy):
         found: list[FieldError] = []
         seen: set[str] = set()
         for index, driver in enumerate(_drivers(obj)):
-            path, name = f"spec.drivers[{index}]", driver.get("name") or ""
+            path = f"spec.drivers[{index}]"
+            name = driver.get("name") or ""
             found += validate_driver_name(name, f"{path}.name")
             if name in seen:
                 found.append(duplicate(f"{path}.name", name))

@@ -123,7 +123,8 @@ def _validate_topologies(terms: Sequence[Mapping[str, Any]]) -> list[FieldError]
         seen.append(labels)
         keys: set[str] = set()
         for index, expression in enumerate(term.get("matchLabelExpressions") or []):
-            path, key = f"allowedTopologies[{place}].matchLabelExpressions[{index}]", expression.get("key") or ""
+            path = f"allowedTopologies[{place}].matchLabelExpressions[{index}]"
+            key = expression.get("key") or ""
             found += invalid_each(f"{path}.key", key, names.validate_qualified_name(key))
             if key in keys:
                 found.append(duplicate(f"{path}.key", key))

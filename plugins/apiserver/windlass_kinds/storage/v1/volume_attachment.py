@@ -129,7 +129,8 @@ class VolumeAttachmentStrategy(Strategy):
         if not spec.get("nodeName"):
             found.append(required("spec.nodeName"))
         source = spec.get("source") or {}
-        inline, name = source.get("inlineVolumeSpec"), source.get("persistentVolumeName")
+        inline = source.get("inlineVolumeSpec")
+        name = source.get("persistentVolumeName")
         if (inline is None) == (not name):
             found.append(required("spec.source", ONE_SOURCE))
         elif inline is not None:

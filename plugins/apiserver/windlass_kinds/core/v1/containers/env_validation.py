@@ -39,7 +39,8 @@ def validate_env(variables: Sequence[Mapping[str, Any]], path: str) -> list[Fiel
     """Check a container's `env`."""
     found: list[FieldError] = []
     for index, variable in enumerate(variables):
-        item, name = f"{path}[{index}]", variable.get("name") or ""
+        item = f"{path}[{index}]"
+        name = variable.get("name") or ""
         found += (
             invalid_each(f"{item}.name", name, names.validate_env_var_name(name))
             if name
@@ -60,7 +61,8 @@ def _validate_source(variable: Mapping[str, Any], path: str) -> list[FieldError]
         return [invalid(path, "", "may not be specified when `value` is not empty")]
     if len(given) > 1:
         return [invalid(path, "", "may not have more than one field specified at a time")]
-    reference, item = source[given[0]], f"{path}.{given[0]}"
+    reference = source[given[0]]
+    item = f"{path}.{given[0]}"
     if given[0] == "fieldRef":
         return validate_field_ref(reference, ENV_FIELD_PATHS, item)
     if given[0] == "resourceFieldRef":
@@ -124,7 +126,8 @@ def validate_env_from(sources: Sequence[Mapping[str, Any]], path: str) -> list[F
     """Check a container's `envFrom`."""
     found = []
     for index, source in enumerate(sources):
-        item, prefix = f"{path}[{index}]", source.get("prefix") or ""
+        item = f"{path}[{index}]"
+        prefix = source.get("prefix") or ""
         found += invalid_each(f"{item}.prefix", prefix, names.validate_env_var_name(prefix)) if prefix else []
         given = [field for field in ("configMapRef", "secretRef") if source.get(field) is not None]
         if not given:

@@ -60,7 +60,8 @@ def _validate_mount(
 
 def _validate_device(device: Mapping[str, Any], volumes: Mapping[str, Any], path: str) -> list[FieldError]:
     found = []
-    name, device_path = device.get("name") or "", device.get("devicePath") or ""
+    name = device.get("name") or ""
+    device_path = device.get("devicePath") or ""
     if not name:
         found.append(required(f"{path}.name"))
     elif name not in volumes:
@@ -82,7 +83,8 @@ def _validate_device_clashes(
     device: Mapping[str, Any], paths: set[str], mounted: set[str], path: str
 ) -> list[FieldError]:
     found = []
-    name, device_path = device.get("name") or "", device.get("devicePath") or ""
+    name = device.get("name") or ""
+    device_path = device.get("devicePath") or ""
     if name in mounted:
         found.append(invalid(f"{path}.name", name, "must not already exist in volumeMounts"))
     if device_path in paths:

@@ -49,7 +49,8 @@ def validate_resource_requirements(
 ) -> list[FieldError]:
     """Check requests and limits of a container; `claims` are the names of the pod's resourceClaims."""
     resources = resources or {}
-    limits, requests = resources.get("limits") or {}, resources.get("requests") or {}
+    limits = resources.get("limits") or {}
+    requests = resources.get("requests") or {}
     found = []
     for field, amounts in (("limits", limits), ("requests", requests)):
         for name, value in amounts.items():
@@ -68,7 +69,8 @@ def _validate_against_limit(name: str, request: Any, limit: Any, path: str) -> l
     if limit is None:
         needed = not may_be_overcommitted(name)
         return [required(f"{path}.limits", "Limit must be set for non overcommitable resources")] if needed else []
-    requested, allowed = parse_quantity(request), parse_quantity(limit)
+    requested = parse_quantity(request)
+    allowed = parse_quantity(limit)
     if requested != allowed and not may_be_overcommitted(name):
         return [invalid(f"{path}.requests", request, f"must be equal to {name} limit of {limit}")]
     if requested > allowed:
@@ -81,7 +83,9 @@ def _validate_claims(listed: list[Mapping[str, Any]], known: frozenset[str], pat
     found: list[FieldError] = []
     seen: dict[str, set[str]] = {}
     for index, claim in enumerate(listed):
-        item, name, request = f"{path}[{index}]", claim.get("name") or "", claim.get("request") or ""
+        item = f"{path}[{index}]"
+        name = claim.get("name") or ""
+        request = claim.get("request") or ""
         used = seen.setdefault(name, set())
         if not name:
             found.append(required(f"{item}.name"))

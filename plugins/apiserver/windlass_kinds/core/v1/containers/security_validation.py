@@ -43,7 +43,8 @@ def validate_security_context(context: Mapping[str, Any] | None, path: str) -> l
 
 def validate_pod_security_context(spec: Mapping[str, Any], path: str) -> list[FieldError]:
     """Check a pod's security context and how it shares the host's namespaces; `path` is the spec's."""
-    context, item = spec.get("securityContext") or {}, f"{path}.securityContext"
+    context = spec.get("securityContext") or {}
+    item = f"{path}.securityContext"
     found = _validate_ids(context, ("fsGroup", "runAsGroup", "runAsUser"), item) + _validate_profiles(context, item)
     for index, group in enumerate(context.get("supplementalGroups") or []):
         if not 0 <= group <= MAX_ID:
@@ -54,9 +55,11 @@ def validate_pod_security_context(spec: Mapping[str, Any], path: str) -> list[Fi
 
 def _validate_sysctls(sysctls: Sequence[Mapping[str, Any]], host_network: bool, path: str) -> list[FieldError]:  # noqa: FBT001
     """Check that the names are valid and unique. A pod on the host's network may not set network sysctls."""
-    found, seen = [], set()
+    found = []
+    seen = set()
     for index, sysctl in enumerate(sysctls):
-        name, item = sysctl.get("name") or "", f"{path}[{index}].name"
+        name = sysctl.get("name") or ""
+        item = f"{path}[{index}].name"
         if not name:
             found.append(required(item))
         elif len(name) > MAX_SYSCTL_LENGTH or not SYSCTL.fullmatch(name):
@@ -106,7 +109,8 @@ def _validate_profiles(context: Mapping[str, Any], path: str) -> list[FieldError
         profile = context.get(field)
         if profile is None:
             continue
-        item, local = f"{path}.{field}.localhostProfile", profile.get("localhostProfile")
+        item = f"{path}.{field}.localhostProfile"
+        local = profile.get("localhostProfile")
         if profile.get("type") == "Localhost":
             if local is None or (word == "AppArmor" and not local):
                 found.append(required(item, f"must be set when {word} type is Localhost"))

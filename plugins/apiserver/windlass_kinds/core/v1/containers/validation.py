@@ -55,7 +55,8 @@ def validate_containers(spec: Mapping[str, Any], facts: PodFacts, path: str) -> 
 
 
 def _validate_container(container: Mapping[str, Any], facts: PodFacts, path: str) -> list[FieldError]:
-    name, image = container.get("name") or "", container.get("image") or ""
+    name = container.get("name") or ""
+    image = container.get("image") or ""
     found = (
         invalid_each(f"{path}.name", name, names.validate_dns1123_label(name)) if name else [required(f"{path}.name")]
     )
@@ -110,7 +111,8 @@ def validate_ports(ports: Sequence[Mapping[str, Any]], path: str, *, host_networ
     found = []
     seen = set()
     for index, port in enumerate(ports):
-        item, name = f"{path}[{index}]", port.get("name") or ""
+        item = f"{path}[{index}]"
+        name = port.get("name") or ""
         if name:
             found += invalid_each(f"{item}.name", name, names.validate_port_name(name))
             if name in seen:
@@ -122,7 +124,8 @@ def validate_ports(ports: Sequence[Mapping[str, Any]], path: str, *, host_networ
 
 def _validate_port_numbers(port: Mapping[str, Any], path: str, *, host_network: bool) -> list[FieldError]:
     found = []
-    number, host_port = port.get("containerPort") or 0, port.get("hostPort") or 0
+    number = port.get("containerPort") or 0
+    host_port = port.get("hostPort") or 0
     if number == 0:
         found.append(required(f"{path}.containerPort"))
     elif not 1 <= number <= 65535:

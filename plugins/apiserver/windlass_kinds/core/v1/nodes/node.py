@@ -66,7 +66,8 @@ class NodeStrategy(Strategy):
         if spec.get("podCIDR") and ranges[:1] != [spec["podCIDR"]]:
             ranges = [spec["podCIDR"]]
         if ranges:
-            spec["podCIDRs"], spec["podCIDR"] = ranges, ranges[0]
+            spec["podCIDRs"] = ranges
+            spec["podCIDR"] = ranges[0]
         status = obj.get("status") or {}
         status.pop("config", None)  # of dynamic kubelet configuration
         round_amounts(status.get("capacity"), status.get("allocatable"))
@@ -75,7 +76,8 @@ class NodeStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check taints, ranges, addresses and amounts."""
-        spec, status = obj.get("spec") or {}, obj.get("status") or {}
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         found = validate_taints(spec.get("taints") or [], "spec.taints")
         for index, cidr in enumerate(spec.get("podCIDRs") or []):
             found += invalid_each(f"spec.podCIDRs[{index}]", cidr, names.validate_cidr(cidr))
@@ -97,7 +99,8 @@ class NodeStrategy(Strategy):
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Reject changes to the pod ranges and the provider ID once they are set."""
-        after, before = new.get("spec") or {}, old.get("spec") or {}
+        after = new.get("spec") or {}
+        before = old.get("spec") or {}
         return immutable("spec.externalID", after.get("externalID"), before.get("externalID")) + [
             forbidden(f"spec.{field}", f'node updates may not change {word} except from "" to valid')
             for field, word in (("podCIDRs", "podCIDR"), ("providerID", "providerID"))

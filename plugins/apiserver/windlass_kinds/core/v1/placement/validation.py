@@ -38,7 +38,8 @@ def validate_affinity(affinity: Mapping[str, Any], path: str) -> list[FieldError
 def pod_affinity_terms(affinity: Mapping[str, Any], path: str) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield each pod affinity and anti-affinity term of an Affinity object, with its path."""
     for field in ("podAffinity", "podAntiAffinity"):
-        if not (rules := affinity.get(field)):
+        rules = affinity.get(field)
+        if not rules:
             continue
         for index, term in enumerate(rules.get(REQUIRED) or []):
             yield f"{path}.{field}.{REQUIRED}[{index}]", term
@@ -90,7 +91,8 @@ def _validate_node_terms(selector: Mapping[str, Any], path: str) -> list[FieldEr
 def _validate_node_term(term: Mapping[str, Any], path: str) -> list[FieldError]:
     found = []
     for index, requirement in enumerate(term.get("matchExpressions") or []):
-        item, key = f"{path}.matchExpressions[{index}]", requirement.get("key") or ""
+        item = f"{path}.matchExpressions[{index}]"
+        key = requirement.get("key") or ""
         found += invalid_each(f"{item}.key", key, names.validate_qualified_name(key)) + _validate_values(
             requirement, item
         )
@@ -100,7 +102,8 @@ def _validate_node_term(term: Mapping[str, Any], path: str) -> list[FieldError]:
 
 
 def _validate_values(requirement: Mapping[str, Any], path: str) -> list[FieldError]:
-    operator, values = requirement.get("operator"), requirement.get("values") or []
+    operator = requirement.get("operator")
+    values = requirement.get("values") or []
     if operator in ("In", "NotIn"):
         return [] if values else [required(f"{path}.values", "must be specified when `operator` is 'In' or 'NotIn'")]
     if operator in ("Exists", "DoesNotExist"):
@@ -116,7 +119,8 @@ def _validate_values(requirement: Mapping[str, Any], path: str) -> list[FieldErr
 
 def _validate_field_requirement(requirement: Mapping[str, Any], path: str) -> list[FieldError]:
     found = []
-    key, values = requirement.get("key") or "", requirement.get("values") or []
+    key = requirement.get("key") or ""
+    values = requirement.get("values") or []
     if requirement.get("operator") not in ("In", "NotIn"):
         found.append(invalid(f"{path}.operator", requirement.get("operator"), "not a valid selector operator"))
     elif len(values) != 1:
@@ -168,8 +172,10 @@ def validate_tolerations(tolerations: Sequence[Mapping[str, Any]], path: str) ->
     found = []
     for index, toleration in enumerate(tolerations):
         item = f"{path}[{index}]"
-        key, operator = toleration.get("key") or "", toleration.get("operator") or "Equal"
-        value, effect = toleration.get("value") or "", toleration.get("effect") or ""
+        key = toleration.get("key") or ""
+        operator = toleration.get("operator") or "Equal"
+        value = toleration.get("value") or ""
+        effect = toleration.get("effect") or ""
         if key:
             found += invalid_each(f"{item}.key", key, names.validate_qualified_name(key))
         elif operator != "Exists":
@@ -198,7 +204,9 @@ def validate_taints(taints: Sequence[Mapping[str, Any]], path: str) -> list[Fiel
     found = []
     seen = set()
     for index, taint in enumerate(taints):
-        item, key, value = f"{path}[{index}]", taint.get("key") or "", taint.get("value") or ""
+        item = f"{path}[{index}]"
+        key = taint.get("key") or ""
+        value = taint.get("value") or ""
         effect = taint.get("effect") or ""
         found += invalid_each(f"{item}.key", key, names.validate_qualified_name(key))
         found += invalid_each(f"{item}.value", value, names.validate_label_value(value))
@@ -230,7 +238,8 @@ def validate_spread(constraints: Sequence[Mapping[str, Any]], path: str) -> list
 
 def _validate_spread_constraint(constraint: Mapping[str, Any], path: str) -> list[FieldError]:
     found = []
-    skew, domains = constraint.get("maxSkew") or 0, constraint.get("minDomains")
+    skew = constraint.get("maxSkew") or 0
+    domains = constraint.get("minDomains")
     if skew <= 0:
         found.append(invalid(f"{path}.maxSkew", skew, "must be greater than zero"))
     if not constraint.get("topologyKey"):

@@ -58,7 +58,8 @@ def containers_with_paths(spec: Mapping[str, Any], path: str) -> Iterator[tuple[
 
 def merge_label_keys(pod: Obj) -> None:
     """Add a new pod's values of `matchLabelKeys` and `mismatchLabelKeys` to the selectors that they refine."""
-    labels, spec = labels_of(pod), pod.get("spec") or {}
+    labels = labels_of(pod)
+    spec = pod.get("spec") or {}
     terms = [term for _, term in pod_affinity_terms(spec.get("affinity") or {}, "")]
     for term in (*terms, *(spec.get("topologySpreadConstraints") or ())):
         for field, operator in (("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn")):

@@ -109,7 +109,8 @@ class PodStrategy(Strategy):
         status = obj.setdefault("status", {})
         if not (status.get("qosClass") and obj["metadata"].get("resourceVersion")):  # admission may change a new pod
             status["qosClass"] = qos_class(spec)
-        address, addresses = status.get("podIP"), status.get("podIPs")
+        address = status.get("podIP")
+        addresses = status.get("podIPs")
         if address and (not addresses or addresses[0].get("ip") != address):
             status["podIPs"] = [{"ip": address}]
         elif addresses and addresses[0].get("ip"):
@@ -135,7 +136,8 @@ class PodStrategy(Strategy):
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Reject changes to the spec's immutable fields, and impossible status changes."""
-        after, before = new.get("spec") or {}, old.get("spec") or {}
+        after = new.get("spec") or {}
+        before = old.get("spec") or {}
         found = [] if after == before else validate_pod_spec_update(after, before, "spec")
         if known := (old.get("status") or {}).get("qosClass"):
             found += immutable("status.qosClass", new["status"].get("qosClass"), known)
@@ -155,7 +157,8 @@ class PodStrategy(Strategy):
 
     def selectable_fields(self, obj: Obj) -> Mapping[str, str]:
         """Return the fields by which agents, schedulers and users select pods."""
-        spec, status = obj.get("spec") or {}, obj.get("status") or {}
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         return {
             "spec.nodeName": spec.get("nodeName") or "",
             "spec.host": spec.get("nodeName") or "",  # its former name
@@ -171,7 +174,8 @@ class PodStrategy(Strategy):
 
     def grace_period_seconds(self, obj: Obj, requested: int | None) -> int:
         """Return 0 for a pod that is not scheduled or has terminated."""
-        spec, status = obj.get("spec") or {}, obj.get("status") or {}
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         if not spec.get("nodeName") or status.get("phase") in TERMINAL_PHASES:
             return 0
         period = spec.get("terminationGracePeriodSeconds") if requested is None else requested
@@ -200,13 +204,15 @@ def _validate_with_metadata(pod: Obj) -> list[FieldError]:
 
 def _validate_pod_only(pod: Obj) -> Iterator[FieldError]:
     """Check the rules that do not apply to templates."""
-    spec, name = pod.get("spec") or {}, pod["metadata"].get("name")
+    spec = pod.get("spec") or {}
+    name = pod["metadata"].get("name")
     if spec.get("schedulingGates") and spec.get("nodeName"):
         yield forbidden("spec.nodeName", "cannot be set until all schedulingGates have been cleared")
     if spec.get("resourceClaims") and MIRROR in annotations_of(pod):
         yield forbidden("spec.resourceClaims", "static pods do not support resource claims")
     for path, container in containers_with_paths(spec, "spec"):
-        if (image := container.get("image") or "") != image.strip():
+        image = container.get("image") or ""
+        if image != image.strip():
             yield invalid(f"{path}.image", image, "must not have leading or trailing whitespace")
     volumes = spec.get("volumes") or ()
     for index, volume in enumerate(volumes):
@@ -216,14 +222,16 @@ def _validate_pod_only(pod: Obj) -> Iterator[FieldError]:
     for claim_name in sorted(generated):
         yield from invalid_each("spec.volumes", claim_name, validate_dns1123_subdomain(claim_name))
     for index, volume in enumerate(volumes if generated else ()):
-        if (claim := (volume.get("persistentVolumeClaim") or {}).get("claimName")) in generated:
+        claim = (volume.get("persistentVolumeClaim") or {}).get("claimName")
+        if claim in generated:
             path = f"spec.volumes[{index}].persistentVolumeClaim.claimName"
             yield invalid(path, claim, "must not reference a PVC that gets created for an ephemeral volume")
 
 
 def _reset(new: Obj, old: Obj) -> Obj:
     """Replace `new` in place with the old pod, except for its resourceVersion. Return the spec that it had."""
-    requested, version = new.get("spec") or {}, new["metadata"].get("resourceVersion")
+    requested = new.get("spec") or {}
+    version = new["metadata"].get("resourceVersion")
     new.clear()
     new.update(deep_copy_json(old))
     if version:

@@ -37,7 +37,8 @@ class _Count:
 
 def summarize(pod: Obj) -> PodSummary:
     """Summarize a pod as kubectl does."""
-    spec, status = pod.get("spec") or {}, pod.get("status") or {}
+    spec = pod.get("spec") or {}
+    status = pod.get("status") or {}
     init = spec.get("initContainers")
     sidecars = {container.get("name") for container in init if is_sidecar(container)} if init else set()
     total = len(spec.get("containers") or []) + len(sidecars)
@@ -61,7 +62,8 @@ def _sum_init(
 
     Return why an init container blocks the pod (or ''), the ready sidecars, and the restarts of all and of sidecars.
     """
-    everyone, sidecar_count = _Count(), _Count()
+    everyone = _Count()
+    sidecar_count = _Count()
     ready = 0
     for index, container in enumerate(status.get("initContainerStatuses") or []):
         everyone.add(container)
@@ -80,7 +82,8 @@ def _sum_init(
 
 
 def _init_reason(state: Mapping[str, Any], progress: str) -> str:
-    terminated, waiting = state.get("terminated"), state.get("waiting") or {}
+    terminated = state.get("terminated")
+    waiting = state.get("waiting") or {}
     if terminated is not None:
         return _terminated_reason(terminated)
     if waiting.get("reason") and waiting["reason"] != "PodInitializing":
@@ -103,7 +106,8 @@ def _sum_main(status: Mapping[str, Any], reason: str, ready: int, count: _Count)
     for container in reversed(status.get("containerStatuses") or []):
         count.add(container)
         state = container.get("state") or {}
-        waiting, terminated = state.get("waiting") or {}, state.get("terminated")
+        waiting = state.get("waiting") or {}
+        terminated = state.get("terminated")
         if waiting.get("reason"):
             reason = waiting["reason"]
         elif terminated is not None:

@@ -79,7 +79,8 @@ def containers_total(spec: Mapping[str, Any], field: str) -> Amounts:
     for container in spec.get("initContainers") or ():
         amounts = container_amounts(container, field)
         if is_sidecar(container):
-            running, sidecars = plus(running, amounts), plus(sidecars, amounts)
+            running = plus(running, amounts)
+            sidecars = plus(sidecars, amounts)
             peak = greater(peak, sidecars)
         else:
             peak = greater(peak, plus(amounts, sidecars))

@@ -34,7 +34,8 @@ def validate_resize(new: Obj, old: Obj) -> Iterator[FieldError]:
     if reason := _why_not_resizable(old):
         yield forbidden("spec", reason)
         return
-    after, before = new["spec"], old["spec"]
+    after = new["spec"]
+    before = old["spec"]
     if qos_class(after) != pod_qos_class(old):
         yield invalid("spec", pod_qos_class(old), "Pod QOS Class may not change as a result of resizing")
     for group in GROUPS:
@@ -67,7 +68,8 @@ def _why_not_resizable(pod: Obj) -> str:
 
 
 def _validate_resources(new: Obj, old: Obj, path: str) -> Iterator[FieldError]:
-    after, before = new.get("resources") or {}, old.get("resources") or {}
+    after = new.get("resources") or {}
+    before = old.get("resources") or {}
     for part in ("requests", "limits"):
         if (before.get(part) or {}).keys() - (after.get(part) or {}).keys():
             yield forbidden(f"{path}.resources.{part}", f"resource {part} cannot be removed")

@@ -27,7 +27,8 @@ def default_shared_resources(spec: Obj) -> None:
 
 def validate_shared_resources(spec: Mapping[str, Any], path: str) -> Iterator[FieldError]:
     """Check the pod's own resources, and that its containers fit into them. `path` is the spec's."""
-    resources, place = spec.get("resources"), f"{path}.resources"
+    resources = spec.get("resources")
+    place = f"{path}.resources"
     if resources is None:
         return
     if "claims" in resources:

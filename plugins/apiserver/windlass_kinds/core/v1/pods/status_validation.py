@@ -49,10 +49,12 @@ def _validate_user(user: Mapping[str, Any], path: str) -> Iterator[FieldError]:
 def _validate_claims(statuses: Sequence[Obj], claims: Sequence[Obj], path: str) -> Iterator[FieldError]:
     known = {claim.get("name") for claim in claims}
     yield from duplicates(path, (claim_status.get("name") for claim_status in statuses), "name")
-    for index, one in enumerate(statuses):
-        if (name := one.get("name")) not in known:
+    for index, claim_status in enumerate(statuses):
+        name = claim_status.get("name")
+        if name not in known:
             yield invalid(f"{path}[{index}].name", name, "must match the name of an entry in `spec.resourceClaims`")
-        if (claim := one.get("resourceClaimName")) is not None:
+        claim = claim_status.get("resourceClaimName")
+        if claim is not None:
             yield from invalid_each(
                 f"{path}[{index}].resourceClaimName", claim, names.validate_dns1123_subdomain(claim)
             )
@@ -74,12 +76,16 @@ def validate_state_transitions(new: Pod, old: Pod) -> Iterator[FieldError]:
             container_status.get("name"): _terminated(container_status, "state")
             for container_status in before.get(field) or ()
         }
-        for index, one in enumerate(after.get(field) or ()):
-            result = results.get(one.get("name"))
-            if result is None or _terminated(one, "state") is not None or _terminated(one, "lastState") is not None:
+        for index, container_status in enumerate(after.get(field) or ()):
+            result = results.get(container_status.get("name"))
+            if (
+                result is None
+                or _terminated(container_status, "state") is not None
+                or _terminated(container_status, "lastState") is not None
+            ):
                 continue
             is_ephemeral = field == "ephemeralContainerStatuses"
-            if is_ephemeral or not _may_restart(old["spec"], one.get("name"), result.get("exitCode", 0)):
+            if is_ephemeral or not _may_restart(old["spec"], container_status.get("name"), result.get("exitCode", 0)):
                 yield forbidden(f"status.{field}[{index}].state", "may not be transitioned to non-terminated state")
 
 

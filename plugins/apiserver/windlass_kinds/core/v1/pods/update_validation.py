@@ -111,5 +111,6 @@ def _node_affinity_narrowed(spec: Mapping[str, Any], old: Mapping[str, Any]) -> 
 
 
 def _node_selector_grew(spec: Mapping[str, Any], old: Mapping[str, Any]) -> bool:
-    before, after = old.get("nodeSelector") or {}, spec.get("nodeSelector") or {}
+    before = old.get("nodeSelector") or {}
+    after = spec.get("nodeSelector") or {}
     return before.items() <= after.items()

@@ -33,7 +33,8 @@ LABEL_FIELDS = ("hostname", "subdomain")
 def validate_pod_template(template: Mapping[str, Any] | None, path: str) -> list[FieldError]:
     """Check a PodTemplateSpec (decoded and defaulted), as in `spec.template` of a Deployment."""
     template = template or {}
-    meta, item = template.get("metadata") or {}, f"{path}.metadata"
+    meta = template.get("metadata") or {}
+    item = f"{path}.metadata"
     found = validate_labels(meta.get("labels") or {}, f"{item}.labels")
     found += validate_annotations(meta.get("annotations") or {}, f"{item}.annotations")
     found += validate_pod_annotations(template, f"{item}.annotations")
@@ -108,7 +109,8 @@ def _validate_deadline(seconds: int | None, path: str) -> list[FieldError]:
 
 
 def _validate_dns(spec: Mapping[str, Any], path: str) -> list[FieldError]:
-    config, item = spec.get("dnsConfig"), f"{path}.dnsConfig"
+    config = spec.get("dnsConfig")
+    item = f"{path}.dnsConfig"
     if spec.get("dnsPolicy") == "None":
         if config is None:
             return [required(item, "must provide `dnsConfig` when `dnsPolicy` is None")]
@@ -120,7 +122,8 @@ def _validate_dns(spec: Mapping[str, Any], path: str) -> list[FieldError]:
 
 
 def _validate_dns_config(config: Mapping[str, Any], path: str) -> list[FieldError]:
-    servers, searches = config.get("nameservers") or [], config.get("searches") or []
+    servers = config.get("nameservers") or []
+    searches = config.get("searches") or []
     found = []
     if len(servers) > MAX_NAMESERVERS:
         found.append(invalid(f"{path}.nameservers", servers, f"must not have more than {MAX_NAMESERVERS} nameservers"))
@@ -165,7 +168,8 @@ def _validate_gates(spec: Mapping[str, Any], path: str) -> list[FieldError]:
         )
     seen = set()
     for index, gate in enumerate(spec.get("schedulingGates") or []):
-        item, name = f"{path}.schedulingGates[{index}]", gate.get("name") or ""
+        item = f"{path}.schedulingGates[{index}]"
+        name = gate.get("name") or ""
         found += invalid_each(item, name, names.validate_qualified_name(name))
         if name in seen:
             found.append(duplicate(item, name))
@@ -177,7 +181,8 @@ def _validate_claims(claims: Sequence[Mapping[str, Any]], path: str) -> list[Fie
     found: list[FieldError] = []
     seen = set()
     for index, claim in enumerate(claims):
-        item, name = f"{path}[{index}]", claim.get("name") or ""
+        item = f"{path}[{index}]"
+        name = claim.get("name") or ""
         found += _validate_label_name(name, f"{item}.name")
         if name in seen:
             found.append(duplicate(f"{item}.name", name))

@@ -69,7 +69,8 @@ def _ignored_fields(value: Any, branch: _Branch, path: str) -> Iterator[tuple[in
         if value not in IGNORED_FIELDS[line].harmless:
             yield line, f"{path}: accepted but ignored by this version of the {IGNORED_FIELDS[line].part}"
     for name, below in branch.fields.items():
-        if (inner := value.get(name)) not in (None, {}):
+        inner = value.get(name)
+        if inner not in (None, {}):
             yield from _ignored_fields(inner, below, f"{path}.{name}")
     for name, below in branch.lists.items():
         for index, item in enumerate(value.get(name) or ()):

@@ -51,7 +51,8 @@ class WorkloadStrategy(Strategy):
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:
         """Drop the template's gated fields."""
-        spec, stored = self.pod_spec(new), self.pod_spec(old or {})
+        spec = self.pod_spec(new)
+        stored = self.pod_spec(old or {})
         _keep_host_ports(spec, stored)
         is_copy = old is None and is_from_template(new)
         return drop_gated_pod_fields(spec, stored, f"{self.template_path}.spec", is_copy=is_copy)

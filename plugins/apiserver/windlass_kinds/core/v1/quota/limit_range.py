@@ -18,7 +18,9 @@ from windlass.errors import FieldError
 from windlass_kinds.core.v1.containers.resource_validation import CONTAINER_RESOURCES, may_be_overcommitted
 from windlass_kinds.core.v1.quota.resources import HUGE_PAGES, STANDARD
 
-CONTAINER, POD, CLAIM = "Container", "Pod", "PersistentVolumeClaim"
+CONTAINER = "Container"
+POD = "Pod"
+CLAIM = "PersistentVolumeClaim"
 TYPES = (CONTAINER, POD, CLAIM)
 MAPS = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
 
@@ -75,7 +77,8 @@ def _validate_name(kind: str, name: str, path: str) -> list[FieldError]:
 
 
 def _validate_item(item: Obj, path: str) -> list[FieldError]:
-    kind, found = item.get("type", ""), list[FieldError]()
+    kind = item.get("type", "")
+    found = list[FieldError]()
     if names.validate_qualified_name(kind) or ("/" not in kind and kind not in TYPES):
         found.append(invalid(f"{path}.type", kind, "must be a standard limit type or fully qualified"))
     for field in MAPS:
@@ -110,14 +113,16 @@ def _validate_order(given: dict[str, str], name: str, path: str) -> Iterable[Fie
         if low in given and high in given and parse_quantity(given[low]) > parse_quantity(given[high]):
             yield invalid(f"{path}.{field}[{name}]", given[field], message.format(given[low], given[high]))
     if not may_be_overcommitted(name) and "default" in given and "defaultRequest" in given:
-        limit, request = given["default"], given["defaultRequest"]
+        limit = given["default"]
+        request = given["defaultRequest"]
         if parse_quantity(limit) != parse_quantity(request):
             message = f"default value {limit} must equal to defaultRequest value {request} in {name}"
             yield invalid(f"{path}.default[{name}]", limit, message)
 
 
 def _validate_ratio(given: dict[str, str], name: str, path: str) -> Iterable[FieldError]:
-    ratio, item = given.get("maxLimitRequestRatio"), f"{path}.maxLimitRequestRatio[{name}]"
+    ratio = given.get("maxLimitRequestRatio")
+    item = f"{path}.maxLimitRequestRatio[{name}]"
     if ratio is None:
         return
     if parse_quantity(ratio) < 1:

@@ -85,7 +85,9 @@ def quota_scopes(spec: Obj) -> list[Obj]:
 
 
 def _validate_scopes(spec: Obj) -> list[FieldError]:
-    scopes, path, found = spec.get("scopes") or [], "spec.scopes", list[FieldError]()
+    scopes = spec.get("scopes") or []
+    path = "spec.scopes"
+    found = list[FieldError]()
     for scope in scopes:
         if scope not in SCOPES:
             found.append(invalid(path, scopes, "unsupported scope"))
@@ -107,7 +109,9 @@ def _validate_scope_resources(spec: Obj, scope: str, path: str, shown: Any) -> l
 
 def _validate_requirement(spec: Obj, one: Obj) -> list[FieldError]:
     path = "spec.scopeSelector.matchExpressions"
-    scope, operator, values = one.get("scopeName", ""), one.get("operator", ""), one.get("values") or []
+    scope = one.get("scopeName", "")
+    operator = one.get("operator", "")
+    values = one.get("values") or []
     found = []
     if scope not in SCOPES:
         found.append(invalid(f"{path}.scopeName", scope, "unsupported scope"))
@@ -129,7 +133,8 @@ def _validate_requirement(spec: Obj, one: Obj) -> list[FieldError]:
 
 def _shown(obj: Obj, *, limits: bool) -> str:
     status = obj.get("status") or {}
-    hard, used = status.get("hard") or {}, status.get("used") or {}
+    hard = status.get("hard") or {}
+    used = status.get("used") or {}
     chosen = [name for name in sorted(hard) if name.startswith("limits.") == limits]
     return ", ".join(f"{name}: {used.get(name, '0')}/{hard[name]}" for name in chosen)
 
@@ -184,7 +189,8 @@ class ResourceQuotaStrategy(Strategy):
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check names, amounts and scopes."""
-        spec, status = obj.get("spec") or {}, obj.get("status") or {}
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         found = validate_amounts(spec.get("hard"), "spec.hard")
         found += _validate_scopes(spec)
         for requirement in (spec.get("scopeSelector") or {}).get("matchExpressions") or ():
@@ -195,7 +201,8 @@ class ResourceQuotaStrategy(Strategy):
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Reject changes to the scopes, which would invalidate the recorded usage."""
-        after, before = (new.get("spec") or {}), (old.get("spec") or {})
+        after = new.get("spec") or {}
+        before = old.get("spec") or {}
         return immutable("spec.scopes", sorted(set(after.get("scopes") or ())), sorted(set(before.get("scopes") or ())))
 
 

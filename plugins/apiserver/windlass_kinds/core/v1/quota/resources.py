@@ -29,9 +29,12 @@ HUGE_PAGES = ("hugepages-", "requests.hugepages-")
 LEGACY_COUNTS = frozenset({"configmaps", "secrets", "replicationcontrollers", "resourcequotas"})
 """Core resources whose objects are also counted under their bare name; pods, services and claims count their own."""
 
-TERMINATING, NOT_TERMINATING = "Terminating", "NotTerminating"
-BEST_EFFORT, NOT_BEST_EFFORT = "BestEffort", "NotBestEffort"
-PRIORITY_CLASS, CROSS_NAMESPACE = "PriorityClass", "CrossNamespacePodAffinity"
+TERMINATING = "Terminating"
+NOT_TERMINATING = "NotTerminating"
+BEST_EFFORT = "BestEffort"
+NOT_BEST_EFFORT = "NotBestEffort"
+PRIORITY_CLASS = "PriorityClass"
+CROSS_NAMESPACE = "CrossNamespacePodAffinity"
 ATTRIBUTES_CLASS = "VolumeAttributesClass"
 VALUELESS_SCOPES = frozenset({TERMINATING, NOT_TERMINATING, BEST_EFFORT, NOT_BEST_EFFORT, CROSS_NAMESPACE})
 SCOPES = VALUELESS_SCOPES | {PRIORITY_CLASS, ATTRIBUTES_CLASS}

@@ -128,7 +128,8 @@ class EndpointsStrategy(Strategy):
         """Require an address per subset and names for several ports."""
         found = []
         for index, subset in enumerate(obj.get("subsets") or ()):
-            path, ports = f"subsets[{index}]", subset.get("ports") or ()
+            path = f"subsets[{index}]"
+            ports = subset.get("ports") or ()
             if not subset.get("addresses") and not subset.get("notReadyAddresses"):
                 found.append(required(path, "must specify `addresses` or `notReadyAddresses`"))
             if len(ports) > 1:

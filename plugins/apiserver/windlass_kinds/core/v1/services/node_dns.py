@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.types import Obj, ObjView
 
-NAMESPACE, NAME = "kube-system", "kube-dns"
+NAMESPACE = "kube-system"
+NAME = "kube-dns"
 NODE_DNS = "windlass.dev/node-dns"
 """The annotation that distinguishes the built-in Service from an administrator's."""
 PORTS = ({"name": "dns", "port": 53, "protocol": "UDP"}, {"name": "dns-tcp", "port": 53, "protocol": "TCP"})

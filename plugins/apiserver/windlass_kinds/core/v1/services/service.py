@@ -227,8 +227,8 @@ class ServiceStrategy(Strategy):
         spec = obj.setdefault("spec", {})
         for name, value in (("type", "ClusterIP"), ("sessionAffinity", "None")):
             spec.setdefault(name, value)
-        for port in spec.get("ports") or ():
-            port["targetPort"] = port.get("targetPort") or port["port"]
+        for service_port in spec.get("ports") or ():
+            service_port["targetPort"] = service_port.get("targetPort") or service_port["port"]
         _default_affinity(spec)
         _default_traffic_fields(spec)
         for ingress in ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ():
@@ -242,7 +242,8 @@ class ServiceStrategy(Strategy):
     def prepare_for_update(self, new: Obj, old: Obj) -> None:
         """Keep the status and the allocated values. Drop the fields of the former type or policy."""
         super().prepare_for_update(new, old)
-        before, after = _spec(old), new.setdefault("spec", {})
+        before = _spec(old)
+        after = new.setdefault("spec", {})
         keep_allocated(after, before)
         drop_unused(after, before)
         if not is_balanced(after):

@@ -51,9 +51,11 @@ def keep_allocated(after: Obj, before: Spec) -> None:
     if all(has_node_ports(spec) and _allocates_node_ports(spec) for spec in (after, before)):
         known = {port.get("name") or "": port.get("nodePort") for port in before.get("ports") or ()}
         used = {port.get("nodePort") for port in after.get("ports") or ()}
-        for one in after.get("ports") or ():
-            if not one.get("nodePort") and (number := known.get(one.get("name") or "")) and number not in used:
-                one["nodePort"] = number
+        for port in after.get("ports") or ():
+            if not port.get("nodePort"):
+                number = known.get(port.get("name") or "")
+                if number and number not in used:
+                    port["nodePort"] = number
 
 
 def _allocates_node_ports(spec: Spec) -> bool:
@@ -85,5 +87,5 @@ def drop_unused(after: Obj, before: Spec) -> None:
     numbers = {None, 0, *(port.get("nodePort") for port in before.get("ports") or ())}
     ports = after.get("ports") or ()
     if has_node_ports(before) and not has_node_ports(after) and all(port.get("nodePort") in numbers for port in ports):
-        for one in ports:
-            one.pop("nodePort", None)
+        for port in ports:
+            port.pop("nodePort", None)

@@ -20,7 +20,8 @@ from windlass_kinds.core.v1.services.transitions import (
 
 HEADLESS = "None"
 SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
-TOPOLOGY_MODE, TOPOLOGY_HINTS = "service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints"
+TOPOLOGY_MODE = "service.kubernetes.io/topology-mode"
+TOPOLOGY_HINTS = "service.kubernetes.io/topology-aware-hints"
 IP_MODES = ("Proxy", "VIP")
 ONLY_BALANCED = "may only be used when `type` is 'LoadBalancer'"
 MAX_AFFINITY_SECONDS = 86_400
@@ -30,7 +31,8 @@ Spec = Mapping[str, Any]
 
 def validate_service(service: Mapping[str, Any]) -> list[FieldError]:
     """Check a decoded and defaulted Service, without its status."""
-    spec, annotations = service.get("spec") or {}, annotations_of(service)
+    spec = service.get("spec") or {}
+    annotations = annotations_of(service)
     addressed = _validate_external_name(spec) if spec.get("type") == "ExternalName" else _validate_addresses(spec)
     return [
         *addressed,
@@ -51,7 +53,8 @@ def validate_service_status(service: Mapping[str, Any]) -> Iterator[FieldError]:
     if entries and not is_balanced(service.get("spec") or {}):
         yield forbidden("status.loadBalancer.ingress", "may only be used when `spec.type` is 'LoadBalancer'")
     for index, entry in enumerate(entries):
-        path, hostname = f"status.loadBalancer.ingress[{index}]", entry.get("hostname") or ""
+        path = f"status.loadBalancer.ingress[{index}]"
+        hostname = entry.get("hostname") or ""
         yield from ip_address(entry.get("ip"), f"{path}.ip")
         yield from dns_subdomain(hostname, f"{path}.hostname")
         if not names.validate_ip_address(hostname):
@@ -72,7 +75,8 @@ def validate_service_update(new: Spec, old: Spec) -> list[FieldError]:
     if not (old.get("clusterIP") and has_cluster_ip(old) and has_cluster_ip(new)):
         return found
     for name in ("clusterIPs",) if old["clusterIP"] == HEADLESS else ("clusterIPs", "ipFamilies"):
-        after, before = new.get(name) or [], old.get(name) or []
+        after = new.get(name) or []
+        before = old.get(name) or []
         if any(value != other for value, other in zip(after, before, strict=False)):
             found.append(invalid(f"spec.{name}[0]", after, "may not change once set"))
         elif len(after) < len(before) and new.get("ipFamilyPolicy") != "SingleStack":
@@ -91,7 +95,8 @@ def _validate_external_name(spec: Spec) -> list[FieldError]:
 
 
 def _validate_families(spec: Spec) -> Iterator[FieldError]:
-    families, addresses = spec.get("ipFamilies") or [], spec.get("clusterIPs") or []
+    families = spec.get("ipFamilies") or []
+    addresses = spec.get("clusterIPs") or []
     if "" in families:
         yield required(f"spec.ipFamilies[{families.index('')}]")
     if len(set(families)) < len(families):
@@ -104,7 +109,8 @@ def _validate_families(spec: Spec) -> Iterator[FieldError]:
 
 
 def _validate_addresses(spec: Spec) -> list[FieldError]:
-    address, addresses = spec.get("clusterIP") or "", spec.get("clusterIPs") or []
+    address = spec.get("clusterIP") or ""
+    addresses = spec.get("clusterIPs") or []
     headless = address == HEADLESS
     found = [] if spec.get("ports") or headless else [required("spec.ports")]
     if addresses and addresses[0] != address:
@@ -113,11 +119,11 @@ def _validate_addresses(spec: Spec) -> list[FieldError]:
         found.append(invalid("spec.clusterIPs", addresses, "may only hold up to 2 values"))
     if headless and spec.get("type") in NODE_PORT_TYPES:
         found.append(invalid("spec.clusterIPs[0]", HEADLESS, f"may not be set to 'None' for {spec['type']} services"))
-    for index, one in enumerate(addresses):
-        if one != HEADLESS:
-            found += invalid_each(f"spec.clusterIPs[{index}]", one, names.validate_ip_address(one))
+    for index, cluster_ip in enumerate(addresses):
+        if cluster_ip != HEADLESS:
+            found += invalid_each(f"spec.clusterIPs[{index}]", cluster_ip, names.validate_ip_address(cluster_ip))
         elif len(addresses) > 1:
-            found.append(invalid(f"spec.clusterIPs[{index}]", one, "'None' must be the first and only value"))
+            found.append(invalid(f"spec.clusterIPs[{index}]", cluster_ip, "'None' must be the first and only value"))
     return [*found, *_validate_families(spec)]
 
 
@@ -126,20 +132,21 @@ def _validate_ports(spec: Spec) -> list[FieldError]:
     ports = spec.get("ports") or []
     seen_names: set[str] = set()
     seen_ports: set[tuple[int, str]] = set()
-    for index, port in enumerate(ports):
-        path, name = f"spec.ports[{index}]", port.get("name") or ""
+    for index, service_port in enumerate(ports):
+        path = f"spec.ports[{index}]"
+        name = service_port.get("name") or ""
         if name:
             found += invalid_each(f"{path}.name", name, names.validate_dns1123_label(name))
         elif len(ports) > 1:
             found.append(required(f"{path}.name"))
         if name and name in seen_names:
             found.append(duplicate(f"{path}.name", name))
-        pair = (port.get("port", 0), port.get("protocol", "TCP"))
+        pair = (service_port.get("port", 0), service_port.get("protocol", "TCP"))
         if pair in seen_ports:
             found.append(duplicate(path, {"port": pair[0], "protocol": pair[1]}))
         seen_names.add(name)
         seen_ports.add(pair)
-        found += _validate_target(port.get("targetPort", 1), f"{path}.targetPort")
+        found += _validate_target(service_port.get("targetPort", 1), f"{path}.targetPort")
     return found + _validate_node_ports(spec)
 
 
@@ -152,11 +159,12 @@ def _validate_target(target: int | str, path: str) -> list[FieldError]:
 def _validate_node_ports(spec: Spec) -> list[FieldError]:
     found: list[FieldError] = []
     seen: set[tuple[int, str]] = set()
-    for index, port in enumerate(spec.get("ports") or []):
-        path, number = f"spec.ports[{index}].nodePort", port.get("nodePort")
+    for index, service_port in enumerate(spec.get("ports") or []):
+        path = f"spec.ports[{index}].nodePort"
+        number = service_port.get("nodePort")
         if not number:
             continue
-        pair = (number, port.get("protocol", "TCP"))
+        pair = (number, service_port.get("protocol", "TCP"))
         if spec.get("type") == "ClusterIP":
             found.append(forbidden(path, f"may not be used when `type` is '{spec.get('type')}'"))
         elif pair in seen:
@@ -199,12 +207,14 @@ def _validate_traffic(spec: Spec) -> list[FieldError]:
 
 
 def _validate_source_ranges(spec: Spec, annotations: Mapping[str, str]) -> Iterator[FieldError]:
-    path, ranges = "spec.loadBalancerSourceRanges", spec.get("loadBalancerSourceRanges")
+    path = "spec.loadBalancerSourceRanges"
+    ranges = spec.get("loadBalancerSourceRanges")
     if not ranges:
         if SOURCE_RANGES not in annotations:
             return
         text = annotations[SOURCE_RANGES].strip()
-        path, ranges = f"metadata.annotations[{SOURCE_RANGES}]", text.split(",") if text else []
+        path = f"metadata.annotations[{SOURCE_RANGES}]"
+        ranges = text.split(",") if text else []
     if not is_balanced(spec):
         yield forbidden(path, ONLY_BALANCED)
     for index, text in enumerate(ranges):

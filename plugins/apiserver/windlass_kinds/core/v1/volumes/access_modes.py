@@ -9,7 +9,8 @@ from windlass.apimachinery.meta import annotations_of
 from windlass.apimachinery.quantity import canonical, parse_quantity
 from windlass.errors import FieldError
 
-ONCE, ONCE_POD = "ReadWriteOnce", "ReadWriteOncePod"
+ONCE = "ReadWriteOnce"
+ONCE_POD = "ReadWriteOncePod"
 SHORT_MODES = {ONCE: "RWO", "ReadOnlyMany": "ROX", "ReadWriteMany": "RWX", ONCE_POD: "RWOP"}
 BETA_CLASS = "volume.beta.kubernetes.io/storage-class"
 ATTRIBUTES = "volumeAttributesClassName"

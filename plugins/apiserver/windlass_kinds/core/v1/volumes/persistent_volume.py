@@ -169,7 +169,8 @@ class PersistentVolumeStrategy(Strategy):
 
     def prepare_for_status(self, new: Obj, old: Obj, now: str) -> None:
         """Record the time of a change of phase, unless the client does."""
-        after, before = new.setdefault("status", {}), old.get("status") or {}
+        after = new.setdefault("status", {})
+        before = old.get("status") or {}
         known = before.get("lastPhaseTransitionTime")
         if after.get("lastPhaseTransitionTime") in (None, known):
             is_changed = after.get("phase", "Pending") != before.get("phase")

@@ -75,7 +75,8 @@ def _validate_data_source(source: Spec, path: str) -> list[FieldError]:
 
 def normalize_data_sources(spec: dict[str, Any]) -> None:
     """Copy `dataSource` to `dataSourceRef` or the other way round, in place."""
-    source, reference = spec.get("dataSource"), spec.get("dataSourceRef")
+    source = spec.get("dataSource")
+    reference = spec.get("dataSourceRef")
     if source is not None and reference is None:
         spec["dataSourceRef"] = dict(source)
     elif source is None and reference is not None:
@@ -90,7 +91,8 @@ def is_claim_or_snapshot(source: Spec) -> bool:
 
 def validate_claim_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> list[FieldError]:
     """Return the errors for the immutable fields that an update of a claim changes."""
-    after, before = dict(new.get("spec") or {}), dict(old.get("spec") or {})
+    after = dict(new.get("spec") or {})
+    before = dict(old.get("spec") or {})
     bound = (old.get("status") or {}).get("phase") == "Bound"
     found = _validate_resize(after, before, old) if bound else []
     if not before.get("volumeName"):
@@ -131,7 +133,8 @@ def validate_claim_status(status: Spec) -> Iterator[FieldError]:
 
 def _validate_resize(after: Spec, before: Spec, old: Mapping[str, Any]) -> list[FieldError]:
     """Allow growth. After a failed expansion, the request may shrink to a size above the current capacity."""
-    wanted, former = requested_storage(after), requested_storage(before)
+    wanted = requested_storage(after)
+    former = requested_storage(before)
     if wanted is None or former is None or compare(wanted, former) >= 0:
         return []
     capacity = ((old.get("status") or {}).get("capacity") or {}).get("storage")

@@ -103,7 +103,8 @@ def _validate_sources(spec: Spec, path: str) -> list[FieldError]:
     if not given:
         return [required(path, "must specify a volume type")]
     found = [forbidden(f"{path}.{source}", "may not specify more than 1 volume type") for source in given[1:]]
-    source, place = spec[given[0]], f"{path}.{given[0]}"
+    source = spec[given[0]]
+    place = f"{path}.{given[0]}"
     if given[0] == "local":
         if spec.get("nodeAffinity") is None:
             found.append(required(f"{path}.nodeAffinity", "Local volume requires node affinity"))

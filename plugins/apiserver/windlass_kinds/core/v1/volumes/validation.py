@@ -30,7 +30,8 @@ def validate_volumes(volumes: Sequence[Mapping[str, Any]], path: str) -> list[Fi
     found: list[FieldError] = []
     seen = set()
     for index, volume in enumerate(volumes):
-        item, name = f"{path}[{index}]", volume.get("name") or ""
+        item = f"{path}[{index}]"
+        name = volume.get("name") or ""
         if not name:
             found.append(required(f"{item}.name"))
         elif name in seen:
@@ -132,7 +133,8 @@ def _validate_downward_api(source: Mapping[str, Any], path: str) -> list[FieldEr
 
 def _validate_downward_file(item: Mapping[str, Any], path: str) -> list[FieldError]:
     found = _validate_file_path(item, path) + _validate_mode(item.get("mode"), f"{path}.mode")
-    field, resource = item.get("fieldRef"), item.get("resourceFieldRef")
+    field = item.get("fieldRef")
+    resource = item.get("resourceFieldRef")
     if field is not None:
         if resource is not None:
             found.append(invalid(path, "resource", "fieldRef and resourceFieldRef can not be specified simultaneously"))
@@ -167,7 +169,8 @@ def _validate_projected(source: Mapping[str, Any], path: str) -> list[FieldError
 
 
 def _validate_ephemeral(source: Mapping[str, Any], path: str) -> list[FieldError]:
-    template, item = source.get("volumeClaimTemplate"), f"{path}.volumeClaimTemplate"
+    template = source.get("volumeClaimTemplate")
+    item = f"{path}.volumeClaimTemplate"
     if template is None:
         return [required(item)]
     return validate_claim_spec(template.get("spec") or {}, f"{item}.spec")

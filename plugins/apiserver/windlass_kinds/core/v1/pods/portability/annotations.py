@@ -37,7 +37,8 @@ def _field(holder: Spec, name: str) -> Any:
 
 def copy_apparmor_annotations(pod: Obj) -> None:
     """Copy each container's AppArmor profile of a new pod from its annotation to its field."""
-    annotations, spec = annotations_of(pod), pod.get("spec") or {}
+    annotations = annotations_of(pod)
+    spec = pod.get("spec") or {}
     if not annotations or (spec.get("os") or {}).get("name") == "windows":
         return
     for container in all_containers(spec):
@@ -71,7 +72,8 @@ def validate_pod_annotations(pod: Spec, path: str) -> Iterator[FieldError]:
 
 def validate_profiles_agree(pod: Spec, path: str) -> Iterator[FieldError]:
     """Check that the AppArmor and seccomp annotations of a new pod or of a template do not contradict its fields."""
-    annotations, spec = annotations_of(pod), pod.get("spec") or {}
+    annotations = annotations_of(pod)
+    spec = pod.get("spec") or {}
     if not annotations:
         return
     fields = {POD_SECCOMP: _field(spec, "seccompProfile")}
@@ -86,7 +88,8 @@ def validate_profiles_agree(pod: Spec, path: str) -> Iterator[FieldError]:
 
 def validate_annotations_update(new: Spec, old: Spec) -> list[FieldError]:
     """Reject changes to the AppArmor and mirror annotations of a pod."""
-    after, before = annotations_of(new), annotations_of(old)
+    after = annotations_of(new)
+    before = annotations_of(old)
     return [
         forbidden(f"metadata.annotations[{key}]", "may not be added, changed or removed")
         for key in sorted({key for key, _ in after.items() ^ before.items()})

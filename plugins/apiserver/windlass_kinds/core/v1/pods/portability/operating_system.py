@@ -55,11 +55,13 @@ def validate_operating_system(spec: Spec, path: str) -> Iterator[FieldError]:
 
 
 def _validate_options(options: Spec, path: str) -> Iterator[FieldError]:
-    if (name := options.get("gmsaCredentialSpecName")) is not None:
+    name = options.get("gmsaCredentialSpecName")
+    if name is not None:
         yield from invalid_each(f"{path}.gmsaCredentialSpecName", name, names.validate_dns1123_subdomain(name))
     if not 0 < len(options.get("gmsaCredentialSpec", "-")) <= MAX_CREDENTIAL_SPEC:
         yield invalid(f"{path}.gmsaCredentialSpec", "", f"must have 1 to {MAX_CREDENTIAL_SPEC} characters")
-    if (user := options.get("runAsUserName")) is not None and not _is_user_name(user):
+    user = options.get("runAsUserName")
+    if user is not None and not _is_user_name(user):
         yield invalid(f"{path}.runAsUserName", user, "must be a Windows user name, as USER or DOMAIN\\USER")
 
 

@@ -71,7 +71,8 @@ def validate_portability(spec: Spec, path: str) -> Errors:
 
 def _validate_env(container: Spec, path: str) -> Errors:
     for index, variable in enumerate(container.get("env") or ()):
-        if not (source := variable.get("valueFrom")):
+        source = variable.get("valueFrom")
+        if not source:
             continue
         place = f"{path}.env[{index}].valueFrom"
         yield from _validate_downward_reference(source, place)

@@ -58,7 +58,8 @@ def revisions_of(scope: Scope, workload: Obj) -> dict[int, Revision]:
 
 
 def _of_replica_set(replica_set: Obj) -> Revision:
-    annotations, template = annotations_of(replica_set), replica_set["spec"]["template"]
+    annotations = annotations_of(replica_set)
+    template = replica_set["spec"]["template"]
     template["metadata"]["labels"].pop(HASH_LABEL, None)
     number = annotations.get(NUMBER, "")
     return Revision(int(number) if number.isdecimal() else 0, template, annotations.get(CHANGE_CAUSE))

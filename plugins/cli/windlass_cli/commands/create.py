@@ -132,7 +132,8 @@ def docker_registry(docker_server: str, docker_username: str, docker_password: s
 @_data_options
 def configmap(data: Mapping[str, bytes]) -> Obj:
     """Create a ConfigMap from values and files."""
-    texts, binary = {}, {}
+    texts = {}
+    binary = {}
     for key, value in data.items():
         try:
             texts[key] = value.decode()

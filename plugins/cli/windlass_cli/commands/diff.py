@@ -93,6 +93,7 @@ def _masked(secret: Obj, other: Obj, side: str) -> Obj:
     masked = secret | {
         key: mask(secret[key], other.get(key) or {}) for key in ("data", "stringData") if secret.get(key)
     }
-    if LAST_APPLIED in (annotations := annotations_of(secret)):
+    annotations = annotations_of(secret)
+    if LAST_APPLIED in annotations:
         masked["metadata"] = {**secret["metadata"], "annotations": {**annotations, LAST_APPLIED: MASK}}
     return masked

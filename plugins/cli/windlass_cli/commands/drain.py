@@ -172,7 +172,8 @@ class Evictions:
             click.echo(f"pod/{pod['metadata']['name']} evicted")
 
     async def _evict(self, client: Client, pod: Obj) -> None:
-        metadata, reported = pod["metadata"], ""
+        metadata = pod["metadata"]
+        reported = ""
         while True:
             try:
                 await client.evict(

@@ -131,7 +131,8 @@ def restart(scope: Scope, target: Target, workload: Obj) -> None:
 
 def _drop_blocked_change(scope: Scope, target: Target, workload: Obj) -> None:
     """Return to the revision that runs. A restart would otherwise wait behind a gate that does not open."""
-    cause, revisions = annotations_of(workload)[GATE_FAILED], revisions_of(scope, workload)
+    cause = annotations_of(workload)[GATE_FAILED]
+    revisions = revisions_of(scope, workload)
     if not revisions or workload["kind"] != "Deployment":
         raise WindlassError(f"{target.label} cannot restart: {cause}; fix that, and apply it again")
     running = revisions[max(revisions)]

@@ -52,7 +52,8 @@ def scale(  # noqa: PLR0913 - one per option
         patch: Obj = {"spec": {"replicas": replicas}}
         if current_replicas is not None:
             current = scope.read(path)
-            if (found := current.get("spec", {}).get("replicas", 0)) != current_replicas:
+            found = current.get("spec", {}).get("replicas", 0)
+            if found != current_replicas:
                 raise WindlassError(f"{target.label} has {found} replicas, not {current_replicas}")
             patch["metadata"] = {"resourceVersion": current["metadata"]["resourceVersion"]}
         scope.patch(path, patch, FIELD_MANAGER, dry_run=dry_run)

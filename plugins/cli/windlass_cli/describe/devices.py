@@ -29,7 +29,8 @@ class DeviceRow(NamedTuple):
 
 def read_devices(scope: Scope, nodes: Sequence[Obj], *, with_shared: bool = False) -> list[DeviceRow]:
     """Return the devices of nodes, and `with_shared` also those that belong to no single node."""
-    own, scope = scope, scope.within("")
+    own = scope
+    scope = scope.within("")
     names = {node["metadata"]["name"] for node in nodes}
     is_one_node = len(names) == 1 and not with_shared
     on_node = f"spec.nodeName={min(names)}" if is_one_node else ""
@@ -90,7 +91,8 @@ def _slice_rows(slices: Sequence[Obj], claims: Sequence[Obj] | None) -> Iterator
     specs = sorted((found["spec"] for found in slices), key=lambda spec: spec["pool"].get("generation", 0))
     latest = {(spec["driver"], spec["pool"]["name"]): spec["pool"].get("generation", 0) for spec in specs}
     for spec in specs:
-        driver, pool = spec["driver"], spec["pool"]["name"]
+        driver = spec["driver"]
+        pool = spec["pool"]["name"]
         if spec["pool"].get("generation", 0) < latest[driver, pool]:
             continue
         for device in spec.get("devices") or ():

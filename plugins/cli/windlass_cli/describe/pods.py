@@ -81,7 +81,8 @@ def _state(state: Obj | None) -> str | None:
     for name, details in (state or {}).items():
         code = f"exit code {details['exitCode']}" if "exitCode" in details else ""
         causes = ", ".join(filter(None, (details.get("reason"), code)))
-        start, end = details.get("startedAt"), details.get("finishedAt")
+        start = details.get("startedAt")
+        end = details.get("finishedAt")
         period = ""
         if start:
             period = f"from {start} to {end}" if end else f"since {start}"

@@ -68,9 +68,11 @@ def _devices(scope: Scope, node: Obj) -> Table | None:
 
 
 def _pods(scope: Scope, obj: Obj) -> Table | None:
-    if obj["kind"] in SELECT_PODS and isinstance(selector := obj.get("spec", {}).get("selector"), dict):
-        rows = _rows(scope, PODS, {"labelSelector": format_label_selector(selector)})
-        return _table(POD_COLUMNS, [row for _, row in rows])
+    if obj["kind"] in SELECT_PODS:
+        selector = obj.get("spec", {}).get("selector")
+        if isinstance(selector, dict):
+            rows = _rows(scope, PODS, {"labelSelector": format_label_selector(selector)})
+            return _table(POD_COLUMNS, [row for _, row in rows])
     return None
 
 

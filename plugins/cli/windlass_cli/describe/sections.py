@@ -29,7 +29,8 @@ def sections(obj: Obj, summary: Mapping[str, Any]) -> Obj:
 
 
 def _identity(obj: Obj) -> Obj:
-    metadata, owner = obj["metadata"], get_controller_of(obj)
+    metadata = obj["metadata"]
+    owner = get_controller_of(obj)
     annotations = {
         key: value if len(value) <= MAX_ANNOTATION_CHARACTERS else f"{value[:MAX_ANNOTATION_CHARACTERS]}..."
         for key, value in annotations_of(obj).items()

@@ -133,7 +133,8 @@ class Follower:
         async with read_stream(self._client, source.path, query) as chunks:
             async for lines in whole_lines(chunks):
                 for line in lines:
-                    if (timestamp := timestamp_of(line)) > printed:
+                    timestamp = timestamp_of(line)
+                    if timestamp > printed:
                         position.timestamp = max(position.timestamp, timestamp)
                         self._printer.print_stamped(source, line)
                 self._printer.flush()

@@ -35,7 +35,8 @@ def read_records(scope: Scope, filters: Mapping[str, str], params: Mapping[str, 
         return None
     if listed["more"] and "limit" not in filters:
         warn(f"only the newest {len(listed['items'])} pods are read; use --since, or name fewer pods")
-    if (cut := listed.get("incompleteBefore")) and _begins_before(params, parse_rfc3339(cut)):
+    cut = listed.get("incompleteBefore")
+    if cut and _begins_before(params, parse_rfc3339(cut)):
         warn(f"pods that finished before {cut} are left out, because their records were removed for space")
     return list(listed["items"])
 

@@ -61,7 +61,9 @@ class Query:
 
     def written(self, pod: Obj) -> list[Source]:
         """Return the chosen containers that have a log, each with the pod's record if the history is to be read."""
-        record, is_previous, found = pod.get("record"), self.params.get("previous"), []
+        record = pod.get("record")
+        is_previous = self.params.get("previous")
+        found = []
         for source in self.sources(pod):
             status = _status_of(pod, source.container)
             if record and "status" not in pod:  # only the history knows it

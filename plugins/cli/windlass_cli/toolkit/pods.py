@@ -15,8 +15,10 @@ CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
 def pod_selector(target: Target, obj: Obj) -> str:
     """Return the label selector of an object's pods. Raises WindlassError if it has none."""
     selector = obj.get("spec", {}).get("selector")
-    if isinstance(selector, dict) and (text := format_label_selector(selector)):
-        return text
+    if isinstance(selector, dict):
+        text = format_label_selector(selector)
+        if text:
+            return text
     advice = "; name one of its Jobs, which `windlass get jobs` lists" if target.kind.kind == "CronJob" else ""
     raise WindlassError(f"{target.label} does not select any pods{advice}")
 
@@ -29,7 +31,8 @@ def running_pod(scope: Scope, target: Target) -> Obj:
         if not pods:
             raise WindlassError(f"{target.label} has no pods; `windlass why {target.label}` shows the cause")
         pod = max(pods, key=_health)
-    name, status = pod["metadata"]["name"], pod["status"]
+    name = pod["metadata"]["name"]
+    status = pod["status"]
     # An init container can run while its pod is Pending.
     if status.get("phase") != "Running" and not any("running" in entry["state"] for entry in container_statuses(pod)):
         raise WindlassError(f"pod/{name} is not running: it is {status.get('phase')}; see `windlass why pod/{name}`")

@@ -125,7 +125,9 @@ async def _send_input(channels: Channels, stdin: int) -> None:
     # The event loop cannot wait for a regular file, or for a terminal on macOS. A daemon thread does not delay the
     # exit.
     threading.Thread(target=read, daemon=True).start()
-    while (data := await chunks.get()) and await channels.send(STDIN, data):
+    while data := await chunks.get():
+        if not await channels.send(STDIN, data):
+            break
         sent.release()
     await channels.end(STDIN)
 

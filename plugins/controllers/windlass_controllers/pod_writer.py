@@ -21,7 +21,9 @@ class PodWriter:
     """The pod writes of one controller."""
 
     def __init__(self, context: ControllerContext, expected: Expectations) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        self._client = context.client
+        self._clock = context.clock
+        self._recorder = context.recorder
         self._expected = expected
 
     async def create(self, key: str, owner: Obj, build: Build) -> Obj:
@@ -39,7 +41,8 @@ class PodWriter:
     async def _create_once(self, owner: Obj, build: Build) -> Obj:
         """Create exactly one pod, even if a response is lost: a retry uses the same name and finds the first pod."""
         namespace = owner["metadata"]["namespace"]
-        pod, uncertain = build(random_suffix()), False
+        pod = build(random_suffix())
+        uncertain = False
         for attempt in range(CREATE_ATTEMPTS):
             try:
                 return await self._client.create(PODS, pod, namespace)

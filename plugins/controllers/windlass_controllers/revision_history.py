@@ -25,7 +25,8 @@ class RevisionHistory:
     """The ControllerRevisions of one controller's workloads. `owners` is the workloads' resource."""
 
     def __init__(self, context: ControllerContext, owners: Resource) -> None:
-        self._client, self._owners = context.client, owners
+        self._client = context.client
+        self._owners = owners
         self.informer = context.informers.informer(CONTROLLERREVISIONS)
         self.informer.add_index(CONTROLLER_INDEX, controller_index)
         self.expected = Expectations(self.informer, context.clock)

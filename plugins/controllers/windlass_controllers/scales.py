@@ -10,7 +10,8 @@ class Scales:
     """Reads and writes Scales by apiVersion and kind, which it resolves through discovery."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
-        self._client, self._clock = client, clock
+        self._client = client
+        self._clock = clock
         self._resources: dict[tuple[str, str], Resource] = {}
         self._queried_at = float("-inf")
 

@@ -32,7 +32,8 @@ class WorkloadController(KeyedController):
         self, context: ControllerContext, kind: str, resource: Resource, view: Callable[[Obj], Obj] = lambda obj: obj
     ) -> None:
         super().__init__(kind.lower(), context, workers=WORKERS, gather_seconds=self._gather_seconds)
-        self._resource, self._view = resource, view
+        self._resource = resource
+        self._view = view
         self._sets = context.informers.informer(resource)
         self._pods = context.informers.informer(PODS)
         self._pods.add_index(CONTROLLER_INDEX, controller_index)

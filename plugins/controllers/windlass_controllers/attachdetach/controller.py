@@ -26,7 +26,9 @@ from windlass_controllers.expectations import Expectations
 from windlass_controllers.storageprotection.controller import USED_CLAIMS, claim_keys
 from windlass_kinds.objects.volumes import claim_ref, claims_of, driver_of, is_attach_required, is_claimed_by, node_ids
 
-VOLUME_INDEX, NODE_INDEX, DRIVER_INDEX = "attached-volume", "attached-node", "csi-driver"
+VOLUME_INDEX = "attached-volume"
+NODE_INDEX = "attached-node"
+DRIVER_INDEX = "csi-driver"
 BLOCKED = (
     'Multi-Attach error for volume "%s" Volume is already exclusively attached to one node and can\'t be '
     "attached to another"
@@ -49,16 +51,12 @@ class AttachDetachController(KeyedController):
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("attachdetach", context)
         informer = context.informers.informer
-        self._volumes, self._claims, self._pods = (
-            informer(PERSISTENTVOLUMES),
-            informer(PERSISTENTVOLUMECLAIMS),
-            informer(PODS),
-        )
-        self._drivers, self._nodes, self._attachments = (
-            informer(CSIDRIVERS),
-            informer(NODES),
-            informer(VOLUMEATTACHMENTS),
-        )
+        self._volumes = informer(PERSISTENTVOLUMES)
+        self._claims = informer(PERSISTENTVOLUMECLAIMS)
+        self._pods = informer(PODS)
+        self._drivers = informer(CSIDRIVERS)
+        self._nodes = informer(NODES)
+        self._attachments = informer(VOLUMEATTACHMENTS)
         self._pods.add_index(USED_CLAIMS, claim_keys)
         self._volumes.add_index(DRIVER_INDEX, lambda volume: [driver_of(volume)])
         self._attachments.add_index(VOLUME_INDEX, _volume_of)
@@ -167,7 +165,8 @@ class AttachDetachController(KeyedController):
             attachment["spec"]["nodeName"]: (attachment.get("status") or {}).get("attachError")
             for attachment in attachments
         }
-        reported, current = self._errors.get(name, set()), set()
+        reported = self._errors.get(name, set())
+        current = set()
         for pod in users:
             if error := errors.get(pod["spec"].get("nodeName")):
                 text = f'AttachVolume.Attach failed for volume "{name}" : {error.get("message", "")}'

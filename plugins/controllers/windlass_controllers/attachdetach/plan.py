@@ -82,7 +82,8 @@ def _list(plan: AttachPlan, node: Obj, name: str) -> None:
 
 def _unlist(plan: AttachPlan, node: Obj, attachment: Obj) -> bool:
     """Remove a volume from a node's list if it may be detached. Return whether the node can no longer mount it."""
-    node_name, listed = node["metadata"]["name"], _attached(node)
+    node_name = node["metadata"]["name"]
+    listed = _attached(node)
 
     def is_this_volume(name: str) -> bool:
         return attachment_name(name, node_name) == str(attachment["metadata"]["name"])

@@ -72,7 +72,8 @@ class CronJobController(KeyedController):
     async def _create(self, key: str, cron_job: Obj, plan: CronPlan) -> None:
         if plan.create is None:
             return
-        namespace, name = plan.create["metadata"]["namespace"], plan.create["metadata"]["name"]
+        namespace = plan.create["metadata"]["namespace"]
+        name = plan.create["metadata"]["name"]
         try:
             created = await self._client.create(JOBS, plan.create, namespace)
         except AlreadyExistsError:

@@ -66,9 +66,11 @@ def new_job(cron_job: Mapping[str, Any], due: datetime) -> Obj:
 def last_due(schedule: Schedule, earliest: datetime, now: datetime) -> tuple[datetime | None, int]:
     """Return the latest scheduled time in (earliest, now], and the number of such times, up to MAX_MISSED + 1."""
     found: datetime | None = None
-    count, moment = 0, earliest
+    count = 0
+    moment = earliest
     while (moment := schedule.next_after(moment)) <= now:
-        found, count = moment, count + 1
+        found = moment
+        count += 1
         if count > MAX_MISSED:
             # Too many to iterate over: search backwards from now instead.
             return _newest(schedule, now) or found, count
@@ -77,7 +79,8 @@ def last_due(schedule: Schedule, earliest: datetime, now: datetime) -> tuple[dat
 
 def _newest(schedule: Schedule, now: datetime) -> datetime | None:
     for back in (timedelta(hours=1), timedelta(days=1), timedelta(days=32), timedelta(days=366)):
-        found, moment = None, now - back
+        found = None
+        moment = now - back
         while (moment := schedule.next_after(moment)) <= now:
             found = moment
         if found is not None:
@@ -87,7 +90,8 @@ def _newest(schedule: Schedule, now: datetime) -> datetime | None:
 
 def plan_cron(cron_job: Mapping[str, Any], jobs: Sequence[Obj], now: datetime) -> CronPlan:
     """Return the plan for a CronJob and the Jobs that it owns. Raises ScheduleError."""
-    spec, status = cron_job["spec"], cron_job.get("status") or {}
+    spec = cron_job["spec"]
+    status = cron_job.get("status") or {}
     owned = [j for j in jobs if (get_controller_of(j) or {}).get("uid") == cron_job["metadata"]["uid"]]
     listed = {a.get("uid"): a.get("name") for a in status.get("active") or ()}
     running = [j for j in owned if not finished_as(j) and (j["metadata"]["uid"] in listed or is_scheduled(cron_job, j))]
@@ -147,12 +151,15 @@ def _job_events(owned: Sequence[Obj], running: Sequence[Obj], listed: Mapping[An
 
     As in Kubernetes, a manually created Job is not active, so the concurrency policy ignores it.
     """
-    uids, active = {j["metadata"]["uid"] for j in owned}, {j["metadata"]["uid"] for j in running}
+    uids = {j["metadata"]["uid"] for j in owned}
+    active = {j["metadata"]["uid"] for j in running}
     events = [
         ("Normal", "MissingJob", f"Active job went missing: {name}") for uid, name in listed.items() if uid not in uids
     ]
     for job in owned:
-        name, finished, uid = job["metadata"]["name"], finished_as(job), job["metadata"]["uid"]
+        name = job["metadata"]["name"]
+        finished = finished_as(job)
+        uid = job["metadata"]["uid"]
         if finished and uid in listed:
             events.append(("Normal", "SawCompletedJob", f"Saw completed job: {name}, condition: {finished}"))
         elif not finished and uid not in active:

@@ -32,7 +32,8 @@ class DaemonSetController(WorkloadController):
         Return none for a heartbeat.
         """
         name = changed["metadata"]["name"]
-        node, before = self._nodes.get("", name), self._node_facts.pop(name, None)
+        node = self._nodes.get("", name)
+        before = self._node_facts.pop(name, None)
         if node is not None:
             self._node_facts[name] = node["metadata"].get("labels"), (node.get("spec") or {}).get("taints")
         return (

@@ -10,7 +10,8 @@ from windlass_controllers.revisions import HASH_LABEL
 from windlass_controllers.taints import is_tolerated
 from windlass_kinds.objects.pods import matches_node
 
-TEMPLATE_GENERATION, GENERATION_LABEL = "deprecated.daemonset.template.generation", "pod-template-generation"
+TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
+GENERATION_LABEL = "pod-template-generation"
 NODE_NAME = "metadata.name"
 NO_EXECUTE_TAINTS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 NO_SCHEDULE_TAINTS = (
@@ -74,7 +75,8 @@ def new_pod(daemon_set: Mapping[str, Any], node_name: str, revision_hash: str, s
     """Build a pod for a node. The scheduler binds it, so it stays pending if the node lacks capacity."""
     template = daemon_set["spec"]["template"]
     # With the dash and the five-character suffix, the name fits in a 63-character DNS label.
-    prefix, spec = f"{daemon_set['metadata']['name'][:57]}-", template.get("spec") or {}
+    prefix = f"{daemon_set['metadata']['name'][:57]}-"
+    spec = template.get("spec") or {}
     overrides = {"affinity": _pinned_affinity(spec.get("affinity"), node_name), "tolerations": daemon_tolerations(spec)}
     labels = {HASH_LABEL: revision_hash}
     if generation := annotations_of(daemon_set).get(TEMPLATE_GENERATION):

@@ -60,7 +60,8 @@ class DeploymentController(KeyedController):
 
     def _keys_of_pod(self, pod: Obj) -> list[str]:
         """Only the Recreate strategy reads pods: it waits until the old ones have terminated."""
-        reference, namespace = get_controller_of(pod), pod["metadata"]["namespace"]
+        reference = get_controller_of(pod)
+        namespace = pod["metadata"]["namespace"]
         if reference is None or reference["kind"] != "ReplicaSet":
             return []
         replica_set = self._sets.get(namespace, reference["name"])
@@ -94,7 +95,8 @@ class DeploymentController(KeyedController):
 
     def _delay_first_status(self, key: str, observed: Observed, plan: DeploymentPlan) -> float:
         """Return how much longer the status waits for the first ReplicaSet to report, or 0."""
-        now, sets = self._clock.monotonic(), observed.replica_sets
+        now = self._clock.monotonic()
+        sets = observed.replica_sets
         if plan.create is not None and not sets and not (observed.deployment.get("status") or {}).get("conditions"):
             self._first_status_due[key] = now + FIRST_STATUS_SECONDS
         left = self._first_status_due.get(key, now) - now

@@ -62,7 +62,9 @@ class DeploymentPlan:
 
 def plan_deployment(observed: Observed) -> DeploymentPlan:
     """Return the next step."""
-    deployment, sets, plan = observed.deployment, observed.replica_sets, DeploymentPlan()
+    deployment = observed.deployment
+    sets = observed.replica_sets
+    plan = DeploymentPlan()
     new = find_new(deployment, sets)
     old = old_sets(sets, new)
     if not is_being_deleted(deployment):
@@ -145,7 +147,8 @@ def _created(name: str) -> Obj:
 
 def _first_progress(deployment: Obj, new: Obj) -> Obj | None:
     """Return the first Progressing condition for a ReplicaSet that exists; None if its new pods are the progress."""
-    status, name = deployment.get("status") or {}, new["metadata"]["name"]
+    status = deployment.get("status") or {}
+    name = new["metadata"]["name"]
     if total([new], "replicas") > int(status.get("updatedReplicas") or 0):
         return None
     is_younger = (new["metadata"].get("creationTimestamp") or "") >= deployment["metadata"].get("creationTimestamp", "")

@@ -94,7 +94,8 @@ def template_hash(template: Mapping[str, Any], collision_count: int) -> str:
 
 def new_replica_set(deployment: Mapping[str, Any], replicas: int, annotations: Mapping[str, str]) -> Obj:
     """Return the ReplicaSet for the Deployment's template."""
-    spec, metadata = deployment["spec"], deployment["metadata"]
+    spec = deployment["spec"]
+    metadata = deployment["metadata"]
     template = spec["template"]
     label = {HASH_LABEL: template_hash(template, int((deployment.get("status") or {}).get("collisionCount") or 0))}
     labels = {**labels_of(template), **label}
@@ -133,6 +134,7 @@ def plan_cleanup(deployment: Mapping[str, Any], old: Sequence[Obj], revision_of:
 
 
 def _is_empty(replica_set: Mapping[str, Any]) -> bool:
-    status, metadata = replica_set.get("status") or {}, replica_set["metadata"]
+    status = replica_set.get("status") or {}
+    metadata = replica_set["metadata"]
     settled = int(metadata.get("generation") or 0) <= int(status.get("observedGeneration") or 0)
     return not wanted_replicas(replica_set) and not status.get("replicas") and settled

@@ -36,7 +36,8 @@ def surge_and_unavailable(deployment: Mapping[str, Any]) -> tuple[int, int]:
 
 def size_of_new(deployment: Mapping[str, Any], new: Mapping[str, Any] | None, old: Sequence[Obj]) -> int:
     """Return the size that the new ReplicaSet may have now."""
-    wanted, current = wanted_replicas(deployment), wanted_replicas(new) if new is not None else 0
+    wanted = wanted_replicas(deployment)
+    current = wanted_replicas(new) if new is not None else 0
     if not is_rolling(deployment) or current > wanted:
         return wanted
     surge, _ = surge_and_unavailable(deployment)
@@ -111,7 +112,8 @@ def _proportional(deployment: Mapping[str, Any], active: Sequence[Obj]) -> Sizes
     difference = allowed - sum(map(wanted_replicas, active))
     youngest_first = list(reversed(active)) if difference > 0 else list(active)
     ordered = sorted(youngest_first, key=lambda rs: -wanted_replicas(rs))
-    sizes, left = {}, difference
+    sizes = {}
+    left = difference
     for rs in ordered:
         share = _share(rs, wanted + surge, difference) if difference else 0
         share = max(min(share, left), 0) if difference > 0 else min(max(share, left), 0)

@@ -14,9 +14,13 @@ from windlass_controllers.pods import wanted_replicas
 from windlass_kinds.objects.pods import COMPLETED, PODS_LOST
 from windlass_kinds.objects.workloads import is_gated
 
-AVAILABLE, PROGRESSING, FAILURE = "Available", "Progressing", "ReplicaFailure"
-NEW_AVAILABLE, TIMED_OUT = "NewReplicaSetAvailable", "ProgressDeadlineExceeded"
-PAUSED, RESUMED = "DeploymentPaused", "DeploymentResumed"
+AVAILABLE = "Available"
+PROGRESSING = "Progressing"
+FAILURE = "ReplicaFailure"
+NEW_AVAILABLE = "NewReplicaSetAvailable"
+TIMED_OUT = "ProgressDeadlineExceeded"
+PAUSED = "DeploymentPaused"
+RESUMED = "DeploymentResumed"
 GATED = "DeploymentGated"
 ALL_COMPLETED = {"type": COMPLETED, "status": "True", "reason": "PodsCompleted", "message": "Its pods exited with 0."}
 
@@ -63,7 +67,8 @@ def plan_status(
     `progress` is the reason and message of a Progressing condition caused by this sync, such as a new ReplicaSet.
     """
     status = counts(deployment, new, all_sets)
-    moment, age = rfc3339(now), age or wall_age(now)
+    moment = rfc3339(now)
+    age = age or wall_age(now)
     conditions = _with(_conditions(deployment), _available(deployment, status), moment)
     conditions = _with(conditions, _progressing(deployment, status, new, age, progress), moment)
     failure = find_condition((new.get("status") or {}).get("conditions"), FAILURE) if new is not None else None

@@ -56,7 +56,8 @@ def plan_budget(
 
 
 def _expected_and_desired(spec: Mapping[str, Any], count: int, scale: int) -> tuple[int, int]:
-    unavailable, available = spec.get("maxUnavailable"), spec.get("minAvailable")
+    unavailable = spec.get("maxUnavailable")
+    available = spec.get("minAvailable")
     if unavailable is not None:
         return scale, max(0, scale - pod_count(unavailable, scale))
     if available is None:
@@ -86,7 +87,8 @@ def _disrupted(
 
 def failed_status(budget: Mapping[str, Any], why: str, now: datetime) -> Obj:
     """Return a status that allows no disruption, because the expected number of pods is unknown."""
-    before, generation = budget.get("status") or {}, budget["metadata"].get("generation") or 0
+    before = budget.get("status") or {}
+    generation = budget["metadata"].get("generation") or 0
     condition = {
         "type": DISRUPTION_ALLOWED,
         "status": "False",

@@ -67,7 +67,8 @@ def ports_of(service: Mapping[str, Any], named: NamedPorts) -> PortSet:
     """Return a pod's ports for a Service. The set is empty for a headless Service without ports."""
     found = []
     for port in (service.get("spec") or {}).get("ports") or ():
-        target, protocol = port.get("targetPort") or port["port"], port.get("protocol") or "TCP"
+        target = port.get("targetPort") or port["port"]
+        protocol = port.get("protocol") or "TCP"
         number = target if isinstance(target, int) else named.get((target, protocol))
         if number is not None:
             application = port.get("appProtocol") or ""
@@ -79,7 +80,8 @@ def ports_of(service: Mapping[str, Any], named: NamedPorts) -> PortSet:
 
 def endpoint_of(service: Mapping[str, Any], pod: Mapping[str, Any], addresses: Sequence[str], zone: str) -> Obj:
     """Build one endpoint."""
-    spec, metadata = pod["spec"], pod["metadata"]
+    spec = pod["spec"]
+    metadata = pod["metadata"]
     publish = bool((service.get("spec") or {}).get("publishNotReadyAddresses"))
     terminating = is_being_deleted(pod)
     serving = is_ready(pod)

@@ -33,7 +33,8 @@ def zone_of(node: Mapping[str, Any]) -> str:
 
 def weight_of(node: Mapping[str, Any]) -> tuple[str, int] | None:
     """Return a Node's zone and allocatable millicores, or None if its traffic is not counted."""
-    status, labels = node.get("status") or {}, labels_of(node)
+    status = node.get("status") or {}
+    labels = labels_of(node)
     if not CONTROL_PLANE_LABELS.isdisjoint(labels) or not is_condition_true(status.get("conditions"), "Ready"):
         return None
     return zone_of(node), cpu_millis((status.get("allocatable") or {}).get("cpu", "0"))

@@ -142,7 +142,8 @@ def _plan_group(
     left = list(unplaced.values())
     for _, now, written in sorted(kept, key=lambda k: (not k[2], -len(k[1]))):
         if left and (written or len(left) <= MAX_ENDPOINTS - len(now)):
-            taken, left = left[: MAX_ENDPOINTS - len(now)], left[MAX_ENDPOINTS - len(now) :]
+            taken = left[: MAX_ENDPOINTS - len(now)]
+            left = left[MAX_ENDPOINTS - len(now) :]
             now.extend(taken)
     for current, now, written in kept:
         if not now:

@@ -25,5 +25,6 @@ class SliceWriter:
         while plan.update:
             self.expected.wrote(key, await update_existing(self._client, ENDPOINTSLICES, plan.update.pop(0)))
         while plan.delete:
-            if await delete_existing(self._client, ENDPOINTSLICES, obsolete := plan.delete.pop(0)):
+            obsolete = plan.delete.pop(0)
+            if await delete_existing(self._client, ENDPOINTSLICES, obsolete):
                 self.expected.deleted(key, obsolete)

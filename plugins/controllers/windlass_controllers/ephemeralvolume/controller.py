@@ -34,7 +34,8 @@ class EphemeralVolumeController(KeyedController):
         pod = self._pods.get(*split_key(key))
         if pod is None or not needs_claims(pod):
             return None
-        namespace, again = pod["metadata"]["namespace"], None
+        namespace = pod["metadata"]["namespace"]
+        again = None
         for volume in ephemeral_volumes(pod):
             try:
                 claim = missing_claim(pod, volume, lambda name: self._claims.get(namespace, name))

@@ -73,7 +73,8 @@ def stabilize(behavior: ObjView, replicas: int, recommended: int, history: Histo
         since = now - (default_seconds if seconds is None else seconds)
         return [recommended, *(wanted for moment, wanted in history.recommendations if moment > since)]
 
-    lowest, highest = min(recent("scaleUp", 0)), max(recent("scaleDown", DOWN_WINDOW_SECONDS))
+    lowest = min(recent("scaleUp", 0))
+    highest = max(recent("scaleDown", DOWN_WINDOW_SECONDS))
     return min(max(replicas, lowest), highest)
 
 
@@ -81,11 +82,13 @@ def _allow(
     spec: ObjView, behavior: ObjView, replicas: int, wanted: int, history: History, now: float
 ) -> tuple[int, tuple[str, str]]:
     if wanted > replicas:
-        limit, highest = max(replicas, up_limit(behavior["scaleUp"], replicas, history, now)), spec["maxReplicas"]
+        limit = max(replicas, up_limit(behavior["scaleUp"], replicas, history, now))
+        highest = spec["maxReplicas"]
         if wanted > min(limit, highest):
             return (limit, TOO_FAST_UP) if highest > limit else (highest, TOO_MANY)
     if wanted < replicas:
-        limit, lowest = min(replicas, down_limit(behavior["scaleDown"], replicas, history, now)), spec["minReplicas"]
+        limit = min(replicas, down_limit(behavior["scaleDown"], replicas, history, now))
+        lowest = spec["minReplicas"]
         if wanted < max(limit, lowest):
             return (limit, TOO_FAST_DOWN) if lowest < limit else (lowest, TOO_FEW)
     return wanted, WITHIN

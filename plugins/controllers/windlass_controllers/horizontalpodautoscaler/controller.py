@@ -67,12 +67,14 @@ class HorizontalPodAutoscalerController(KeyedController):
         wait = state.due - self._clock.monotonic()
         if wait > 0 and state.spec == autoscaler["spec"]:
             return wait  # only its status or metadata changed
-        state.spec, state.due = autoscaler["spec"], self._clock.monotonic() + PERIOD_SECONDS
+        state.spec = autoscaler["spec"]
+        state.due = self._clock.monotonic() + PERIOD_SECONDS
         await self._evaluate(key, autoscaler, state)
         return PERIOD_SECONDS
 
     async def _evaluate(self, key: str, autoscaler: Obj, state: AutoscalerState) -> None:
-        spec, namespace = autoscaler["spec"], autoscaler["metadata"]["namespace"]
+        spec = autoscaler["spec"]
+        namespace = autoscaler["metadata"]["namespace"]
         target = spec["scaleTargetRef"]
         kind = target.get("apiVersion", ""), target["kind"]
         try:
@@ -99,7 +101,8 @@ class HorizontalPodAutoscalerController(KeyedController):
 
     async def _recommend(self, key: str, autoscaler: Obj, scale: Obj, state: AutoscalerState) -> Decision:
         """Read the metrics and compute the desired replicas."""
-        namespace, selector = autoscaler["metadata"]["namespace"], (scale.get("status") or {}).get("selector") or ""
+        namespace = autoscaler["metadata"]["namespace"]
+        selector = (scale.get("status") or {}).get("selector") or ""
         wanted = Selection(parse_label_selector(selector), (namespace,))
         self._targets.put(key, [wanted] if selector else ())
         pods = await self._pods.select_in_slices(wanted)

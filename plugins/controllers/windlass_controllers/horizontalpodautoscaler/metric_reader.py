@@ -54,11 +54,14 @@ class MetricReader:
     """Reads container usage from the resource metrics API, and all other metrics from the metrics sources."""
 
     def __init__(self, client: Client, clock: Clock, sources: Mapping[str, MetricsSource]) -> None:
-        self._client, self._clock, self._sources = client, clock, sources
+        self._client = client
+        self._clock = clock
+        self._sources = sources
 
     async def read(self, metric: Part, target: Target) -> Proposal | Failure:
         """Return the proposal of one metric in a spec, or why it is unavailable. Raises only on cancellation."""
-        kind, source = metric["type"], metric[METRIC_SOURCE_FIELDS[metric["type"]]]
+        kind = metric["type"]
+        source = metric[METRIC_SOURCE_FIELDS[metric["type"]]]
         try:
             replicas, name, current = await self._readers[kind](self, source, target)
         except (ApiError, MetricError) as error:
@@ -68,7 +71,9 @@ class MetricReader:
         return Proposal(replicas, name, {"type": kind, METRIC_SOURCE_FIELDS[kind]: {**identity, "current": current}})
 
     async def _resource(self, source: Part, target: Target) -> tuple[int, str, Obj]:
-        resource, container, wanted = source["name"], source.get("container", ""), source["target"]
+        resource = source["name"]
+        container = source.get("container", "")
+        wanted = source["target"]
         is_amount = wanted.get("averageValue") is not None
         try:
             samples = await self._usage(target, resource, container)
@@ -117,7 +122,8 @@ class MetricReader:
         return replicas, f"pods metric {query.name}", current
 
     async def _object(self, source: Part, target: Target) -> tuple[int, str, Obj]:
-        query, described = _query(source, target), source["describedObject"]
+        query = _query(source, target)
+        described = source["describedObject"]
         value = await self._query_sources(query, lambda provider: provider.object_metric(query, described))
         replicas, current = await _by_value(source["target"], round(value * 1000), target)
         return replicas, f"{described['kind']} metric {query.name}", current

@@ -33,7 +33,8 @@ class PublishedMetrics:
     """Scrapes pods through the API server's proxy. A Service's metric is the sum over its pods."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
-        self._client, self._clock = client, clock
+        self._client = client
+        self._clock = clock
         self._totals: dict[tuple[str, str, str], tuple[float, float]] = {}
         self._slots = asyncio.Semaphore(CONCURRENT_PODS)
 
@@ -44,7 +45,8 @@ class PublishedMetrics:
 
         async def scrape() -> None:
             for pod in publishing:
-                if (value := await self._value(query, pod)) is not None:
+                value = await self._value(query, pod)
+                if value is not None:
                     found[pod["metadata"]["name"]] = value
 
         await every(*(scrape() for _ in range(CONCURRENT_PODS)))
@@ -70,7 +72,8 @@ class PublishedMetrics:
     async def _value(self, query: MetricQuery, pod: Pod) -> float | None:
         """Return a pod's value. None if it does not respond, lacks the metric, or a rate needs a second sample."""
         metadata = pod["metadata"]
-        port, path = _annotation(pod, "port") or "80", (_annotation(pod, "path") or "/metrics").lstrip("/")
+        port = _annotation(pod, "port") or "80"
+        path = (_annotation(pod, "path") or "/metrics").lstrip("/")
         try:
             async with self._slots:
                 response = await self._client.raw(
@@ -81,7 +84,8 @@ class PublishedMetrics:
             return None
         if total is None or not is_counter:
             return total
-        key, now = (metadata["uid"], query.name, str(query.selector)), self._clock.monotonic()
+        key = (metadata["uid"], query.name, str(query.selector))
+        now = self._clock.monotonic()
         self._forget(now - FORGET_SECONDS)
         before = self._totals.pop(key, None)
         self._totals[key] = (now, total)

@@ -126,7 +126,8 @@ def requests_of(pods: Iterable[Pod], resource: str, container: str = "") -> dict
 
 
 def _request_of(pod: Pod, resource: str, container: str) -> int:
-    spec, name = pod["spec"], pod["metadata"]["name"]
+    spec = pod["spec"]
+    name = pod["metadata"]["name"]
     if not container and (spec.get("resources") or {}).get("requests"):
         amount = pod_requests(spec).get(resource)
         if amount is None:
@@ -155,7 +156,9 @@ class Groups:
 
 def group_pods(pods: Iterable[Pod], samples: Mapping[str, Sample], now: datetime, *, is_cpu: bool) -> Groups:
     """Group pods into those with usable metrics, those that are starting, and those without metrics."""
-    ready, unready, missing = set(), set(), set()
+    ready = set()
+    unready = set()
+    missing = set()
     for pod in pods:
         name = pod["metadata"]["name"]
         if is_being_deleted(pod) or phase_of(pod) == "Failed":
@@ -178,7 +181,8 @@ def _is_starting(pod: Pod, sample: Sample, now: datetime) -> bool:
     condition = find_condition(status.get("conditions"), "Ready")
     if condition is None or not status.get("startTime") or not condition.get("lastTransitionTime"):
         return True
-    started, changed = parse_rfc3339(status["startTime"]), parse_rfc3339(condition["lastTransitionTime"])
+    started = parse_rfc3339(status["startTime"])
+    changed = parse_rfc3339(condition["lastTransitionTime"])
     is_unready = condition["status"] == "False"
     if started + CPU_INITIALIZATION > now and not is_future(started, now):
         return is_unready or (sample.taken_at is not None and sample.taken_at < changed + sample.window)

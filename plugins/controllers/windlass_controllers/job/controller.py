@@ -73,7 +73,8 @@ class JobController(KeyedController):
         if not (self._expected.are_met(key) and self._written.are_met(key)):
             return 1.0
         namespace, name = split_key(key)
-        job, pods = self._jobs.get(namespace, name), self._pods.by_index(OPEN_INDEX, key)
+        job = self._jobs.get(namespace, name)
+        pods = self._pods.by_index(OPEN_INDEX, key)
         await self._release_strays(key, job, pods)
         if job is None:
             self._batch_sizes.pop(key, None)

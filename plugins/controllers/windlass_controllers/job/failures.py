@@ -56,7 +56,8 @@ def match_failure_policy(job: Mapping[str, Any], pod: Mapping[str, Any]) -> Fail
 
 
 def _matches_code(requirement: Mapping[str, Any], pod: Mapping[str, Any]) -> tuple[str, int] | None:
-    wanted, values = requirement.get("containerName"), requirement.get("values") or ()
+    wanted = requirement.get("containerName")
+    values = requirement.get("values") or ()
     for name, code in _exit_codes(pod):
         if code == 0 or (wanted and name != wanted):
             continue

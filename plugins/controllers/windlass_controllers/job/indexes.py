@@ -21,7 +21,8 @@ class IndexSet(AbstractSet[int]):
     def __init__(self, intervals: Iterable[range] = ()) -> None:
         self.intervals: list[range] = []
         for interval in sorted(filter(None, intervals), key=_start):
-            if self.intervals and interval.start <= (last := self.intervals[-1]).stop:
+            if self.intervals and interval.start <= self.intervals[-1].stop:
+                last = self.intervals[-1]
                 self.intervals[-1] = range(last.start, max(last.stop, interval.stop))
             else:
                 self.intervals.append(interval)

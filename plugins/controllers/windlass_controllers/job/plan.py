@@ -62,7 +62,8 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime, age: Ag
     age = age or wall_age(now)
     counted = tally(job, pods)
     written = limit_uncounted(job, counted, pods)
-    spec, before = job["spec"], job.get("status") or {}
+    spec = job["spec"]
+    before = job.get("status") or {}
     conditions = list(before.get("conditions") or ())
     plan = JobPlan(status={}, release=written.release)
     if finished_as(job):
@@ -71,7 +72,8 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime, age: Ag
         return plan
     started = before.get("startTime")
     if not spec.get("suspend") and (started is None or is_condition_true(conditions, "Suspended")):
-        conditions, started = _resume(plan, conditions, now), rfc3339(now)  # resuming restarts the deadline
+        conditions = _resume(plan, conditions, now)
+        started = rfc3339(now)  # resuming restarts the deadline
     outcome = _outcome(spec, conditions, counted, deadline_start(job, started), age)
     if outcome is not None:
         started = started or rfc3339(now)  # a suspended Job can finish without having run
@@ -256,7 +258,8 @@ def _awaited(spec: Mapping[str, Any], counted: Tally) -> Sequence[Obj]:
 
 
 def _wanted_plain(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: datetime, age: Age) -> list[PodWanted]:
-    completions, parallelism = spec.get("completions"), int(spec.get("parallelism") or 0)
+    completions = spec.get("completions")
+    parallelism = int(spec.get("parallelism") or 0)
     if completions is None:
         target = len(counted.active) if counted.all_succeeded else parallelism
     else:

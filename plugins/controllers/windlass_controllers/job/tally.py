@@ -94,7 +94,8 @@ class Tally:
 
 def tally(job: Mapping[str, Any], pods: Sequence[Obj]) -> Tally:
     """Count a Job's pods on top of its status."""
-    spec, status = job["spec"], job.get("status") or {}
+    spec = job["spec"]
+    status = job.get("status") or {}
     indexed = spec.get("completionMode") == "Indexed"
     completions = int(spec.get("completions") or 0)
     counts = Tally(succeeded=int(status.get("succeeded") or 0), failed=int(status.get("failed") or 0))
@@ -160,7 +161,8 @@ def _take(counts: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> 
 
 def _take_success(counts: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> None:
     """List a success as uncounted. In an Indexed Job, a pod with an invalid or completed index is ignored."""
-    uid, index = pod["metadata"]["uid"], index_of(pod)
+    uid = pod["metadata"]["uid"]
+    index = index_of(pod)
     if uid in counts.uncounted_failed:  # it was deleted while it ran, and is listed as a failure
         return
     if not indexed:
@@ -190,7 +192,8 @@ def _take_failure(counts: Tally, job: Mapping[str, Any], pod: Obj, index: int | 
 
 
 def _finished_at(pod: Mapping[str, Any]) -> str:
-    status, metadata = pod.get("status") or {}, pod["metadata"]
+    status = pod.get("status") or {}
+    metadata = pod["metadata"]
     ends = [
         str(entry["state"]["terminated"].get("finishedAt") or "")
         for entry in status.get("containerStatuses") or ()

@@ -20,7 +20,8 @@ def new_pod(job: Mapping[str, Any], wanted: PodWanted, suffix: str) -> Obj:
     tail = "" if wanted.index is None else f"-{wanted.index}"
     prefix = f"{name[: MAX_BASE - len(tail)]}{tail}-"
     pod = pod_from_template(job, job["spec"]["template"], prefix + suffix, prefix, {})
-    metadata, spec = pod["metadata"], pod["spec"]
+    metadata = pod["metadata"]
+    spec = pod["spec"]
     metadata["finalizers"] = [*metadata.get("finalizers", ()), FINALIZER]
     if wanted.index is not None:
         metadata["labels"][ANNOTATION] = str(wanted.index)

@@ -15,7 +15,9 @@ from windlass_controllers.endpointslice.writer import SliceWriter
 from windlass_controllers.networkpolicy.plan import PeerSelection, plan_policy
 from windlass_kinds.objects.access import POLICY_LABEL, all_pod_peers
 
-POLICY_INDEX, NAMESPACE_INDEX, PEER_INDEX = "policy", "reach", "peer"
+POLICY_INDEX = "policy"
+NAMESPACE_INDEX = "reach"
+PEER_INDEX = "peer"
 ANYWHERE = "*"
 
 

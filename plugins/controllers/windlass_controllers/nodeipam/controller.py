@@ -39,7 +39,8 @@ class NodeIpamController(KeyedController):
         node = new or old
         if node is None:
             return
-        name, cidrs = node["metadata"]["name"], pod_cidrs(node)
+        name = node["metadata"]["name"]
+        cidrs = pod_cidrs(node)
         for part in self._ranges:
             if new is None:
                 part.release(name)
@@ -73,7 +74,8 @@ class NodeIpamController(KeyedController):
 
     def _overlap_problem(self, node: Obj) -> str:
         """Return which node already uses addresses of a node's preset range, or '' if none does."""
-        own, cidrs = node["metadata"]["name"], pod_cidrs(node)
+        own = node["metadata"]["name"]
+        cidrs = pod_cidrs(node)
         for name in sorted({name for part in self._ranges for name in part.neighbours(own)}):
             other = self._nodes.get("", name)
             if other is not None and overlap(cidrs, pod_cidrs(other)):

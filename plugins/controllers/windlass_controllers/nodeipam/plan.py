@@ -49,7 +49,8 @@ class ClusterRange:
             return None
         while self._next in self._owners:
             self._next = (self._next + 1) % self._count
-        part, self._next = self._next, (self._next + 1) % self._count
+        part = self._next
+        self._next = (self._next + 1) % self._count
         self._owners[part] = {node}
         self._held.setdefault(node, set()).add(part)
         address_type = type(self.network.network_address)
@@ -59,7 +60,8 @@ class ClusterRange:
         found = _network(cidr)
         if found is None or found.version != self.network.version:
             return ()
-        base, end = int(self.network.network_address), int(self.network.broadcast_address)
+        base = int(self.network.network_address)
+        end = int(self.network.broadcast_address)
         first = max(int(found.network_address), base)
         last = min(int(found.broadcast_address), end)
         return range((first - base) // self._size, (last - base) // self._size + 1) if first <= last else ()

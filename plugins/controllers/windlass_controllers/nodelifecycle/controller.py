@@ -33,7 +33,8 @@ LEASE_NAMESPACE = "kube-node-lease"
 CHECK_SECONDS = 5.0
 CONFIRMED_SECONDS = 1.0
 """How long a read of a Node justifies marking its pods. On a slow API server, it may recover before the last one."""
-NODE_INDEX, READY_INDEX = "node", "ready"
+NODE_INDEX = "node"
+READY_INDEX = "ready"
 
 
 def node_index(pod: Mapping[str, Any]) -> list[str]:
@@ -88,7 +89,8 @@ class NodeLifecycleController(KeyedController):
 
     def _heartbeat_age_seconds(self, node: Obj) -> float:
         """Return the seconds since the Lease last changed, or the node's status if it has no Lease."""
-        name, now = node["metadata"]["name"], self._clock.monotonic()
+        name = node["metadata"]["name"]
+        now = self._clock.monotonic()
         lease = self._leases.get(LEASE_NAMESPACE, name)
         beat = _renew_time(lease)
         if lease is None:
@@ -107,7 +109,8 @@ class NodeLifecycleController(KeyedController):
             lease = await self._client.get(LEASES, name, LEASE_NAMESPACE)
         except NotFoundError:
             return False
-        renewed, now = _renew_time(lease), self._clock.monotonic()
+        renewed = _renew_time(lease)
+        now = self._clock.monotonic()
         if renewed == cached:
             return False
         if self._read.get(name, ("", 0.0))[0] != renewed:
@@ -152,7 +155,8 @@ class NodeLifecycleController(KeyedController):
             return False
 
     async def _set_taints(self, node: Obj) -> None:
-        may_evict, ready = False, self._nodes.count(READY_INDEX, "True")
+        may_evict = False
+        ready = self._nodes.count(READY_INDEX, "True")
         if needs_eviction(node):
             may_evict = self._limiter.may_evict(eviction_rate(len(self._nodes.keys), ready), self._clock.monotonic())
         all_nodes_down = ready_status(node) != "True" and not ready

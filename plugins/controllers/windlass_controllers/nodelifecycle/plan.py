@@ -12,7 +12,8 @@ GRACE_SECONDS = 40.0
 # kube-controller-manager's defaults for the unhealthy zone threshold, the large cluster size and the eviction rates.
 UNHEALTHY_FRACTION = 0.55
 LARGE_CLUSTER = 50
-NORMAL_RATE, SLOW_RATE = 0.1, 0.01
+NORMAL_RATE = 0.1
+SLOW_RATE = 0.01
 HEARTBEAT_CONDITIONS = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 _PRESSURE = {
     "MemoryPressure": "node.kubernetes.io/memory-pressure",
@@ -82,7 +83,8 @@ def plan_taints(
 
 
 def _wanted(node: Mapping[str, Any], *, evicts: bool) -> list[tuple[str, str]]:
-    spec, conditions = node.get("spec") or {}, (node.get("status") or {}).get("conditions")
+    spec = node.get("spec") or {}
+    conditions = (node.get("status") or {}).get("conditions")
     key = {"False": NOT_READY, "Unknown": UNREACHABLE}.get(ready_status(node))
     wanted: list[tuple[str, str]] = []
     if key is not None:

@@ -27,7 +27,8 @@ def plan_modification(claim: Obj, volume: Obj) -> Step:
     """Mark a bound claim's change of class as infeasible, unless its volume is a CSI driver's."""
     if driver_of(volume) and MADE_BY_NODE not in annotations_of(volume):
         return NOTHING
-    wanted, event = attributes_class_of(claim), None
+    wanted = attributes_class_of(claim)
+    event = None
     status = {key: value for key, value in claim["status"].items() if key != MODIFICATION}
     if wanted and wanted != attributes_class_of(volume):
         status[MODIFICATION] = {"targetVolumeAttributesClassName": wanted, "status": "Infeasible"}

@@ -35,12 +35,18 @@ from windlass_kinds.objects.volumes import (
     storage_class_of,
 )
 
-CLAIM, VOLUME, WAITING = "claim:", "volume:", "waiting:"
-CLAIM_INDEX, WAITING_INDEX, COPY_INDEX, PROVISIONER_INDEX = "claim", "waiting", "copy", "maker"
+CLAIM = "claim:"
+VOLUME = "volume:"
+WAITING = "waiting:"
+CLAIM_INDEX = "claim"
+WAITING_INDEX = "waiting"
+COPY_INDEX = "copy"
+PROVISIONER_INDEX = "maker"
 NO_CLASS_KEY = "no class"
 REPORT_AGAIN_SECONDS = 900.0
 MAX_REPORTED = 4096
-ENQUEUE_COST, CANDIDATE_COST = 5, 10
+ENQUEUE_COST = 5
+CANDIDATE_COST = 10
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
 

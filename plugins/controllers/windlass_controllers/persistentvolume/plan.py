@@ -205,7 +205,8 @@ def _unbind(volume: Obj, now: str) -> Step:
 
 def _release(volume: Obj, now: str) -> Step:
     """Mark the volume as Released, and then as Failed if nothing can reclaim it."""
-    phase, policy = phase_of(volume), volume["spec"].get("persistentVolumeReclaimPolicy") or "Retain"
+    phase = phase_of(volume)
+    policy = volume["spec"].get("persistentVolumeReclaimPolicy") or "Retain"
     if phase not in ("Released", "Failed"):
         return volume_phase(volume, "Released", now)
     if phase == "Failed" or policy == "Retain" or is_being_deleted(volume):

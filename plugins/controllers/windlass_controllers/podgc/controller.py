@@ -31,7 +31,8 @@ from windlass_controllers.podgc.plan import (
 from windlass_controllers.pods import observed_generation, phase_of
 from windlass_controllers.taints import is_out_of_service
 
-ENDED, ENDED_INDEX = "ended", "ended"
+ENDED = "ended"
+ENDED_INDEX = "ended"
 COUNT_SECONDS = 20.0
 
 

@@ -62,7 +62,8 @@ class ReplicaSetController(WorkloadController):
             plan = await compute(plan_replicas, replica_set, owned, self._clock.now())
             failure = await self._apply(key, replica_set, plan, created)
         problem = (failure[0], str(failure[1])) if failure is not None else None
-        now, age = self._clock.now(), self._ages.of(key)
+        now = self._clock.now()
+        age = self._ages.of(key)
         status, again = await compute(plan_status, replica_set, owned + created, now, problem, age)
         if self._resource != REPLICASETS:
             del status["terminatingReplicas"]  # a ReplicationController has no such field

@@ -86,7 +86,8 @@ def rank_for_deletion(pods: Sequence[Obj], now: datetime, limit: int = BURST) ->
     per_node = Counter(pod["spec"].get("nodeName") for pod in pods if pod["spec"].get("nodeName"))
 
     def rank(pod: Obj) -> tuple[Any, ...]:
-        node, since = pod["spec"].get("nodeName"), ready_since(pod)
+        node = pod["spec"].get("nodeName")
+        since = ready_since(pod)
         return (
             bool(node),
             _PHASES.get(phase_of(pod), 2),
@@ -142,9 +143,11 @@ def plan_status(
 
     `failure` is the reason and message of a rejected creation or deletion.
     """
-    spec, before = replica_set["spec"], replica_set.get("status") or {}
+    spec = replica_set["spec"]
+    before = replica_set.get("status") or {}
     template_labels = labels_of(spec.get("template") or {})
-    active, completed = [pod for pod in owned if is_active(pod)], completed_pods(replica_set, owned)
+    active = [pod for pod in owned if is_active(pod)]
+    completed = completed_pods(replica_set, owned)
     age = age or wall_age(now)
     waits = [seconds_until_available(pod, int(spec.get("minReadySeconds") or 0), age) for pod in active]
     waits += [0.0] * len(completed)  # a rollout must not wait for them

@@ -37,7 +37,8 @@ class ResourceQuotaController(KeyedController):
 
     def _keys(self, quota: Obj) -> list[str]:
         """Enqueue a quota at once if its limits are not enforced yet. Batch changes that are only charges."""
-        bounds, enforced = (quota.get("spec") or {}).get("hard") or {}, (quota.get("status") or {}).get("hard")
+        bounds = (quota.get("spec") or {}).get("hard") or {}
+        enforced = (quota.get("status") or {}).get("hard")
         if bounds != enforced:
             return own_key(quota)
         for key in own_key(quota):

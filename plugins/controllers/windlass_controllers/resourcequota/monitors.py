@@ -21,8 +21,10 @@ from windlass_kinds.objects.quota import (
 
 Notify = Callable[[str, str], None]
 MAX_DELETED_UIDS = 10_000
-USAGE_COST, LOOKUP_COST = 10, 2
-DECREASED, INCREASED = "gone", "came"
+USAGE_COST = 10
+LOOKUP_COST = 2
+DECREASED = "gone"
+INCREASED = "came"
 
 
 def _is_extended_request(name: str) -> bool:
@@ -36,7 +38,9 @@ class Monitors:
     """
 
     def __init__(self, client: Client, informers: InformerFactory, clock: Clock, notify: Notify) -> None:
-        self._informers, self._clock, self._notify = informers, clock, notify
+        self._informers = informers
+        self._clock = clock
+        self._notify = notify
         self._watched: dict[Sort, Informer] = {}
         self._stops: dict[Sort, Callable[[], None]] = {}
         self._kinds = ServedResources(client, informers, clock)
@@ -61,7 +65,8 @@ class Monitors:
         return found
 
     async def _served(self) -> list[Resource]:
-        served, wanted = await self._kinds.get(), {"list", "watch"}
+        served = await self._kinds.get()
+        wanted = {"list", "watch"}
         return [entry.resource for entry in served.resources if entry.resource.namespaced and wanted <= entry.verbs]
 
     def _release_unserved(self, served: Sequence[Resource]) -> None:
@@ -119,7 +124,8 @@ class Monitors:
 
     def _usage(self, resource_key: Sort, obj: Obj) -> dict[str, str]:
         metadata = obj["metadata"]
-        uid, version = metadata["uid"], metadata["resourceVersion"]
+        uid = metadata["uid"]
+        version = metadata["resourceVersion"]
         known = self._usages.get(uid)
         if known is not None and known[0] == version:
             return known[1]
@@ -133,10 +139,13 @@ class Monitors:
 
         These are the charges whose write is in `listed`, or whose object was deleted, or that have expired.
         """
-        uids, revisions, now = {charge.uid for charge in charges}, {}, self._clock.now()
+        uids = {charge.uid for charge in charges}
+        revisions = {}
+        now = self._clock.now()
         for resource_key in {charge.sort for charge in charges}:
             async for obj in each(listed.get(resource_key, ()), LOOKUP_COST):
-                if (uid := obj["metadata"]["uid"]) in uids:
+                uid = obj["metadata"]["uid"]
+                if uid in uids:
                     revisions[uid] = int(obj["metadata"]["resourceVersion"])
         return {
             charge.key

@@ -8,7 +8,8 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.serviceaccount.controller import is_active, namespace_key
 
-NAME, KEY = "kube-root-ca.crt", "ca.crt"
+NAME = "kube-root-ca.crt"
+KEY = "ca.crt"
 DESCRIPTION = (
     "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the "
     "internal service IP or kubernetes.default.svc. No other usage is guaranteed across distributions of Kubernetes "

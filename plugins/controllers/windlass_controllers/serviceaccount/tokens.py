@@ -10,7 +10,8 @@ from windlass.objects import annotations_of, is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 
 TYPE = "kubernetes.io/service-account-token"
-ACCOUNT_NAME, ACCOUNT_UID = "kubernetes.io/service-account.name", "kubernetes.io/service-account.uid"
+ACCOUNT_NAME = "kubernetes.io/service-account.name"
+ACCOUNT_UID = "kubernetes.io/service-account.uid"
 SECRET_AUDIENCE = "kubernetes/serviceaccount"  # noqa: S105 - the name of an audience
 """A TokenRequest for this audience returns a token that is valid for as long as the Secret contains it."""
 
@@ -27,7 +28,8 @@ class TokenController(KeyedController):
         self.loop.feed(self._accounts, self._secrets_of)
 
     def _secrets_of(self, account: Obj) -> list[str]:
-        namespace, name = account["metadata"]["namespace"], account["metadata"]["name"]
+        namespace = account["metadata"]["namespace"]
+        name = account["metadata"]["name"]
         secrets = [
             secret for secret in self._secrets.list(namespace) if annotations_of(secret).get(ACCOUNT_NAME) == name
         ]
@@ -53,8 +55,10 @@ class TokenController(KeyedController):
 
     async def _account_of(self, secret: Obj) -> Obj | None:
         """Return the Secret's account. Only the API server can confirm that there is none: the cache may be behind."""
-        namespace, annotations = secret["metadata"]["namespace"], annotations_of(secret)
-        name, uid = annotations.get(ACCOUNT_NAME, ""), annotations.get(ACCOUNT_UID)
+        namespace = secret["metadata"]["namespace"]
+        annotations = annotations_of(secret)
+        name = annotations.get(ACCOUNT_NAME, "")
+        uid = annotations.get(ACCOUNT_UID)
         account = self._accounts.get(namespace, name)
         if account is None or (uid and uid != account["metadata"]["uid"]):
             # the annotation is not validated
@@ -64,7 +68,8 @@ class TokenController(KeyedController):
         return None if account is None or (uid and uid != account["metadata"]["uid"]) else account
 
     async def _fill(self, secret: Obj, account: Obj) -> None:
-        metadata, before = secret["metadata"], secret.get("data") or {}
+        metadata = secret["metadata"]
+        before = secret.get("data") or {}
         data = {**before, "namespace": before.get("namespace") or _encoded(metadata["namespace"])}
         if self._certificate:
             data["ca.crt"] = _encoded(self._certificate)

@@ -18,7 +18,8 @@ class ClaimWriter:
     """Writes claims for the StatefulSet controller."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._recorder = context.client, context.recorder
+        self._client = context.client
+        self._recorder = context.recorder
         self.informer = context.informers.informer(PERSISTENTVOLUMECLAIMS)
 
     async def create(self, stateful_set: Obj, ordinal: int, *, pod: Obj | None = None) -> None:

@@ -29,7 +29,8 @@ class StatefulSetController(WorkloadController):
         self.loop.feed(self._history.informer, keys_of_owner("StatefulSet", lambda _revision: ()))
 
     def _sets_of_claim(self, claim: Obj) -> list[str]:
-        namespace, name = claim["metadata"]["namespace"], claim["metadata"]["name"]
+        namespace = claim["metadata"]["namespace"]
+        name = claim["metadata"]["name"]
         parts = name.split("-")[:-1]  # TEMPLATE-SET-ORDINAL, and both names may contain dashes
         named = (self._sets.get(namespace, "-".join(parts[start:])) for start in range(1, len(parts)))
         return [

@@ -69,7 +69,8 @@ def _volumes(stateful_set: Mapping[str, Any], ordinal: int, own: Sequence[Obj]) 
 
 def new_pod(stateful_set: Mapping[str, Any], ordinal: int, revision: Mapping[str, Any]) -> Obj:
     """Build a pod from a revision's template."""
-    template, name = revision["data"]["spec"]["template"], pod_name(stateful_set, ordinal)
+    template = revision["data"]["spec"]["template"]
+    name = pod_name(stateful_set, ordinal)
     labels = {NAME_LABEL: name, INDEX_LABEL: str(ordinal), HASH_LABEL: revision_label(revision)}
     pod = pod_from_template(stateful_set, template, name, f"{stateful_set['metadata']['name']}-", labels, hostname=name)
     spec = pod["spec"]

@@ -167,7 +167,8 @@ def plan_status(
     stateful_set: Mapping[str, Any], pods: Sequence[Obj], revisions: Revisions, collisions: int, age: Age
 ) -> Obj:
     """Return the status. Once an update has reached every pod, its revision becomes the current one."""
-    spec, before = stateful_set["spec"], stateful_set.get("status") or {}
+    spec = stateful_set["spec"]
+    before = stateful_set.get("status") or {}
     alive = [pod for pod in pods if ordinal_of(stateful_set, pod) is not None]
     counted = [pod for pod in alive if not is_being_deleted(pod)]
     seconds = int(spec.get("minReadySeconds") or 0)

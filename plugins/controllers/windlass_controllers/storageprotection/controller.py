@@ -36,7 +36,8 @@ from windlass_controllers.storageprotection.plan import (
 from windlass_controllers.volumesnapshot.plan import content_name, source_claim_keys
 from windlass_kinds.objects.volumes import MADE_BY_NODE, claims_of
 
-USED_CLAIMS, USED_CLASSES = "used-claims", "used-attributes-classes"
+USED_CLAIMS = "used-claims"
+USED_CLASSES = "used-attributes-classes"
 CLONED_CLAIMS = "cloned-claims"
 COPY_CHECK_SECONDS = 60.0
 """How often a kept claim is checked and reported again. A content can be deleted without a change to its snapshot."""

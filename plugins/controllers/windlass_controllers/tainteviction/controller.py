@@ -35,7 +35,8 @@ class TaintEvictionController(KeyedController):
         name = node["metadata"]["name"]
         current = self._nodes.get("", name)
         taints = no_execute(((current or {}).get("spec") or {}).get("taints") or ())
-        before, now = self._seen.get(name, {}), rfc3339_micro(self._clock.now())
+        before = self._seen.get(name, {})
+        now = rfc3339_micro(self._clock.now())
         ids = [taint_id(taint) for taint in taints]
         if not ids and not before:
             return []

@@ -39,7 +39,9 @@ from windlass_controllers.volumesnapshot.plan import (
 from windlass_kinds.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, STORAGE_PROVISIONER
 
 CONTENT = "content:"
-CLAIM_INDEX, RESTORE_INDEX, SNAPSHOT_INDEX = "claim", "restored-snapshot", "snapshot"
+CLAIM_INDEX = "claim"
+RESTORE_INDEX = "restored-snapshot"
+SNAPSHOT_INDEX = "snapshot"
 AGAIN_SECONDS = 900.0
 TAKEOVER_SECONDS = 30.0
 """How soon an object that was left to the other controller is served, once that is gone."""
@@ -51,9 +53,11 @@ class VolumeSnapshotController(KeyedController):
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("volumesnapshot", context)
         informer = context.informers.informer
-        self._snapshots, self._contents = informer(VOLUMESNAPSHOTS), informer(VOLUMESNAPSHOTCONTENTS)
+        self._snapshots = informer(VOLUMESNAPSHOTS)
+        self._contents = informer(VOLUMESNAPSHOTCONTENTS)
         self._classes = informer(VOLUMESNAPSHOTCLASSES)
-        self._claims, self._volumes = informer(PERSISTENTVOLUMECLAIMS), informer(PERSISTENTVOLUMES)
+        self._claims = informer(PERSISTENTVOLUMECLAIMS)
+        self._volumes = informer(PERSISTENTVOLUMES)
         self._snapshots.add_index(CLAIM_INDEX, source_claim_keys)
         self._claims.add_index(RESTORE_INDEX, partial(awaited_sources, SNAPSHOT))
         self._contents.add_index(SNAPSHOT_INDEX, lambda content: [snapshot_key(content)])
@@ -114,7 +118,8 @@ class VolumeSnapshotController(KeyedController):
 
     async def _protect(self, snapshot: Obj, content: Obj | None) -> bool:
         """Keep a snapshot while claims wait for its data. Return whether its finalizers were changed."""
-        metadata, is_deleted = snapshot["metadata"], is_being_deleted(snapshot)
+        metadata = snapshot["metadata"]
+        is_deleted = is_being_deleted(snapshot)
         if self._other.is_running() and not is_deleted:
             return False  # it adds the same finalizer to every snapshot
         claims = self._claims.by_index(RESTORE_INDEX, own_key(snapshot)[0])
@@ -194,14 +199,17 @@ class VolumeSnapshotController(KeyedController):
             return None
         if self._is_left_to_other(content):
             return TAKEOVER_SECONDS
-        reference, metadata = content["spec"]["volumeSnapshotRef"], content["metadata"]
+        reference = content["spec"]["volumeSnapshotRef"]
+        metadata = content["metadata"]
         snapshot = self._snapshots.get(reference["namespace"], reference["name"])
         is_lost = has_lost_snapshot(content, snapshot) and await self._is_deleted(reference)
         has_sidecar = not annotations_of(content).get(MADE_BY_NODE)
         finalizers = metadata.get("finalizers") or ()
-        if is_lost and snapshot is None and (claims := self._started_restores(content)):
-            self._report_restore(content, claims)
-            return AGAIN_SECONDS
+        if is_lost and snapshot is None:
+            claims = self._started_restores(content)
+            if claims:
+                self._report_restore(content, claims)
+                return AGAIN_SECONDS
         if is_lost and BEING_DELETED not in annotations_of(content):
             await self._update_metadata(content, annotations={**annotations_of(content), BEING_DELETED: "yes"})
         elif is_lost and is_orphaned_content(content, snapshot):

@@ -94,7 +94,8 @@ def new_content(snapshot: Obj, claim: Obj | None, volume: Obj | None, classes: I
         raise NoSnapshotError(
             f"PV {volume['metadata']['name']} was not provisioned by a driver that supports snapshots"
         )
-    chosen, metadata = choose_class(snapshot, driver, classes), snapshot["metadata"]
+    chosen = choose_class(snapshot, driver, classes)
+    metadata = snapshot["metadata"]
     return {
         "apiVersion": snapshot["apiVersion"],
         "kind": "VolumeSnapshotContent",
@@ -120,7 +121,8 @@ def new_content(snapshot: Obj, claim: Obj | None, volume: Obj | None, classes: I
 
 def secret_annotations(snapshot_class: Obj, snapshot: Obj) -> dict[str, str]:
     """Return the annotations from which the sidecar learns the Secret of a class. Raises NoSnapshotError."""
-    parameters, metadata = snapshot_class.get("parameters") or {}, snapshot["metadata"]
+    parameters = snapshot_class.get("parameters") or {}
+    metadata = snapshot["metadata"]
     if not any(SECRET_PARAMETER + key in parameters for key in ("name", "namespace")):
         return {}
     # Users choose a snapshot's name, so it must not select the namespace.
@@ -141,7 +143,8 @@ def secret_annotations(snapshot_class: Obj, snapshot: Obj) -> dict[str, str]:
 
 def bound_content(snapshot: Obj, content: Obj) -> Obj:
     """Return a content that was created in advance or has lost its finalizer, bound to its snapshot and protected."""
-    spec, metadata = content["spec"], content["metadata"]
+    spec = content["spec"]
+    metadata = content["metadata"]
     spec = {**spec, "volumeSnapshotRef": {**spec["volumeSnapshotRef"], "uid": snapshot["metadata"]["uid"]}}
     if class_name := snapshot["spec"].get("volumeSnapshotClassName"):
         spec["volumeSnapshotClassName"] = class_name
@@ -153,7 +156,8 @@ def bound_content(snapshot: Obj, content: Obj) -> Obj:
 
 def mirrored_status(snapshot: Mapping[str, Any], content: Mapping[str, Any]) -> Obj:
     """Derive a snapshot's status from its content. Raises NoSnapshotError if that is bound to another snapshot."""
-    reference, metadata = content["spec"]["volumeSnapshotRef"], snapshot["metadata"]
+    reference = content["spec"]["volumeSnapshotRef"]
+    metadata = snapshot["metadata"]
     same = (reference.get("namespace"), reference.get("name")) == (metadata["namespace"], metadata["name"])
     if not same or reference.get("uid") not in (None, "", metadata["uid"]):
         raise NoSnapshotError(f"VolumeSnapshotContent {content['metadata']['name']} is bound to another VolumeSnapshot")

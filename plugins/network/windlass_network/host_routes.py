@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass_hostlib.hostnet.ipam import Network
 
-SERVICE_ROUTES, PEER_ROUTES = 87, 88
+SERVICE_ROUTES = 87
+PEER_ROUTES = 88
 """The protocol numbers that mark Windlass' own routes."""
 MAIN_TABLE = 254
 UNICAST = 1

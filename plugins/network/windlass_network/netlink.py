@@ -79,6 +79,7 @@ def add_address(netlink: Any, index: int, address: str) -> None:
 
 def remove_link(netlink: Any, name: str) -> None:
     """Remove a link and its peer, if it exists."""
-    if (index := index_of(name)) is not None:
+    index = index_of(name)
+    if index is not None:
         with ignoring(*MISSING):
             netlink.link("del", index=index)

@@ -31,10 +31,13 @@ class AcmeController:
     """Three loops: one orders certificates, one reports errors in Ingresses, and one deletes old histories."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._recorder, self._clock = context.client, context.recorder, context.clock
+        self._client = context.client
+        self._recorder = context.recorder
+        self._clock = context.clock
         self._issuer = Issuer(context)
         informer = context.informers.informer
-        self._ingresses, self._classes = informer(INGRESSES), informer(INGRESSCLASSES)
+        self._ingresses = informer(INGRESSES)
+        self._classes = informer(INGRESSCLASSES)
         self._histories = informer(CONFIGMAPS, namespace=NAMESPACE, label_selector=LABEL)
         self._ingresses.add_index("acme-secret", lambda ingress: list(requested(ingress)))
         self._ingresses.add_index("acme-requested", _requested_patterns)

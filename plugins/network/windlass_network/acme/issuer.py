@@ -37,7 +37,9 @@ class Issuer:
     """Reads Secrets and histories from the API server, because a stale cache would cause a second order."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._recorder, self._clock = context.client, context.recorder, context.clock
+        self._client = context.client
+        self._recorder = context.recorder
+        self._clock = context.clock
         self._authority = Authority(**context.config)
         self._self_check = SelfCheck(context.client, context.clock)
         self._advice = RenewalAdvice(self._authority, context.clock)

@@ -122,7 +122,8 @@ class BridgeDriver:
         except ValueError as error:
             raise NetworkDriverError(str(error)) from error
         self._ipams = [FileIpam(Path(config.state_dir) / "ipam", network) for network in plan.ranges]
-        self._plan, self._encryption.is_ready = plan, True
+        self._plan = plan
+        self._encryption.is_ready = True
         await self._encryption.sync()
 
     def use_api(self, access: NodeAccess) -> None:
@@ -178,7 +179,8 @@ class BridgeDriver:
 
     async def set_peers(self, peers: Sequence[NodePeer]) -> None:
         """Route to exactly these nodes' pods, and accept their traffic."""
-        node, config = self._ready(), self._config
+        node = self._ready()
+        config = self._config
         if config is None or not spans_hosts(config.node_ip) or self._underlay == NODE_LINK:
             return
 
@@ -275,7 +277,9 @@ class BridgeDriver:
 
     async def status(self) -> None:
         """Raise if the node is not set up or is damaged. Otherwise follow changes of the host's routes and firewall."""
-        plan, config, tunnel = self._ready(), self._config, self._overlay
+        plan = self._ready()
+        config = self._config
+        tunnel = self._overlay
         assert config is not None
 
         def work(netlink: Any) -> None:
@@ -304,7 +308,8 @@ class BridgeDriver:
 
         await self._encryption.remove()
         await self._run(work)
-        self._plan, self._peers = None, None
+        self._plan = None
+        self._peers = None
 
     def _lock(self, sandbox_id: str) -> asyncio.Lock:
         return self._locks.setdefault(sandbox_id, asyncio.Lock())

@@ -67,7 +67,8 @@ def enable_forwarding(state_dir: Path, versions: Iterable[int], links: Collectio
         closed = [link for link in links if _read(f"{conf}/{link}/forwarding") == "0"]
         advertised = [name for link in closed if _read(name := f"{conf}/{link}/accept_ra") == "1"]
         record.previous |= {name: value for name in (*names, *advertised) if (value := _read(name))}
-        record.links, record.closed[str(version)] = list(links), closed
+        record.links = list(links)
+        record.closed[str(version)] = closed
         state_dir.mkdir(parents=True, exist_ok=True)
         (state_dir / RECORD).write_text(json.dumps(asdict(record)))
         for name in advertised:

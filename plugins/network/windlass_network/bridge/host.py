@@ -55,7 +55,8 @@ class HostIntegration:
     ) -> None:
         self._is_unbridged = is_unbridged
         self._pod_links = pod_links
-        self._bridge, self._tunnel = bridge, overlay_interface(bridge)
+        self._bridge = bridge
+        self._tunnel = overlay_interface(bridge)
         self.encrypted_link = self._tunnel
         """The name of the WireGuard link, which is the cluster's like the tunnel."""
         self._mode = mode
@@ -239,7 +240,8 @@ class HostIntegration:
                     log.info("forwarding_left_on", used_by=users)
             if find_tool("nft") and _has_tables():
                 run_tool("nft", "-f", "-", stdin=ruleset.removal(self._bridge))
-            self._applied, self.degradations = "", ()
+            self._applied = ""
+            self.degradations = ()
             close_firewall(self._bridge)
 
 

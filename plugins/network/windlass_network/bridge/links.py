@@ -26,7 +26,8 @@ from windlass_network.netlink import LOOPBACK, MISSING, add_address, ignoring, i
 from windlass_network.nftables.bridged import filter_bridge
 
 IFF_UP = 1
-UNREACHABLE, UNREACHABLE_METRIC = 7, 4_278_198_272
+UNREACHABLE = 7
+UNREACHABLE_METRIC = 4_278_198_272
 """The type and metric of the routes that earlier releases added for the cluster's ranges."""
 NO_MASTER = 0xFFFFFFFF
 """Filters a dump to links without a master, since Linux 5.15. An older kernel returns none."""
@@ -62,7 +63,8 @@ def remove_former_addresses(netlink: Any, name: str, plan: NodePlan, cluster_cid
 
     They would hide that range's new owner.
     """
-    if (index := index_of(name)) is None:
+    index = index_of(name)
+    if index is None:
         return
     cluster = [ipaddress.ip_network(cidr, strict=False) for cidr in cluster_cidrs]
     for address in map(ipaddress.ip_interface, _addresses(netlink, index)):
@@ -86,7 +88,8 @@ def check_owner(netlink: Any, bridge: str, state_dir: str) -> None:
 
 def is_foreign(netlink: Any, bridge: str) -> bool:
     """Return whether a link of that name exists that no Windlass node has created."""
-    if (index := index_of(bridge)) is None:
+    index = index_of(bridge)
+    if index is None:
         return False
     link = netlink.get_links(index)[0]
     is_marked = str(link.get_attr("IFLA_IFALIAS") or "").startswith(NODE_MARK)
@@ -262,9 +265,11 @@ def _configure_inside(sandbox: Any, plan: SandboxPlan) -> None:
 def set_mtu(netlink: Any, host_interface: str, netns_path: str, mtu: int) -> None:
     """Change the MTU of both ends of a sandbox's link, unless the sandbox was removed meanwhile."""
     with suppress(FileNotFoundError), ignoring(*MISSING), inside(netns_path) as sandbox:
-        if (index := index_of(SANDBOX_INTERFACE)) is not None:
+        index = index_of(SANDBOX_INTERFACE)
+        if index is not None:
             sandbox.link("set", index=index, mtu=mtu)
-    if (index := index_of(host_interface)) is not None:
+    index = index_of(host_interface)
+    if index is not None:
         with ignoring(*MISSING):
             netlink.link("set", index=index, mtu=mtu)
 

@@ -88,7 +88,8 @@ def _add_entries(netlink: Any, overlay: int, routes: Sequence[PeerRoute]) -> Non
 
 
 def _remove_entries(netlink: Any, overlay: int, routes: Sequence[PeerRoute]) -> None:
-    neighbours, macs = {r.gateway for r in routes}, {(r.mac, r.remote) for r in routes}
+    neighbours = {r.gateway for r in routes}
+    macs = {(r.mac, r.remote) for r in routes}
     for family in _FAMILIES:
         for found in netlink.get_neighbours(family=family, ifindex=overlay):
             address = found.get_attr("NDA_DST")

@@ -18,7 +18,8 @@ from windlass_network.host_routes import HostRoutes
 
 OVERHEAD = {4: 50, 6: 70}
 """The size of the VXLAN encapsulation headers, by IP version."""
-VXLAN_ID, VXLAN_PORT = 1, 8472
+VXLAN_ID = 1
+VXLAN_PORT = 8472
 _SUFFIX = "-vx"
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 

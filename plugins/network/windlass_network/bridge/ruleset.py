@@ -76,7 +76,8 @@ def _names(links: Iterable[str]) -> str:
 
 def _masquerade_rule(plan: TablePlan, host: HostRoutes, version: int) -> str:
     """Pods keep their address only towards other pods."""
-    word, own = NFT_FAMILIES[version], [network for network in plan.own if network.version == version]
+    word = NFT_FAMILIES[version]
+    own = [network for network in plan.own if network.version == version]
     pods = [part for cidr in _of_version(plan.cluster_cidrs, version) for part in host.free(cidr, on_link=True)]
     pods += [network for network in plan.routed if network.version == version]
     return f'{word} saddr {nft_set(own)} {word} daddr != {nft_set([*pods, *own])} oifname != "{plan.bridge}" masquerade'

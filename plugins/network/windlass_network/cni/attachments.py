@@ -135,7 +135,8 @@ class Attachments:
         with self._file_lock(record.sandbox_id) as lock:
             for plugin in record.plugins:
                 output = _run("ADD", record, plugin, result, lock)
-                if not isinstance(result := _parse(output), dict):
+                result = _parse(output)
+                if not isinstance(result, dict):
                     shown = output[:MAX_ERROR_LENGTH]
                     raise NetworkDriverError(f"CNI plugin {plugin['type']}: ADD returned no JSON object: {shown!r}")
         record.result = result
@@ -151,7 +152,8 @@ class Attachments:
 
         An unfinished ADD is an exception: a plugin that rejects its configuration would reject DEL forever.
         """
-        if (record := self.find(sandbox_id)) is None:
+        record = self.find(sandbox_id)
+        if record is None:
             return
         errors = []
         with self._file_lock(sandbox_id) as lock:

@@ -27,7 +27,8 @@ VERSIONS = ("0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0")
 NAME = re.compile(r"[a-zA-Z0-9][\w.-]*", re.ASCII)
 INTERFACE_NAME = re.compile(r"[a-zA-Z][\w-]{0,14}", re.ASCII)
 PLUGIN_DEFAULT_BRIDGE = "cni0"
-MIN_BITS_PER_SECOND, MAX_BITS_PER_SECOND = 10**3, 10**15
+MIN_BITS_PER_SECOND = 10**3
+MAX_BITS_PER_SECOND = 10**15
 BURST_BITS = 2**31 - 1
 """The plugin `bandwidth` requires a burst size, and the annotations have none."""
 
@@ -106,7 +107,8 @@ def _is_name(value: Any, pattern: re.Pattern[str] = NAME) -> bool:
 def _parse(source: str, found: Any) -> Conflist:
     if not isinstance(found, dict) or not _is_name(found.get("name")):
         raise ValueError('expected an object with a "name" of letters, digits, "_", "." and "-"')
-    if (version := found.get("cniVersion")) not in VERSIONS:
+    version = found.get("cniVersion")
+    if version not in VERSIONS:
         raise ValueError(f'"cniVersion" is {json.dumps(version)}; use one of {", ".join(VERSIONS)}')
     plugins = found.get("plugins", [found] if "type" in found else None)
     if not isinstance(plugins, list) or not plugins:
@@ -193,7 +195,9 @@ def _offer(plugin: dict[str, Any], capability: str, value: Any) -> None:
 def _bandwidth(annotations: Mapping[str, str]) -> dict[str, int]:
     limits: dict[str, int] = {}
     for direction in ("ingress", "egress"):
-        if (text := annotations.get(key := f"kubernetes.io/{direction}-bandwidth")) is None:
+        key = f"kubernetes.io/{direction}-bandwidth"
+        text = annotations.get(key)
+        if text is None:
             continue
         try:
             rate = int_value(text)

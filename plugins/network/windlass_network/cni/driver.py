@@ -103,11 +103,13 @@ class CniDriver:
                 f'{found.source}: remove "ipMasq", which hides the addresses of pods from other nodes; Windlass '
                 "masquerades the traffic that leaves the cluster"
             )
-        if self._bridge and not self._conf_dir and (wanted := self._bridge_for(found.bridge)) != self._bridge:
-            raise NetworkDriverError(
-                f"{found.source} needs {f'the bridge {wanted}' if wanted else 'no bridge'}, but the node was set up "
-                f"with {self._bridge}; undo the change, or run `windlass down` and `windlass up`"
-            )
+        if self._bridge and not self._conf_dir:
+            wanted = self._bridge_for(found.bridge)
+            if wanted != self._bridge:
+                raise NetworkDriverError(
+                    f"{found.source} needs {f'the bridge {wanted}' if wanted else 'no bridge'}, but the node was "
+                    f"set up with {self._bridge}; undo the change, or run `windlass down` and `windlass up`"
+                )
         return found
 
     def _is_unbridged(self) -> bool:
@@ -192,7 +194,8 @@ class CniDriver:
 
     def _add(self, sandbox_id: str, netns_path: str, pod: NetworkPod | None) -> Attachment:
         _, attachments = self._ready()
-        if not (identity := namespace_identity(netns_path)):
+        identity = namespace_identity(netns_path)
+        if not identity:
             raise NetworkDriverError(f"the network namespace {netns_path} of sandbox {sandbox_id} does not exist")
         with attachments.lock(sandbox_id):
             known = attachments.find(sandbox_id)
@@ -235,7 +238,8 @@ class CniDriver:
         return False
 
     def _plan(self, sandbox_id: str, netns_path: str, identity: str, pod: NetworkPod | None) -> Record:
-        found, mtu = self._load(), self._node.pod_mtu if self._node is not None else 0
+        found = self._load()
+        mtu = self._node.pod_mtu if self._node is not None else 0
         plugins = conflist.for_node(found, self._ready()[0].pod_cidrs, self._directory() / "host-local", mtu)
         if name := conflist.lease_pool(plugins):
             pools = {conflist.lease_pool(record.plugins) for record in self._ready()[1].records()}
@@ -287,7 +291,8 @@ class CniDriver:
 
     async def gc(self, valid_sandbox_ids: Sequence[str]) -> None:
         """Run DEL for every other sandbox. One failure does not stop the others."""
-        errors, records = [], await in_thread(self._pool, self._ready()[1].records)
+        errors = []
+        records = await in_thread(self._pool, self._ready()[1].records)
 
         async def delete(sandbox_id: str) -> None:
             try:
@@ -324,4 +329,7 @@ class CniDriver:
             if self._node is not None:
                 await self._node.teardown()
         await in_thread(self._pool, shutil.rmtree, self._directory(), True)
-        self._config, self._attachments, self._node, self._bridge = None, None, None, ""
+        self._config = None
+        self._attachments = None
+        self._node = None
+        self._bridge = ""

@@ -33,7 +33,8 @@ class Backends:
         if not wanted:
             self._warn(ingress, "UnsupportedBackend", "a resource backend is not served; name a Service")
             return None
-        key, port = f"{ingress['metadata']['namespace']}/{wanted['name']}", wanted.get("port") or {}
+        key = f"{ingress['metadata']['namespace']}/{wanted['name']}"
+        port = wanted.get("port") or {}
         endpoints = self._of_service(ingress, key, port.get("name") or port.get("number") or 0)
         name = f"{key.replace('/', '.')}.{port.get('name') or port.get('number')}"
         found = self._add(name, self._routable(ingress, f"service {key}", endpoints), protocol, affinity)

@@ -146,7 +146,8 @@ class IngressController:
         return options.probe_nodes
 
     async def _until_probing_toggled(self) -> None:
-        before, toggled = self._is_probing_enabled(), asyncio.Event()
+        before = self._is_probing_enabled()
+        toggled = asyncio.Event()
         stop = self._classes.on_event(lambda *_: toggled.set() if self._is_probing_enabled() != before else None)
         try:
             await toggled.wait()
@@ -227,7 +228,8 @@ class IngressController:
         await self._nginx.use_tested((self._listen.http_port, self._listen.https_port))
         # The previous workers serve for another moment, and a newer plan may be waiting.
         self._nginx.files.remove_unused(replace(self._loaded, certificates={}), plan, self._plan)
-        self._text, self._loaded = text, plan
+        self._text = text
+        self._loaded = plan
         log.info("ingress_applied", sites=len(plan.sites), upstreams=len(plan.upstreams))
         return ""
 

@@ -107,7 +107,8 @@ def _client(transport: Transport, options: IngressOptions) -> Client:
 
 async def serve(options: IngressOptions) -> None:
     """Serve until TERM or INT. Raises ConfigError when nginx or the kubeconfig is missing."""
-    transport, clock = load_kubeconfig(options.kubeconfig), SystemClock()
+    transport = load_kubeconfig(options.kubeconfig)
+    clock = SystemClock()
     client = _client(transport, options)
     nginx = Nginx(options.prefix, clock, program=options.nginx, outlives=True)
     write_atomically(options.data_dir / STATE, "{}")
@@ -182,7 +183,8 @@ async def _control(options: IngressOptions, client: Client, nginx: Nginx, clock:
 
 async def _keep_reachable(options: IngressOptions, nginx: Nginx, clock: Clock) -> None:
     """Keep the firewall open, and the state file current once nginx was first configured."""
-    process, lasting = nginx.process, [] if nginx.lua_modules else [NO_LUA]
+    process = nginx.process
+    lasting = [] if nginx.lua_modules else [NO_LUA]
     warnings: Sequence[str] = []
     written = ""
     while True:
@@ -197,5 +199,6 @@ async def _keep_reachable(options: IngressOptions, nginx: Nginx, clock: Clock) -
         state = json.dumps({"pid": os.getpid(), "problem": process.problem, "warnings": [*lasting, *warnings]})
         if state != written:
             with suppress(OSError):  # a full disk must not stop the controller
-                write_atomically(options.data_dir / STATE, written := state)
+                written = state
+                write_atomically(options.data_dir / STATE, written)
         await clock.sleep(FIREWALL_SECONDS)

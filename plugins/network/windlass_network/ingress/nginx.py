@@ -23,7 +23,8 @@ from windlass_network.ingress.packages import nginx_hint
 from windlass_network.ingress.process import LOADED, NginxProcess, find_members
 from windlass_network.ingress.workers import limit_old_workers, wait_for_open_connections
 
-CANDIDATE, CURRENT = "candidate.conf", "nginx.conf"
+CANDIDATE = "candidate.conf"
+CURRENT = "nginx.conf"
 LUA_MODULES = ("ndk_http_module.so", "ngx_http_lua_module.so")
 ERROR_LOG_OPTION_SINCE = (1, 19, 5)
 HTTP2_DIRECTIVE_SINCE = (1, 25, 1)

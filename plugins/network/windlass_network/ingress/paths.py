@@ -34,7 +34,8 @@ def literal_prefix(path: str) -> str:
     """Return the text with which every match of a regular expression starts. The expression may be invalid."""
     match = LITERAL.match(path, 0, MAX_PATH_BYTES // 4)
     assert match is not None
-    prefix, rest = match.group(), path[match.end() :]
+    prefix = match.group()
+    rest = path[match.end() :]
     if "|" in rest.partition("(")[0] or not prefix.isprintable():
         return "/"
     return (prefix[:-1] if rest.startswith(("?", "*", "{")) else prefix) or "/"

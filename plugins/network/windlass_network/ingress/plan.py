@@ -64,7 +64,8 @@ class _Planner:
                 self._add_canary(rules)
         sites = Sites(self._hosts, self._defaults, self._options, self._problems).build()
         problems = list({(id(p.obj), p.reason, p.message): p for p in self._problems}.values())
-        upstreams, external = self._backends.upstreams, frozenset(self._backends.external_names)
+        upstreams = self._backends.upstreams
+        external = frozenset(self._backends.external_names)
         plan = IngressPlan(sites, upstreams, self._certificates, problems, self._passwords, self._options, external)
         return replace(plan, held_until=self._backends.held_until)
 
@@ -245,7 +246,8 @@ def _main_route(canary: Route, host: Host) -> RouteKey | None:
 
 def _is_stricter(canary: Route, main: Route, host: Host, *, wants_tls: bool) -> bool:
     """Return whether a canary specifies a restriction that the route it would join does not enforce."""
-    mine, theirs = canary.settings.access, main.settings.access
+    mine = canary.settings.access
+    theirs = main.settings.access
     pairs = (
         (mine.allow, theirs.allow),
         (mine.deny, theirs.deny),

@@ -20,7 +20,8 @@ from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 
 LOADED = "loaded"
 """The file with the revision of the configuration that nginx serves."""
-TITLE, WORKER_TITLE = b"nginx: ", b"nginx: worker process"
+TITLE = b"nginx: "
+WORKER_TITLE = b"nginx: worker process"
 POLL_SECONDS = 0.05
 RETRY_SECONDS = 2.0
 LOAD_SECONDS = 60.0
@@ -69,7 +70,8 @@ async def _exit_of(pid: int) -> None:
         handle = os.pidfd_open(pid)
     except ProcessLookupError:
         return
-    loop, exited = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    exited = asyncio.Event()
     loop.add_reader(handle, exited.set)
     try:
         await exited.wait()
@@ -138,11 +140,13 @@ class NginxProcess:
         if master is None:
             # Workers without a master hold the ports. They release them at once, and finish their requests.
             _signal((member.pid for member in before), signal.SIGQUIT)
-            pid, problem = self._spawn(), "nginx could not start"
+            pid = self._spawn()
+            problem = "nginx could not start"
         elif revision in ("", read_or_empty(self._prefix / LOADED)):
             return ""
         else:
-            pid, problem = master.pid, "nginx could not load its new configuration"
+            pid = master.pid
+            problem = "nginx could not load its new configuration"
             (self._prefix / LOADED).unlink(missing_ok=True)
             _signal([pid], signal.SIGHUP)
         known = {member.pid for member in before}

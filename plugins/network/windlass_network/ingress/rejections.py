@@ -34,7 +34,8 @@ class Rejections:
         """Return the plan of a cluster without what is known to be rejected."""
         if not self._certificates and not self._ingresses:
             return plan
-        versions, certificates = set(_versions(cluster, plan).values()), set(plan.certificates.values())
+        versions = set(_versions(cluster, plan).values())
+        certificates = set(plan.certificates.values())
         self._ingresses = {version: error for version, error in self._ingresses.items() if version in versions}
         self._certificates = {
             certificate: error for certificate, error in self._certificates.items() if certificate in certificates

@@ -158,7 +158,8 @@ class Rules:
         return "" if self.settings.rewrite_target == path else self.settings.rewrite_target
 
     def _path(self, entry: ObjView, *, regex_host: bool) -> Route | None:
-        path, exact = str(entry.get("path") or "/"), entry.get("pathType") == "Exact"
+        path = str(entry.get("path") or "/")
+        exact = entry.get("pathType") == "Exact"
         if TOKEN_PATH.fullmatch(path) and len(path) <= MAX_PATH_BYTES and not self.is_closed:
             return self._solver(path, entry.get("backend") or {})
         rewrite = self._rewrite(path)

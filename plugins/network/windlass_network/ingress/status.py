@@ -82,7 +82,8 @@ class StatusPublisher:
         with suppress(NotFoundError):
             await self._client.delete(LEASES, self._name, NAMESPACE)
         leases = await self._client.list(LEASES, NAMESPACE, label_selector=LABEL)
-        ingresses, classes = await self._client.list(INGRESSES), await self._client.list(INGRESSCLASSES)
+        ingresses = await self._client.list(INGRESSES)
+        classes = await self._client.list(INGRESSCLASSES)
         await self._write(served_by_us(ingresses["items"], classes["items"]), leases["items"])
 
     async def _keep_lease(self) -> None:
@@ -140,7 +141,8 @@ class StatusPublisher:
 
     async def _write(self, ingresses: Sequence[ObjView], leases: Iterable[ObjView]) -> None:
         """Update every Ingress whose status differs. Raises the last ApiError, after trying them all."""
-        wanted, failure = load_balancer_status(leases), None
+        wanted = load_balancer_status(leases)
+        failure = None
         patch = {"status": {"loadBalancer": {"ingress": wanted or None}}}
         for ingress in ingresses:
             if (((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress") or []) == wanted:

@@ -39,7 +39,8 @@ def parse_pool(text: str) -> Pool:
         first, last = (ipaddress.ip_address(part.strip()) for part in text.split("-", 1))
     else:
         network = ipaddress.ip_network(text)
-        first, last = network[0], network[-1]
+        first = network[0]
+        last = network[-1]
     if first.version != last.version or int(first) > int(last):
         raise ValueError(f"{text} is not a valid range: expected FIRST-LAST in one IP family, lowest address first")
     if any(
@@ -136,7 +137,8 @@ def _first_free(pools: Iterable[Pool], conflict: Callable[[str], str]) -> str:
     for pool in pools:
         kind = ipaddress.IPv4Address if pool.version == 4 else ipaddress.IPv6Address
         for number in range(pool.first, pool.last + 1):
-            if not conflict(text := str(kind(number))):
+            text = str(kind(number))
+            if not conflict(text):
                 return text
     return ""
 

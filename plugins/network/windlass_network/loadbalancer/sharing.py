@@ -7,7 +7,9 @@ from windlass.objects import annotations_of, canonical_ip
 
 METALLB = ("metallb.io", "metallb.universe.tf")
 """The prefixes of MetalLB's annotations. The first takes precedence."""
-ADDRESSES, SHARING_KEY, POOL = "loadBalancerIPs", "allow-shared-ip", "address-pool"
+ADDRESSES = "loadBalancerIPs"
+SHARING_KEY = "allow-shared-ip"
+POOL = "address-pool"
 WRITTEN_BY_METALLB = "ip-allocated-from-pool"
 
 

@@ -120,7 +120,8 @@ class NftablesProxy:
             if self._state is None:
                 raise NetworkDriverError("nothing has been synced yet")
             plan = await asyncio.to_thread(self._plan, changes)
-            rendered, frontends = plan.rendered, plan.frontends
+            rendered = plan.rendered
+            frontends = plan.frontends
             problems = [*plan.problems, *await self._loopback.change(plan.sockets)]
             for key in changes:
                 self._ports.pop(key, None)
@@ -157,9 +158,12 @@ class NftablesProxy:
 
     def _plan(self, services: Mapping[ServiceKey, Served | None]) -> _Plan:
         """Plan some Services. Blocks if one of them has a port on the node."""
-        plan, node, all_listeners = _Plan(), self._ready(), cache(self._read_listeners)
+        plan = _Plan()
+        node = self._ready()
+        all_listeners = cache(self._read_listeners)
         for key, state in services.items():
-            plan.rendered[key], plan.sockets[key] = None, {}
+            plan.rendered[key] = None
+            plan.sockets[key] = {}
             if state is None:
                 continue
             frontends, problems = plan_frontends(state, node)
@@ -287,7 +291,9 @@ class NftablesProxy:
             await self._run(leave)
             self._claim.close()
             self._claim = None
-            self._config, self._state, self._frontends = None, None, {}
+            self._config = None
+            self._state = None
+            self._frontends = {}
 
 
 def _udp(frontends: Frontends) -> set[Frontend]:

@@ -164,7 +164,8 @@ class FlowTable:
             )
 
     def _delete(self, flow: Flow) -> None:
-        (saddr, sport), (daddr, dport) = flow.sender, flow.target
+        (saddr, sport) = flow.sender
+        (daddr, dport) = flow.target
         family = FAMILIES[family_of(saddr)]
         key = NFCTAttrTuple(family, saddr=saddr, daddr=daddr, proto=flow.protocol, sport=sport, dport=dport)
         with ignoring(errno.ENOENT):
@@ -179,7 +180,8 @@ def _flags(key: Any) -> int:
 
 def _decode(direction: Any) -> tuple[int, Endpoint, Endpoint]:
     """Return the protocol, the source and the destination of one direction of a flow."""
-    ip, proto = direction.get_attr("CTA_TUPLE_IP"), direction.get_attr("CTA_TUPLE_PROTO")
+    ip = direction.get_attr("CTA_TUPLE_IP")
+    proto = direction.get_attr("CTA_TUPLE_PROTO")
     source, destination = (
         Endpoint(
             ip.get_attr(f"CTA_IP_V4_{end}") or ip.get_attr(f"CTA_IP_V6_{end}"),

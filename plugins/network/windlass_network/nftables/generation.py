@@ -8,7 +8,8 @@ import struct
 
 from windlass_network.nftables.library import NETLINK_NETFILTER
 
-NEW_GENERATION, GET_GENERATION = 0x0A0F, 0x0A10
+NEW_GENERATION = 0x0A0F
+GET_GENERATION = 0x0A10
 NLM_F_REQUEST = 1
 HEADER = struct.Struct("=IHH12x")
 """The length, type and flags of struct nlmsghdr. Its other fields and struct nfgenmsg are zero in a request."""

@@ -35,7 +35,8 @@ def _load() -> ctypes.CDLL:
     library = ctypes.CDLL(NAME)
     for name, (result, arguments) in FUNCTIONS.items():
         function = getattr(library, name)
-        function.restype, function.argtypes = result, arguments
+        function.restype = result
+        function.argtypes = arguments
     return library
 
 

@@ -67,9 +67,11 @@ class TableMonitor:
         except OSError as error:
             log.info("nftables_not_watched", error=str(error), effect="damaged rules are found by polling")
             return
-        loop, woken = asyncio.get_running_loop(), asyncio.Event()
+        loop = asyncio.get_running_loop()
+        woken = asyncio.Event()
         self._gaps += 1
-        self._socket, self._wake = notifications, lambda: loop.call_soon_threadsafe(woken.set)
+        self._socket = notifications
+        self._wake = lambda: loop.call_soon_threadsafe(woken.set)
         try:
             while True:
                 loop.add_reader(notifications, woken.set)
@@ -89,7 +91,8 @@ class TableMonitor:
         with self._lock:
             if not self._is_committing:
                 self._read(own=0)
-            needs_check, self._needs_check = self._needs_check, False
+            needs_check = self._needs_check
+            self._needs_check = False
             return needs_check
 
     @contextmanager

@@ -69,7 +69,8 @@ def plan_node_ports(
         for address in (address for address in taken if address not in node.source_addresses):
             where = "this node" if address in WILDCARDS else address
             message = f"{part.protocol} port {part.port} is not served on {where}: a host process is listening on it"
-            if (problem := ProxyProblem(key, "PortInUse", message)) not in plan.problems:
+            problem = ProxyProblem(key, "PortInUse", message)
+            if problem not in plan.problems:
                 plan.problems.append(problem)
         if not taken:
             plan.rules.append(part)

@@ -14,11 +14,15 @@ from contextlib import suppress
 from windlass_network.nftables.library import NETLINK_NETFILTER
 
 NFTABLES_GROUP = 1 << 6
-SO_ATTACH_FILTER, SO_RCVBUFFORCE = 26, 33
+SO_ATTACH_FILTER = 26
+SO_RCVBUFFORCE = 33
 BUFFER_BYTES = 4 << 20
 
 # Offsets in a message: struct nlmsghdr, struct nfgenmsg, and the first attribute, which is the table's name.
-TYPE, FAMILY, GENERATION, TABLE_NAME = 4, 16, 18, 24
+TYPE = 4
+FAMILY = 16
+GENERATION = 18
+TABLE_NAME = 24
 LENGTH_LOW, LENGTH_HIGH = (0, 1) if sys.byteorder == "little" else (3, 2)
 ELEMENT_MESSAGES = (0x0A0C, 0x0A0E)
 """NFT_MSG_NEWSETELEM and NFT_MSG_DELSETELEM."""
@@ -26,9 +30,16 @@ IPTABLES_FAMILIES = (socket.AF_INET, socket.AF_INET6)
 
 Instruction = tuple[int, int, int, int]
 """struct sock_filter: the opcode, how many instructions to skip if true and if false, and a constant."""
-LOAD_BYTE, LOAD_LENGTH, SHIFT_LEFT, ADD_X, COPY_TO_X = 0x30, 0x80, 0x64, 0x0C, 0x07
-IF_EQUAL, IF_EQUAL_X, RETURN = 0x15, 0x1D, 0x06
-KEEP, DISCARD = (RETURN, 0, 0, 0xFFFFFFFF), (RETURN, 0, 0, 0)
+LOAD_BYTE = 0x30
+LOAD_LENGTH = 0x80
+SHIFT_LEFT = 0x64
+ADD_X = 0x0C
+COPY_TO_X = 0x07
+IF_EQUAL = 0x15
+IF_EQUAL_X = 0x1D
+RETURN = 0x06
+KEEP = (RETURN, 0, 0, 0xFFFFFFFF)
+DISCARD = (RETURN, 0, 0, 0)
 DISCARD_SINGLE_MESSAGE = (
     (LOAD_BYTE, 0, 0, LENGTH_HIGH),
     (SHIFT_LEFT, 0, 0, 8),

@@ -148,7 +148,8 @@ def _render_all_ports(rendered: Rendered, front: Frontend) -> None:
     if not front.endpoints:
         values[f"allports{front.family}", front.address] = "drop"
         return
-    chain, size = f"each{front.family}", _pick_size(len(front.endpoints))
+    chain = f"each{front.family}"
+    size = _pick_size(len(front.endpoints))
     rendered.picks.add((chain, size))
     values[f"allports{front.family}", front.address] = f"goto {chain}-{size}"
     for index, end in enumerate(front.endpoints):
@@ -198,7 +199,8 @@ def affinity_rules(chain: AffinityChain, serials: Mapping[str, int]) -> list[str
     One set holds each client with the serial number of its endpoint. A set per endpoint would cost quadratic time,
     because the kernel searches a list for each set that a rule names.
     """
-    ip, members = _ip(chain.family), chain.members()
+    ip = _ip(chain.family)
+    members = chain.members()
     # A concatenation cannot contain a constant, but a counter modulo 1 is one.
     keys = {name: f"{ip} saddr . numgen inc mod 1 offset {serials[name]}" for name, _ in members}
     key_type = f"typeof {ip} saddr . numgen inc mod 1"
@@ -272,7 +274,8 @@ def _host_network_matches(node: NodeProxyConfig, host: HostRoutes) -> list[str]:
         routes = host.overlapping(cidr, on_link=True)
         if not routes:
             continue
-        family, ip = network.version, _ip(network.version)
+        family = network.version
+        ip = _ip(network.version)
         target = f"{ip} daddr {nft_set(max(route.network, network, key=lambda n: n.prefixlen) for route in routes)}"
         pods = [pod_range for pod_range in map(ipaddress.ip_network, node.pod_cidrs) if pod_range.version == family]
         matches += [f"{target} fib daddr type local", f"{target} fib saddr type local"]
@@ -339,7 +342,8 @@ def _base(name: str, kind: str, hook: str, priority: int, rules: Sequence[str]) 
 def _maps(family: int) -> list[str]:
     place = f"meta l4proto . {_ip(family)} daddr . th dport"
     end = f"{_ip(family)} daddr . th dport"
-    address, number = f"ipv{family}_addr", "numgen random mod 65536"
+    address = f"ipv{family}_addr"
+    number = "numgen random mod 65536"
     return [
         f"add map {TABLE} services{family} {{ type inet_proto . {address} . inet_service : verdict; }}",
         f"add map {TABLE} hostports{family} {{ type inet_proto . {address} . inet_service : verdict; }}",
@@ -363,7 +367,8 @@ def _maps(family: int) -> list[str]:
 
 
 def _node_port_rules(family: int) -> list[str]:
-    ip, loopback = _ip(family), "127.0.0.0/8" if family == 4 else "::1"
+    ip = _ip(family)
+    loopback = "127.0.0.0/8" if family == 4 else "::1"
     here = f"fib daddr type local {ip} daddr != {loopback}"
     return [
         f"{here} meta l4proto . {ip} daddr . th dport vmap @hostports{family}",

@@ -49,7 +49,8 @@ class TableState:
 
         A freed place goes to the oldest claim that waits for it.
         """
-        delta, problems = _Delta(), list[ProxyProblem]()
+        delta = _Delta()
+        problems = list[ProxyProblem]()
         freed: set[str] = set()
         for key, rendered in changes.items():
             freed |= self._remove(key, delta, keep=rendered.places.keys() if rendered is not None else set())

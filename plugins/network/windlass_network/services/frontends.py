@@ -23,7 +23,9 @@ from windlass.plugin.interfaces.proxy import (
 from windlass_hostlib.holds import WAIT_SECONDS
 from windlass_network.services.martians import is_address, is_loopback, is_within, martian
 
-REFUSE, DROP, WAIT = "refuse", "drop", "wait"
+REFUSE = "refuse"
+DROP = "drop"
+WAIT = "wait"
 SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 HEADLESS = "None"
 ALL_PORTS = "windlass.dev/all-ports"
@@ -100,7 +102,8 @@ def plan_frontends(state: Served, node: NodeProxyConfig) -> tuple[list[Frontend]
 
 def plan_pod_ports(pod: ObjView, node: NodeProxyConfig) -> tuple[list[Frontend], list[ProxyProblem]]:
     """Return the frontends of a pod's host ports. Clients keep their source address."""
-    meta, spec = pod["metadata"], pod["spec"]
+    meta = pod["metadata"]
+    spec = pod["spec"]
     checker = _Checker(node, (meta["namespace"], POD_PREFIX + meta["name"]))
     ips = {family_of(entry["ip"]): canonical_ip(entry["ip"]) for entry in (pod.get("status") or {}).get("podIPs") or ()}
     found: list[Frontend] = []
@@ -242,14 +245,16 @@ class _FrontendBuilder:
         candidates: Sequence[_Candidate],
         preferred: Sequence[_Candidate],
     ) -> None:
-        self._port, self._family = port, family
+        self._port = port
+        self._family = family
         self._protocol = str(port.get("protocol") or "TCP").lower()
         config = (spec.get("sessionAffinityConfig") or {}).get("clientIP") or {}
         sticky = spec.get("sessionAffinity") == "ClientIP"
         self._affinity = int(config.get("timeoutSeconds") or DEFAULT_AFFINITY_SECONDS) if sticky else 0
         self._local_inside = spec.get("internalTrafficPolicy") == "Local"
         self._local_outside = spec.get("externalTrafficPolicy") == "Local"
-        self._candidates, self._preferred = candidates, preferred
+        self._candidates = candidates
+        self._preferred = preferred
 
     def _build(self, address: str, port: int, *, local: bool, masquerade: bool = False) -> Frontend:
         chosen = usable(self._candidates if local else self._preferred, local=local)
@@ -315,8 +320,10 @@ def _preferred(candidates: Sequence[_Candidate], node_name: str, zone: str) -> S
     ready = [candidate for candidate in candidates if candidate.ready]
     for field, name in (("forNodes", node_name), ("forZones", zone)):
         is_complete = all(candidate.hints.get(field) for candidate in ready)
-        if is_complete and (hinted := [candidate for candidate in ready if {"name": name} in candidate.hints[field]]):
-            return hinted
+        if is_complete:
+            hinted = [candidate for candidate in ready if {"name": name} in candidate.hints[field]]
+            if hinted:
+                return hinted
     return candidates
 
 
@@ -356,7 +363,8 @@ def _of_entry(entry: ObjView, numbers: Sequence[int], checker: "_Checker", annot
     is_fallback = annotations.get(UNREADY_FALLBACK) == "true" and not is_leaving
     if not numbers or not (ready or serving or is_fallback) or not checker.may_be_endpoint(address):
         return []
-    node, hints = entry.get("nodeName") or "", entry.get("hints") or {}
+    node = entry.get("nodeName") or ""
+    hints = entry.get("hints") or {}
     return [
         _Candidate(Endpoint(address, number), node, node == checker.node_name, ready, serving, hints, is_fallback)
         for number in numbers

@@ -26,7 +26,8 @@ class LinkAddresses:
     def announce(self, netlink: Any, node_ip: str, addresses: Collection[str], seconds: float) -> None:
         """Respond for exactly these addresses, for `seconds`. The host's own addresses are not changed."""
         wanted = set(addresses) - _host_addresses(netlink) - {node_ip}
-        removed, self._held = self._held - wanted, wanted
+        removed = self._held - wanted
+        self._held = wanted
         _release(netlink, node_ip, removed)
         _hold(netlink, node_ip, wanted, seconds)
 

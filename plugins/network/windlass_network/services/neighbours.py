@@ -12,12 +12,17 @@ from contextlib import ExitStack
 from typing import NamedTuple
 
 BROADCAST = b"\xff" * 6
-ARP, ARP_REQUEST = 0x0806, 1
-SOLICITATION, ADVERTISEMENT, OVERRIDE = 135, 136, 0x20000000
-SOURCE_ADDRESS_OPTION, TARGET_ADDRESS_OPTION = (1, 1), (2, 1)
+ARP = 0x0806
+ARP_REQUEST = 1
+SOLICITATION = 135
+ADVERTISEMENT = 136
+OVERRIDE = 0x20000000
+SOURCE_ADDRESS_OPTION = (1, 1)
+TARGET_ADDRESS_OPTION = (2, 1)
 ALL_NODES = "ff02::1"
 SOLICITED_NODES = ipaddress.ip_address("ff02::1:ff00:0").packed[:13]
-ARP_SENDER, ADVERTISED_TARGET = slice(14, 18), slice(8, 24)
+ARP_SENDER = slice(14, 18)
+ADVERTISED_TARGET = slice(8, 24)
 QUERY_SECONDS = 0.25
 MAX_PACKETS = 4096
 """More than a socket buffers, and a limit if packets keep arriving."""

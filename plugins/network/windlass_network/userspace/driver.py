@@ -48,7 +48,8 @@ class UserspaceProxy:
         self._config = config
         try:
             self._host = await asyncio.to_thread(_route, config.service_cidrs)
-            self._routed, self._listeners.unavailable = True, ""
+            self._routed = True
+            self._listeners.unavailable = ""
         except (NetlinkError, OSError) as error:
             self._routed = False
             self._listeners.unavailable = "the host agent is not permitted to add a local route for the Service CIDR"

@@ -32,7 +32,8 @@ class Listeners:
 
     async def replace(self, wanted: Wanted) -> list[ProxyProblem]:
         """Serve exactly these places. Of two claims to a place, the first one wins."""
-        before, self._claims = self._claims, Claims()
+        before = self._claims
+        self._claims = Claims()
         return await self._update(wanted, set(before.places()))
 
     async def change(self, wanted: Wanted) -> list[ProxyProblem]:
@@ -50,7 +51,8 @@ class Listeners:
         """Close all sockets."""
         for listener in self._open.values():
             listener.close()
-        self._open, self._claims = {}, Claims()
+        self._open = {}
+        self._claims = Claims()
 
     async def _update(self, wanted: Wanted, places: set[Place]) -> list[ProxyProblem]:
         for key, claimed in wanted.items():

@@ -49,7 +49,8 @@ class UdpListener:
 
     def expire_flows(self) -> None:
         """Close the flows that are idle or whose endpoint was removed."""
-        now, endpoints = self._loop.time(), self.balancer.frontend.endpoints
+        now = self._loop.time()
+        endpoints = self.balancer.frontend.endpoints
         for client, flow in list(self._flows.items()):
             if flow.endpoint not in endpoints or now - flow.used_at > IDLE_SECONDS:
                 self._close_flow(client)
@@ -72,7 +73,8 @@ class UdpListener:
                     flow.socket.send(data)
 
     def _open_flow(self, client: Any) -> _Flow | None:
-        now, address = self._loop.time(), str(client[0])
+        now = self._loop.time()
+        address = str(client[0])
         chosen = self.balancer.choose(address, now) if self.balancer.allows(address) else ()
         if not chosen:
             return None

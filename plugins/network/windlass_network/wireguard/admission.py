@@ -51,17 +51,20 @@ class NodeEncryption:
 
     def validate(self, request: AdmissionRequest) -> None:
         """Reject a key that another Node has, and an address that the node's certificate lacks."""
-        node, old = request.obj, request.old or {"metadata": {}}
+        node = request.obj
+        old = request.old or {"metadata": {}}
         if node is None or "metadata" not in node or not request.user.name.startswith(NODE_PREFIX):
             return
-        key, addresses = report_of(node).key, _addresses(node)
+        key = report_of(node).key
+        addresses = _addresses(node)
         if not key or (key, addresses) == (report_of(old).key, _addresses(old)):
             return
         subject = f'nodes "{request.name}" is forbidden'
         if unproven := sorted(addresses - set(request.user.extra.get(CERTIFIED, ()))):
             raise ForbiddenError(f"{subject}: its certificate lacks the address {unproven[0]}; join the node again")
         for other in request.reader.list("nodes"):
-            if (name := other["metadata"]["name"]) != request.name and report_of(other).key == key:
+            name = other["metadata"]["name"]
+            if name != request.name and report_of(other).key == key:
                 raise ForbiddenError(f"{subject}: its WireGuard key belongs to node {name}")
 
 

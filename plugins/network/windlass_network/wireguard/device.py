@@ -62,7 +62,8 @@ def open_device(netlink: Any, name: str) -> Device:
 
 def _start_userspace(name: str) -> None:
     """Start the daemon, which exits when its link is deleted."""
-    if (program := find_tool("wireguard-go")) is None:
+    program = find_tool("wireguard-go")
+    if program is None:
         raise NetworkDriverError(MISSING)
     quiet: dict[str, Any] = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.DEVNULL)
     try:

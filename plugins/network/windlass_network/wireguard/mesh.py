@@ -88,7 +88,8 @@ class Mesh:
         servers: Sequence[str],
     ) -> None:
         """Apply everything but the peers' paths. The filter comes first, so that a failure leaves the node closed."""
-        site, published = self._site, member_of(node)
+        site = self._site
+        published = member_of(node)
         assert published is not None
         report = replace(published.report, port=site.port, is_private=site.is_private)
         own = self._own = replace(published, report=report, address=site.config.node_ip if published.address else "")
@@ -105,7 +106,8 @@ class Mesh:
         routing.sync_rules(netlink, rules)
 
     def _filter(self, own: Member, host: HostRoutes) -> None:
-        config, link = self._site.config, self._site.link
+        config = self._site.config
+        link = self._site.link
         taken = {own.address, *(peer.address for peer in self.peers)}
         on_link = [route.network for route in host.specific if not route.gateway]
         servers = [
@@ -128,7 +130,8 @@ class Mesh:
         site = self._site
         is_new = index_of(site.link) is None
         self._device = open_device(netlink, site.link)
-        wanted = (index := index_of(site.link)), self.key, site.mtu
+        index = index_of(site.link)
+        wanted = index, self.key, site.mtu
         if index is None:
             return
         netlink.link("set", index=index, mtu=site.mtu)
@@ -161,10 +164,12 @@ class Mesh:
 
     def route(self, netlink: Any) -> None:
         """Apply the routes, whose MTU depends on the paths."""
-        if self._own and (index := index_of(self._site.link)):
-            is_used = self._setting.stage is not Stage.PREPARED
-            routes = routing.plan_routes(self._own, self.peers, self.relayed(), self._site.mtu, is_used=is_used)
-            routing.sync_routes(netlink, index, list(routes))
+        if self._own:
+            index = index_of(self._site.link)
+            if index:
+                is_used = self._setting.stage is not Stage.PREPARED
+                routes = routing.plan_routes(self._own, self.peers, self.relayed(), self._site.mtu, is_used=is_used)
+                routing.sync_routes(netlink, index, list(routes))
 
     def relayed(self) -> set[str]:
         """Return the names of the peers that were last heard through a relay."""
@@ -172,15 +177,18 @@ class Mesh:
 
     def tend(self, now: float) -> None:
         """Give the device exactly the planned peers, and look after the path to each."""
-        if (device := self._device) is None or self._own is None:
+        device = self._device
+        if device is None or self._own is None:
             return
         self._sessions, allowed = device.sessions(), allowed_ranges(self.peers)
         for key in self._sessions.keys() - {peer.report.key for peer in self.peers}:
             device.remove_peer(key)
         self._paths = {peer.name: self._paths.get(peer.name) or Path() for peer in self.peers}
-        before, self._ranges = self._ranges, {}
+        before = self._ranges
+        self._ranges = {}
         for peer in sorted(self.peers, key=lambda peer: not peer.is_relay):
-            key, prefers_relay = peer.report.key, peer.report.is_private or self._site.is_private
+            key = peer.report.key
+            prefers_relay = peer.report.is_private or self._site.is_private
             step = self._paths[peer.name].step(now, peer, self._sessions.get(key), prefers_relay=prefers_relay)
             if step.restarts and key in self._sessions:
                 device.remove_peer(key)  # that also forgets its last handshake's time, in case its clock was set back
@@ -197,7 +205,8 @@ class Mesh:
         """Return the state of each tunnel."""
         found = []
         for peer in self.peers:
-            path, session = self._paths.get(peer.name, Path()), self._sessions.get(peer.report.key, Session())
+            path = self._paths.get(peer.name, Path())
+            session = self._sessions.get(peer.report.key, Session())
             relay = peer.relay or "a relay" if path.working and path.working.is_relayed else ""
             tried = [str(candidate) for candidate in peer.candidates if candidate.port == peer.report.port]
             found.append(Tunnel(peer.name, path.is_up(now), str(path.working or ""), relay, session.handshake, tried))
@@ -205,14 +214,16 @@ class Mesh:
 
     def _save(self, now: float) -> None:
         """Write the tunnels for `status` and `doctor`. A handshake alone waits a while, to spare the disk."""
-        tunnels, (saved_at, saved) = self.tunnels(now), self._saved
+        tunnels = self.tunnels(now)
+        (saved_at, saved) = self._saved
         is_same = [tunnel._replace(handshake=0) for tunnel in tunnels] == [
             tunnel._replace(handshake=0) for tunnel in saved
         ]
         if saved_at == -math.inf or (tunnels != saved and (not is_same or now - saved_at >= SAVE_SECONDS)):
             try:
                 write_atomically(self._site.directory / TUNNELS, json.dumps(tunnels))
-                self._saved, self.save_problem = (now, tunnels), ""
+                self._saved = (now, tunnels)
+                self.save_problem = ""
             except OSError as error:  # a full disk must not affect the tunnels
                 self.save_problem = error.strerror or "an error"
 

@@ -29,9 +29,13 @@ from windlass_network.wireguard.site import Site
 if TYPE_CHECKING:
     from windlass_network.wireguard.mesh import Mesh
 
-TEND_SECONDS, PEERS_PER_SECOND = 1.0, 50
+TEND_SECONDS = 1.0
+PEERS_PER_SECOND = 50
 """Reading a peer from the kernel costs about a millisecond, so a large cluster is tended less often."""
-REPAIR_SECONDS, RETRY_SECONDS, RESOLVE_SECONDS, PUBLISH_SECONDS = 10.0, 2.0, 60.0, 5.0
+REPAIR_SECONDS = 10.0
+RETRY_SECONDS = 2.0
+RESOLVE_SECONDS = 60.0
+PUBLISH_SECONDS = 5.0
 log = get_logger(__name__)
 
 
@@ -39,7 +43,8 @@ class Encryption:
     """`read_routes` returns the host's own routes. `fit_mtu` gives the pods the MTU that `mtu_limit` now allows."""
 
     def __init__(self, read_routes: Callable[[Any], HostRoutes], fit_mtu: Callable[[], Awaitable[None]]) -> None:
-        self._read_routes, self._fit_mtu = read_routes, fit_mtu
+        self._read_routes = read_routes
+        self._fit_mtu = fit_mtu
         self.access: NodeAccess | None = None
         self.is_ready = False
         """Whether the bridge is set up."""
@@ -48,9 +53,12 @@ class Encryption:
         self._node: Obj = {"metadata": {}}
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="wireguard")
         self._lock = asyncio.Lock()
-        self._changed, self._has_news = asyncio.Event(), asyncio.Event()
+        self._changed = asyncio.Event()
+        self._has_news = asyncio.Event()
         self._servers: Sequence[str] = ()
-        self._applied, self._problem, self._rejection = Setting(), "", ""
+        self._applied = Setting()
+        self._problem = ""
+        self._rejection = ""
         self._report: str | None = None
         self._has_report = False
         """Until then, what an earlier agent has published stays, or the peers would drop this node."""
@@ -58,7 +66,9 @@ class Encryption:
     def use(self, site: Site) -> None:
         """Describe the node, before any other call."""
         if site != self._site:
-            self._site, self._mesh, self._servers = site, None, site.config.api_addresses
+            self._site = site
+            self._mesh = None
+            self._servers = site.config.api_addresses
 
     def _setting(self) -> Setting:
         if self.access and self._site:  # a deleted Node keeps its last setting
@@ -92,7 +102,9 @@ class Encryption:
         if self.access is None or not self.is_ready:
             return
         async with self._lock:
-            setting, problem, was_active = self._setting(), "", self._mesh is not None
+            setting = self._setting()
+            problem = ""
+            was_active = self._mesh is not None
             try:
                 await self._fit_mtu()
                 await (self.remove() if setting.stage is Stage.OFF else self._apply(setting))
@@ -112,7 +124,9 @@ class Encryption:
         assert self.access is not None
         assert self._site is not None
         mesh = self._mesh = self._mesh or Mesh(self._site)
-        node, nodes, clock = self._node, self.access.nodes.list(), self.access.clock
+        node = self._node
+        nodes = self.access.nodes.list()
+        clock = self.access.clock
 
         def work(netlink: Any) -> None:
             try:
@@ -125,7 +139,8 @@ class Encryption:
 
     async def remove(self) -> None:
         """Remove the tunnels and the key. Raises NetworkDriverError."""
-        if (site := self._site) is None or not site.directory.exists():
+        site = self._site
+        if site is None or not site.directory.exists():
             return
         from windlass_network.wireguard.mesh import remove_all  # noqa: PLC0415 - as above
 
@@ -147,7 +162,9 @@ class Encryption:
             self._has_news.set()
 
     async def _follow(self, access: NodeAccess) -> None:
-        clock, repair_at, resolve_at = access.clock, -math.inf, -math.inf
+        clock = access.clock
+        repair_at = -math.inf
+        resolve_at = -math.inf
         while True:
             if self._mesh and clock.monotonic() >= resolve_at:
                 resolve_at = clock.monotonic() + RESOLVE_SECONDS
@@ -161,7 +178,8 @@ class Encryption:
 
     async def _tend(self, now: float) -> bool:
         """Return False if the device has failed, as when `wireguard-go` was killed."""
-        if (mesh := self._mesh) is None:
+        mesh = self._mesh
+        if mesh is None:
             return True
         async with self._lock:
             try:
@@ -181,7 +199,8 @@ class Encryption:
             problem = self._problem or (self._missing_tunnels(now) if self._applied.stage is Stage.PREPARED else "")
             report = str(replace(self._mesh.report(now), applied=str(self._applied), problem=problem))
         if report != self._report or not self._has_report:
-            self._report, self._has_report = report, True
+            self._report = report
+            self._has_report = True
             self._has_news.set()
 
     def _missing_tunnels(self, now: float) -> str:
@@ -199,16 +218,18 @@ class Encryption:
         while True:
             self._has_news.clear()
             self._setting()
-            if self._has_report and (report := self._report) != annotations_of(self._node).get(REPORT):
-                patch = {"metadata": {"annotations": {REPORT: report}}}
-                try:
-                    async with asyncio.timeout(PUBLISH_SECONDS):
-                        await access.client.patch(NODES, self._node["metadata"]["name"], patch)
-                    self._rejection = ""
-                except (ApiError, OSError) as error:
-                    self._rejection = str(error) if getattr(error, "code", 0) == 403 else self._rejection
-                    await access.clock.sleep(RETRY_SECONDS)
-                    continue
+            if self._has_report:
+                report = self._report
+                if report != annotations_of(self._node).get(REPORT):
+                    patch = {"metadata": {"annotations": {REPORT: report}}}
+                    try:
+                        async with asyncio.timeout(PUBLISH_SECONDS):
+                            await access.client.patch(NODES, self._node["metadata"]["name"], patch)
+                        self._rejection = ""
+                    except (ApiError, OSError) as error:
+                        self._rejection = str(error) if getattr(error, "code", 0) == 403 else self._rejection
+                        await access.clock.sleep(RETRY_SECONDS)
+                        continue
             await self._has_news.wait()
 
 
@@ -220,7 +241,8 @@ def _facts(node: Obj | None) -> object:
     """Return what the tunnels depend on. In a plain cluster, that is nothing."""
     if node is None or not {SETTING, REPORT} & annotations_of(node).keys():
         return None
-    annotations, status = annotations_of(node), node.get("status") or {}
+    annotations = annotations_of(node)
+    status = node.get("status") or {}
     return annotations.get(SETTING), annotations.get(REPORT), labels_of(node), node.get("spec"), status.get("addresses")
 
 

@@ -13,13 +13,16 @@ from typing import NamedTuple
 from windlass_network.wireguard.device import Session
 from windlass_network.wireguard.plan import Endpoint, Member
 
-PROBE_AFTER_SECONDS, SILENT_SECONDS = 1.5, 6.0
-FIRST_DWELL_SECONDS, MAX_DWELL_SECONDS = 1.0, 5.0
+PROBE_AFTER_SECONDS = 1.5
+SILENT_SECONDS = 6.0
+FIRST_DWELL_SECONDS = 1.0
+MAX_DWELL_SECONDS = 5.0
 """How long each path of a silent peer is tried.
 
 It grows with the attempts, for a slow link and for a peer that is off.
 """
-FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS = 1.0, 300.0
+FIRST_RETRY_SECONDS = 1.0
+MAX_RETRY_SECONDS = 300.0
 """The pause between tries of a direct path. Each try can lose the packets of a few milliseconds."""
 
 
@@ -54,24 +57,29 @@ class Path:
         """Note the session, which is None for a peer that the device lacks, and return what to do."""
         options = (peer.relayed, *peer.candidates) if prefers_relay else (*peer.candidates, peer.relayed)
         if options != self.options:
-            self.options, self.attempts, self.next_at, self.retry_seconds = options, 0, now, FIRST_RETRY_SECONDS
+            self.options = options
+            self.attempts = 0
+            self.next_at = now
+            self.retry_seconds = FIRST_RETRY_SECONDS
         if session is None:  # as after it has got a new key
-            self.heard_at, self.attempts, self.next_at = -math.inf, 0, now
+            self.heard_at = -math.inf
+            self.attempts = 0
+            self.next_at = now
         elif session.received_bytes != self.received_bytes and session.handshake:
             if not self.is_up(now) or _is_relayed(session.endpoint) != _is_relayed(self.working):
-                self.next_at, self.retry_seconds = now, self.retry_seconds if self.is_up(now) else FIRST_RETRY_SECONDS
-            self.heard_at, self.received_bytes, self.working, self.attempts = (
-                now,
-                session.received_bytes,
-                session.endpoint,
-                0,
-            )
+                self.next_at = now
+                self.retry_seconds = self.retry_seconds if self.is_up(now) else FIRST_RETRY_SECONDS
+            self.heard_at = now
+            self.received_bytes = session.received_bytes
+            self.working = session.endpoint
+            self.attempts = 0
         if not self.is_up(now):
             return (
                 self._search(now, is_new=session is None) if now >= self.next_at or self._has_just_failed() else Step()
             )
         if _is_relayed(self.working) and peer.candidates and now >= self.next_at:
-            self.next_at, self.retry_seconds = now + self.retry_seconds, min(2 * self.retry_seconds, MAX_RETRY_SECONDS)
+            self.next_at = now + self.retry_seconds
+            self.retry_seconds = min(2 * self.retry_seconds, MAX_RETRY_SECONDS)
             return Step(tries=peer.candidates)
         return Step(probes=now - self.heard_at >= PROBE_AFTER_SECONDS)
 
@@ -85,7 +93,8 @@ class Path:
             others.sort(key=lambda option: not option.is_relayed)
         cycle = [self.working, *others] if self.working else others
         turn = self.attempts + (self.heard_at > -math.inf)
-        self.attempts, self.received_bytes = self.attempts + 1, 0
+        self.attempts += 1
+        self.received_bytes = 0
         self.next_at = now + min(FIRST_DWELL_SECONDS * (1 + self.attempts // 4), MAX_DWELL_SECONDS)
         return Step(probes=True, restarts=True, endpoint=cycle[turn % len(cycle)] if cycle else None)
 

@@ -132,7 +132,8 @@ def _hides_a_node(member: Member, members: Sequence[Member], cluster_cidrs: Sequ
 
 
 def _without_conflicts(own: Member, members: Sequence[Member], host: HostRoutes) -> Iterator[Member]:
-    taken, ranges = {own.report.key, own.address, own.relay_address}, list(own.ranges)
+    taken = {own.report.key, own.address, own.relay_address}
+    ranges = list(own.ranges)
     everywhere = [network for member in (own, *members) for network in member.ranges]
     for member in members:
         report = member.report

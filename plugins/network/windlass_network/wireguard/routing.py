@@ -23,7 +23,8 @@ KERNEL_PROTOCOL = 2
 
 The routes are safe, since networkd does not manage their link.
 """
-CLUSTER_TABLE, MACHINES_TABLE = 8473, 8474
+CLUSTER_TABLE = 8473
+MACHINES_TABLE = 8474
 CLUSTER, PODS, BYPASS, MACHINES, END = range(8470, 8475)
 """The priorities of the rules."""
 OWN_RULES = {
@@ -89,7 +90,8 @@ def plan_routes(
         )
         if peer.address and own.address and (":" in peer.address) == (":" in own.address):
             table = CLUSTER_TABLE if peer.report.is_private else MACHINES_TABLE
-            target, source = ipaddress.ip_network(peer.address), own.address
+            target = ipaddress.ip_network(peer.address)
+            source = own.address
             if peer.report.is_private and not own.report.is_private:  # its LAN may use this node's address too
                 source = sources.get(target.version, source)
             yield Route(table, str(target), source, limit)

@@ -33,7 +33,8 @@ class TablePlan:
 
 def ruleset(plan: TablePlan, host: HostRoutes) -> str:
     """Return the commands that replace the table in one transaction."""
-    link, is_closed = f'"{plan.link}"', plan.setting.stage is Stage.ON
+    link = f'"{plan.link}"'
+    is_closed = plan.setting.stage is Stage.ON
     chains = {
         "prerouting": [
             "type filter hook prerouting priority -160;",

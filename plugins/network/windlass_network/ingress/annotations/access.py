@@ -67,7 +67,8 @@ def _basic_auth(reader: Reader, secrets: Mapping[str, ObjView]) -> tuple[str, by
     secret_type = reader.take("auth-secret-type") or AUTH_FILE
     if "auth-type" not in reader and "auth-secret" not in reader:
         return "", b""
-    auth_type, reference = reader.take("auth-type"), reader.take("auth-secret")
+    auth_type = reader.take("auth-type")
+    reference = reader.take("auth-secret")
     namespace = reader.obj["metadata"]["namespace"]
     key = f"{namespace}/{reference.rpartition('/')[2]}"
     if auth_type != "basic":
@@ -95,7 +96,8 @@ def _external_auth(reader: Reader) -> ExternalAuth | None:
     method = reader.text("auth-method", METHOD, "an HTTP method", restricts=True)
     headers = reader.text("auth-response-headers", HEADER_NAMES, "a list of header names", restricts=True)
     redirect = reader.text("auth-request-redirect", re.compile(URL_TEXT, re.ASCII), A_URL, "$request_uri")
-    signin, always_set_cookie = _signin(reader), reader.boolean("auth-always-set-cookie")
+    signin = _signin(reader)
+    always_set_cookie = reader.boolean("auth-always-set-cookie")
     if url is None or int(url["port"] or 0) > 65535:
         if not reader.closed:
             reader.close("auth-url is empty or has an invalid port")

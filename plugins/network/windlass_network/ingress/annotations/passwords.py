@@ -6,7 +6,8 @@ import re
 
 from windlass import ObjView
 
-AUTH_FILE, AUTH_MAP = "auth-file", "auth-map"
+AUTH_FILE = "auth-file"
+AUTH_MAP = "auth-map"
 ENTRY = re.compile(rb"[^:\x00-\x1f]+:[^:\x00-\x1f][^\x00-\x1f]*")
 SLOW_HASH = re.compile(
     rb"""[^:]+:\$(?:

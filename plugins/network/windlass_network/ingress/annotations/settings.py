@@ -47,7 +47,8 @@ def parse_annotations(ingress: ObjView, secrets: Mapping[str, ObjView]) -> tuple
     reader = Reader(ingress)
     access, passwords = read_access(reader, secrets)
     errors = len(reader.problems)
-    use_regex, rewrite_target = reader.boolean("use-regex", restricts=True), _rewrite_target(reader)
+    use_regex = reader.boolean("use-regex", restricts=True)
+    rewrite_target = _rewrite_target(reader)
     if len(reader.problems) > errors:
         use_regex = True  # the paths to close were still written as regular expressions
     settings = Settings(

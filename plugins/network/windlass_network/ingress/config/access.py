@@ -67,7 +67,8 @@ def _zone(location: Location) -> str:
 
 def limits(location: Location) -> Iterator[str]:
     """Yield the limits of a location. All locations of an Ingress share their counters."""
-    found, zone = location.limits, _zone(location)
+    found = location.limits
+    zone = _zone(location)
     if found.connections:
         yield f"limit_conn {zone}_connections {found.connections};"
     for unit, rate in (("m", found.per_minute), ("s", found.per_second)):

@@ -64,7 +64,9 @@ def _split_variable(location: Location) -> str:
 
 
 def _split(location: Location) -> Iterator[str]:
-    main, canary, weight = location.backend, location.canary, location.weight
+    main = location.backend
+    canary = location.canary
+    weight = location.weight
     if main and canary and weight:
         key = "$session" if location.affinity else "$request_id"
         shares = f"* {canary.upstream};" if weight == 100 else f"{weight}% {canary.upstream}; * {main.upstream};"

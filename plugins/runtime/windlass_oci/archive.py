@@ -34,7 +34,8 @@ MAX_JSON_VALUES = 1_000_000
 """These two limit all documents of an archive together. Its entries can refer to the same document many times."""
 MAX_INDEX_DEPTH = 4
 MAX_LAYERS = 127
-IMAGE_NAME, REF_NAME = "io.containerd.image.name", "org.opencontainers.image.ref.name"
+IMAGE_NAME = "io.containerd.image.name"
+REF_NAME = "org.opencontainers.image.ref.name"
 PARTIAL = "windlass.partial"
 """An empty file that stands in for the layers that the runtime has already unpacked."""
 TAG = re.compile(r"\w[\w.-]*")

@@ -46,7 +46,8 @@ class ArchiveWriter:
         with as_archive_errors():
             tar = decompressed(file, 0, size, MAX_UNPACKED_BYTES - self._file.tell())
             self._add(name, iter(tar.read, b""))
-        if (found := f"sha256:{tar.hash.hexdigest()}") != diff_id:
+        found = f"sha256:{tar.hash.hexdigest()}"
+        if found != diff_id:
             raise ArchiveError(f"digest mismatch: layer {diff_id} has digest {found}")
         self._layers.append(name)
 

@@ -27,5 +27,6 @@ class LineJoiner:
 
     def flush(self) -> Iterator[LogLine]:
         """Yield the lines that have no newline yet."""
-        unfinished, self._unfinished = self._unfinished, {}
+        unfinished = self._unfinished
+        self._unfinished = {}
         yield from unfinished.values()

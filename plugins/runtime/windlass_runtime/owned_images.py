@@ -66,7 +66,8 @@ class OwnedImages:
             return {}
 
     def _store(self, tags: dict[str, set[str]]) -> None:
-        changed, self._tags = tags != self._tags, tags
+        changed = tags != self._tags
+        self._tags = tags
         if not changed or self._path is None:
             return
         try:

@@ -62,6 +62,7 @@ def _tar(files: dict[str, bytes]) -> bytes:
     with tarfile.open(fileobj=out, mode="w") as tar:
         for name, content in files.items():
             info = tarfile.TarInfo(name)
-            info.size, info.mode = len(content), 0o755
+            info.size = len(content)
+            info.mode = 0o755
             tar.addfile(info, io.BytesIO(content))
     return out.getvalue()

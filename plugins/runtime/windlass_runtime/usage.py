@@ -24,7 +24,8 @@ class Usage:
 
 def _v1(groups: Mapping[str, str], root: Path) -> Usage:
     memory_group = f"{root}/memory{groups['memory']}"
-    memory, stat = read_number(f"{memory_group}/memory.usage_in_bytes"), read_text(f"{memory_group}/memory.stat")
+    memory = read_number(f"{memory_group}/memory.usage_in_bytes")
+    stat = read_text(f"{memory_group}/memory.stat")
     return Usage(
         cpu_nanoseconds=read_number(f"{root}/cpuacct{groups.get('cpuacct', '/')}/cpuacct.usage"),
         memory_bytes=memory,
@@ -36,7 +37,8 @@ def _v1(groups: Mapping[str, str], root: Path) -> Usage:
 
 def _v2(path: str, root: Path) -> Usage:
     group = f"{root}{path}"
-    memory, stat = read_number(f"{group}/memory.current"), read_text(f"{group}/memory.stat")
+    memory = read_number(f"{group}/memory.current")
+    stat = read_text(f"{group}/memory.stat")
     return Usage(
         cpu_nanoseconds=number_of(read_text(f"{group}/cpu.stat"), "usage_usec") * 1000,
         memory_bytes=memory,
@@ -81,7 +83,8 @@ def log_bytes(path: str) -> int:
     """Return the size of a log file and its rotated predecessors, or -1 if none is visible."""
     if not path:
         return -1
-    current, sizes = Path(path), []
+    current = Path(path)
+    sizes = []
     for part in current.parent.glob(f"{current.name}*"):
         with suppress(OSError):  # rotated away meanwhile
             sizes.append(part.stat().st_size)

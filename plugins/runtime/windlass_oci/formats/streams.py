@@ -61,7 +61,10 @@ class BoundedReader(io.RawIOBase):
         if self.closed:  # by another thread, to stop this one
             raise ArchiveError("reading was cancelled")
         data = b""
-        while len(data) < size and (piece := self._source.read(size - len(data))):
+        while len(data) < size:
+            piece = self._source.read(size - len(data))
+            if not piece:
+                break
             data = data + piece if data else piece
         self._position += len(data)
         if self._position > self._limit:

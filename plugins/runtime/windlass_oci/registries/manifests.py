@@ -106,7 +106,8 @@ def parse_manifest(data: bytes, machine: str = "") -> Manifest | Descriptor:
             if found["manifests"] and not entries:
                 raise RegistryError("this is not a container image, but an index of other content, such as a cache")
             return _best_entry([entry for entry in entries if not is_attachment(entry)], machine)
-        if (kind := found["config"].get("mediaType")) not in IMAGE_CONFIG_TYPES:
+        kind = found["config"].get("mediaType")
+        if kind not in IMAGE_CONFIG_TYPES:
             kind = found.get("artifactType") or kind
             raise RegistryError(f"this is not a container image, but an artifact of type {quoted(kind)}")
         layers = found.get("layers") or ()
@@ -132,7 +133,9 @@ def parse_contents(data: bytes) -> Contents:
 def _contents_of(data: bytes) -> Contents:
     found = _parse(data, _PUSHED)
     is_index = "manifests" in found or found.get("mediaType") == INDEX_TYPE  # Go writes an empty list as null
-    blobs, manifests, external = ([] if is_index else [Descriptor.parse(found["config"])]), [], []
+    blobs = [] if is_index else [Descriptor.parse(found["config"])]
+    manifests = []
+    external = []
     for entry in found.get("manifests" if is_index else "layers", ()):
         if is_index and _is_manifest(entry):
             manifests.append(Descriptor.parse(entry))

@@ -29,8 +29,10 @@ class Reference:
         if not slash or not (
             "." in registry or ":" in registry or registry == "localhost" or registry != registry.lower()
         ):
-            registry, path = DOCKER_HUB, image
-        host, found = _REGISTRY.fullmatch(registry), _PATH.fullmatch(path)
+            registry = DOCKER_HUB
+            path = image
+        host = _REGISTRY.fullmatch(registry)
+        found = _PATH.fullmatch(path)
         if host is None or found is None or int(host["port"] or 0) > 65535:
             raise RuntimeDriverError(f"{image!r} is not a valid image name", reason="InvalidImageName")
         repository, tag, digest = found.groups("")

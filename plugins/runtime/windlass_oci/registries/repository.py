@@ -70,7 +70,8 @@ class Download:
     """Writes a blob to a file and hashes it on the way. `size` is how much has arrived."""
 
     def __init__(self, blob: Descriptor, file: IO[bytes]) -> None:
-        self.blob, self.file = blob, file
+        self.blob = blob
+        self.file = file
         self.restart()
 
     def restart(self) -> None:
@@ -89,7 +90,8 @@ class Download:
 
     def verify(self) -> None:
         """Raise RegistryError unless the file has exactly the blob."""
-        if (found := f"{self._hash.name}:{self._hash.hexdigest()}") != self.blob.digest:
+        found = f"{self._hash.name}:{self._hash.hexdigest()}"
+        if found != self.blob.digest:
             got = f"{self.size} of {self.blob.size} bytes with the digest {found}"
             raise RegistryError(f"blob {self.blob.digest} is corrupt: digest mismatch, received {got}")
 
@@ -153,7 +155,8 @@ class Repository:
         parse_manifest(data, machine)  # first, because the digest of schema 1 never matches
         claims = (version, response.headers.get(DIGEST_HEADER, ""), _digest_of(data))
         expected = next(filter(DIGEST.fullmatch, claims))
-        if (found := _digest_of(data, expected.partition(":")[0])) != expected:
+        found = _digest_of(data, expected.partition(":")[0])
+        if found != expected:
             raise RegistryError(f"manifest {expected} is corrupt: digest mismatch, received {found}")
         return found, data
 
@@ -183,16 +186,19 @@ class Repository:
 
         One that gets further than all before it starts the count again.
         """
-        delays, furthest = iter(self._retry_seconds), 0
+        delays = iter(self._retry_seconds)
+        furthest = 0
         while True:
             try:
                 return await self._attempt(attempt)
             except TransientError as error:
                 if progress() > furthest:
-                    delays, furthest = iter(self._retry_seconds), progress()
+                    delays = iter(self._retry_seconds)
+                    furthest = progress()
                 if error.retry_after_seconds > MAX_WAIT_SECONDS:
                     raise RegistryError(f"{error}; retry after {error.retry_after_seconds:.0f} s") from error
-                if (delay := next(delays, None)) is None:
+                delay = next(delays, None)
+                if delay is None:
                     raise
                 seconds = max(delay, error.retry_after_seconds)
                 log.info("image_request_retried", repository=str(self._url), seconds=seconds, error=str(error))
@@ -210,7 +216,8 @@ class Repository:
             # Docker and containerd also accept plain HTTP from a registry on this machine.
             if self._has_responded or not self._may_lack_tls:
                 raise
-            self._url, self._may_lack_tls = self._url.with_scheme("http"), False
+            self._url = self._url.with_scheme("http")
+            self._may_lack_tls = False
             self._session = self._new_session(self._url)
             return await self._attempt(attempt)
         self._has_responded = True

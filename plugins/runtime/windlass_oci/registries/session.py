@@ -85,7 +85,8 @@ class Session:
 
     async def _authorize(self, response: ClientResponse, rejected: Mapping[str, str]) -> bool:
         """Answer a response's challenge. Return whether there is a new header to try."""
-        origin, auth = _origin(response.url), self._auth_for(response.url)
+        origin = _origin(response.url)
+        auth = self._auth_for(response.url)
         challenges = parse_challenges(response.headers.getall("WWW-Authenticate", ()))
         async with self._authorizing:
             if self._headers.get(origin, {}) != rejected:
@@ -115,7 +116,8 @@ class Session:
             headers = _basic(auth) if auth else {}
         for _ in range(MAX_REDIRECTS):
             if _origin(url) != realm:
-                headers, form = {}, None
+                headers = {}
+                form = None
             async with self._transport.request("POST" if form else "GET", url, headers, form) as response:
                 if response.status == 200:
                     return _token_in(await read_at_most(response, MAX_TOKEN_BYTES), url)

@@ -99,7 +99,8 @@ class RegistrySettings:
     def proxy_for(self, url: str) -> str | None:
         """Return the proxy for a URL, or None to connect directly."""
         parts = urlsplit(url)
-        host, port = parts.hostname or "", parts.port or (443 if parts.scheme == "https" else 80)
+        host = parts.hostname or ""
+        port = parts.port or (443 if parts.scheme == "https" else 80)
         is_direct = is_loopback(host) or any(_matches(entry.lower(), host, port) for entry in self.no_proxy)
         return None if is_direct else self.proxies.get(parts.scheme)
 

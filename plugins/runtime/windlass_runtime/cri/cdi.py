@@ -27,7 +27,8 @@ def with_edits(spec: Mapping[str, Any], edits: Mapping[str, Any]) -> dict[str, A
     present = spec.get("hooks") or {}
     hooks = dict(present)
     for hook in edits["hooks"]:
-        stage, entry = hook["stage"], _oci_hook(hook)
+        stage = hook["stage"]
+        entry = _oci_hook(hook)
         if entry not in (present.get(stage) or ()):
             hooks[stage] = [*(hooks.get(stage) or ()), entry]
     mounts = [_with_options(mount, edits["mount_options"]) for mount in spec["mounts"]]

@@ -62,8 +62,11 @@ def daemon(
     state_dir: Path, run_dir: Path, handlers: Mapping[str, str], registries: RegistrySettings, *, selinux: bool = False
 ) -> Daemon:
     """Return a node's containerd. `handlers` are in addition to HANDLERS."""
-    socket, config_file = run_dir / "containerd.sock", run_dir / CONFIG_FILE
-    bin_dir, conf_dir = state_dir / "cni" / "bin", state_dir / "cni" / "net.d"  # /run is often mounted noexec
+    socket = run_dir / "containerd.sock"
+    config_file = run_dir / CONFIG_FILE
+    # /run is often mounted noexec
+    bin_dir = state_dir / "cni" / "bin"
+    conf_dir = state_dir / "cni" / "net.d"
     runtimes = {
         name: _runtime(handler, run_dir / "handlers" / name) for name, handler in (HANDLERS | dict(handlers)).items()
     }
@@ -143,7 +146,8 @@ def allow_traversal(socket: Path) -> None:
     directories has a mode of its own.
     """
     for directory in socket.parents[:2]:
-        if not (mode := directory.stat().st_mode) & stat.S_IXOTH:
+        mode = directory.stat().st_mode
+        if not mode & stat.S_IXOTH:
             directory.chmod(mode | stat.S_IXGRP | stat.S_IXOTH)
 
 

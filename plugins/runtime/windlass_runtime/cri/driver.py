@@ -178,7 +178,8 @@ class CriDriver:
     async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
         """Return the features that the runtime reports. It would ignore a field that is newer than itself."""
         status = await self._client.call("Status", verbose=True)
-        is_containerd, installed = self._identity.name == "containerd", containerd.oci_runtimes(status.info)
+        is_containerd = self._identity.name == "containerd"
+        installed = containerd.oci_runtimes(status.info)
         return {
             name: replace(
                 features,
@@ -202,7 +203,8 @@ class CriDriver:
                 try:
                     sandbox_id = await self._run_sandbox(config)
                 except RuntimeDriverError:
-                    if not (sandbox_id := await self._recover_sandbox(config)):
+                    sandbox_id = await self._recover_sandbox(config)
+                    if not sandbox_id:
                         raise
                 for sandbox in await self._inventory.sandboxes(id=sandbox_id):
                     if sandbox.netns_path:
@@ -322,7 +324,8 @@ class CriDriver:
         is_recursive = any(mount.recursive_readonly for mount in config.mounts)
         if not (is_recursive or config.strict_groups or config.cdi):
             return
-        handlers, runtime = await self.runtime_features(), f"{self._identity.name} {self._identity.version}"
+        handlers = await self.runtime_features()
+        runtime = f"{self._identity.name} {self._identity.version}"
         features = handlers.get(handler, handlers[""])
         if config.strict_groups and not features.strict_groups:
             raise RuntimeDriverError(f"{runtime} does not support supplementalGroupsPolicy: Strict")
@@ -369,12 +372,14 @@ class CriDriver:
         """Send a container's `stop_signal`, which few runtimes accept, and wait. Return whether it was sent."""
         for listed in await self._inventory.listed_containers(id=container_id):
             name = translate.record_of(listed).get("stop_signal")
-            if name and (found := await self.container_status(container_id)) and found.pid:
-                try:
-                    async with asyncio.timeout(timeout_seconds):
-                        return await wait_exit(found.pid, container_id, send=stop_signal(name))
-                except TimeoutError:
-                    return True
+            if name:
+                found = await self.container_status(container_id)
+                if found and found.pid:
+                    try:
+                        async with asyncio.timeout(timeout_seconds):
+                            return await wait_exit(found.pid, container_id, send=stop_signal(name))
+                    except TimeoutError:
+                        return True
         return False
 
     async def remove_container(self, container_id: str) -> None:

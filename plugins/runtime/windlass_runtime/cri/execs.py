@@ -23,7 +23,9 @@ START_SECONDS = 5
 """The window of a command that prints nothing."""
 HANGUP_SECONDS = 1.0
 TICKS_PER_SECOND = os.sysconf("SC_CLK_TCK")
-_PARENT, _SESSION, _STARTED = 1, 3, 19
+_PARENT = 1
+_SESSION = 3
+_STARTED = 19
 """Fields of /proc/PID/stat, counted from the one after the name."""
 
 
@@ -67,7 +69,8 @@ class Command:
 
     def overlaps(self, other: "Command") -> bool:
         """Return whether the processes of two commands could be confused."""
-        mine, theirs = self.window, other.window
+        mine = self.window
+        theirs = other.window
         return self.container_id == other.container_id and mine.start < theirs.stop and theirs.start < mine.stop
 
 

@@ -175,7 +175,8 @@ class Images:
         with suppress(TimeoutError):
             async with asyncio.timeout(VISIBLE_SECONDS):
                 while True:
-                    if (found := await self.status(name)) and found.id == image_id:
+                    found = await self.status(name)
+                    if found and found.id == image_id:
                         return found
                     await asyncio.sleep(POLL_SECONDS)
         raise RuntimeDriverError(f'image "{name}" is missing after its import', reason="ImageImportFailed")
@@ -207,7 +208,8 @@ def _verify(archive: ImageArchive, layer: LayerBlob) -> None:
     with as_archive_errors():
         content = archive.open_layer(layer)
         content.drain()
-    if (found := f"sha256:{content.hash.hexdigest()}") != layer.diff_id:
+    found = f"sha256:{content.hash.hexdigest()}"
+    if found != layer.diff_id:
         raise ArchiveError(f"digest mismatch: layer {layer.diff_id} has digest {found}")
 
 

@@ -57,7 +57,8 @@ def _check_containerd(context: PrerequisitesContext, registries: RegistrySetting
     if found := sorted(MOUNT_OPTION_SYNTAX.intersection(str(context.state_dir))):
         yield failure(f"containerd cannot keep images in a path with {found[0]!r}", "use another --data-dir")
     for name, handler in context.config.get("handlers", {}).items():
-        if not find_tool(program := containerd.program_of(handler)):
+        program = containerd.program_of(handler)
+        if not find_tool(program):
             detail = f"pods with the handler {name} will not start, because {program} is not installed"
             yield Finding(Level.WARNING, "containerd", detail, "install it, or correct `handlers`")
     installed = containerd.installed_version()
@@ -78,7 +79,8 @@ def of_socket(context: PrerequisitesContext) -> Prerequisites:
 
 
 def _check_socket(context: PrerequisitesContext) -> Iterator[Finding]:
-    failure, endpoint = partial(Finding, Level.FAILED, "cri"), endpoint_of(context.config)
+    failure = partial(Finding, Level.FAILED, "cri")
+    endpoint = endpoint_of(context.config)
     if not endpoint and context.thorough:
         yield Finding(Level.SKIPPED, "cri", f"{VARIABLE} is not set")
     elif not endpoint.startswith("unix:///"):
@@ -99,7 +101,8 @@ async def _inspect(endpoint: str, context: PrerequisitesContext) -> list[Finding
 
     client = CriClient(endpoint)
     try:
-        version, status = await client.call("Version", VERSION_SECONDS), await client.call("Status", VERSION_SECONDS)
+        version = await client.call("Version", VERSION_SECONDS)
+        status = await client.call("Status", VERSION_SECONDS)
     except RuntimeDriverError as error:
         if error.reason == UNAVAILABLE:
             return [Finding(Level.FAILED, "cri", str(error), "start the runtime, or use --runtime containerd")]

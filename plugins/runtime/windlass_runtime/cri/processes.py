@@ -10,7 +10,8 @@ from windlass.plugin.hostfs.files import read_or_empty
 
 async def readable(descriptor: int) -> None:
     """Wait until a descriptor can be read. That of a process can once the process has exited."""
-    loop, is_readable = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    is_readable = asyncio.Event()
     loop.add_reader(descriptor, is_readable.set)
     try:
         await is_readable.wait()

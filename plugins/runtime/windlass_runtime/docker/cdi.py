@@ -31,9 +31,11 @@ def spec_directories(info: Mapping[str, Any]) -> list[str]:
 
 def check_cdi(info: Mapping[str, Any], files: Sequence[Path]) -> Iterator[Finding]:
     """Warn if a daemon cannot inject the devices of `files_with_hooks`."""
-    if files and (problem := _why_unread(files, info)):
-        detail, _, fix = problem.rpartition("; ")
-        yield Finding(Level.WARNING, "docker", f"{detail}, so pods cannot use this machine's GPUs on it", fix)
+    if files:
+        problem = _why_unread(files, info)
+        if problem:
+            detail, _, fix = problem.rpartition("; ")
+            yield Finding(Level.WARNING, "docker", f"{detail}, so pods cannot use this machine's GPUs on it", fix)
 
 
 def files_with_hooks(directories: Sequence[str], root: Path = Path("/")) -> list[Path]:

@@ -256,8 +256,10 @@ class DockerDriver(NamedVolumes):
     async def update_pod_sandbox_resources(self, sandbox_id: str, resources: ContainerResources) -> None:
         """Change the limits of the pod's cgroup, if it has one."""
         attrs = await self._inventory.inspect(sandbox_id)
-        if attrs and (parent := attrs["HostConfig"].get("CgroupParent")):
-            await self._limits.update(parent, resources)
+        if attrs:
+            parent = attrs["HostConfig"].get("CgroupParent")
+            if parent:
+                await self._limits.update(parent, resources)
 
     async def stop_pod_sandbox(self, sandbox_id: str) -> None:
         """Kill the containers and the sandbox. They are kept for inspection."""
@@ -269,9 +271,11 @@ class DockerDriver(NamedVolumes):
         attrs = await self._inventory.inspect(sandbox_id)
         members = await self.list_containers(sandbox_id)
         await asyncio.gather(*(self.remove_container(c.id) for c in members))
-        if attrs and (parent := attrs["HostConfig"].get("CgroupParent")):
-            await self.stop_container(sandbox_id, 0)
-            await self._limits.remove(parent)
+        if attrs:
+            parent = attrs["HostConfig"].get("CgroupParent")
+            if parent:
+                await self.stop_container(sandbox_id, 0)
+                await self._limits.remove(parent)
         await self.remove_container(sandbox_id)
 
     async def pod_sandbox_status(self, sandbox_id: str) -> SandboxStatus | None:
@@ -521,7 +525,8 @@ class DockerDriver(NamedVolumes):
     def _event(self, raw: Mapping[str, Any]) -> RuntimeEvent | None:
         """Translate one event; None if it reports nothing new."""
         actor = raw.get("Actor") or {}
-        labels, action = actor.get("Attributes") or {}, str(raw.get("Action"))
+        labels = actor.get("Attributes") or {}
+        action = str(raw.get("Action"))
         container_id = str(actor.get("ID", ""))
         if not self._inventory.changed(container_id, action) or action not in EVENTS:
             return None

@@ -163,7 +163,8 @@ class Images:
                     async for message in messages:
                         if problem := error_of(message):
                             raise RuntimeDriverError(problem)
-                        if last.get(layer := message.get("id", "")) != message and not deadline.expired():
+                        layer = message.get("id", "")
+                        if last.get(layer) != message and not deadline.expired():
                             deadline.reschedule(asyncio.get_running_loop().time() + self._progress_seconds)
                         last[layer] = message
         except TimeoutError:

@@ -108,7 +108,8 @@ class Inventory:
 
     def changed(self, container_id: str, action: str) -> bool:
         """Apply an event. Return False if it reports nothing new."""
-        known, is_own = self._attrs.get(container_id), container_id in self._own_starts
+        known = self._attrs.get(container_id)
+        is_own = container_id in self._own_starts
         self._own_starts.discard(container_id)
         if action == "start" and known is not None and known["State"].get("Running"):
             return False
@@ -137,7 +138,8 @@ class Inventory:
         known = self._attrs.get(container_id)
         if known is not None and self.live:
             return known
-        version, changes = self._versions[container_id], self._changes
+        version = self._versions[container_id]
+        changes = self._changes
         try:
             attrs = _trimmed(await self._engine.inspect_container(container_id, seconds=seconds))
         except NotFound:

@@ -101,7 +101,9 @@ class ContainerLog:
         latest: dict[str, str] = {}
         is_following = follow
         while True:
-            joiner, known, inode = LineJoiner(), dict(latest), self._inode()
+            joiner = LineJoiner()
+            known = dict(latest)
+            inode = self._inode()
             async with aclosing(self._entries(params | {"follow": str(int(is_following))})) as batches:
                 async for entries in batches:
                     if is_following and self._inode() != inode:

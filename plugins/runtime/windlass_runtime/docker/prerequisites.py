@@ -25,9 +25,11 @@ CHECK = "docker"
 VARIABLE = "DOCKER_HOST"
 DEFAULT_ENDPOINT = "unix:///var/run/docker.sock"
 ANY_API_VERSION = "1.41"
-AUTO_PRIORITY, PRIORITY_WITHOUT_GPUS = 30, 15
+AUTO_PRIORITY = 30
+PRIORITY_WITHOUT_GPUS = 15
 """The second is below that of the process runtime, and above the hollow one's."""
-CONNECT_SECONDS, INFO_SECONDS = 1, 30
+CONNECT_SECONDS = 1
+INFO_SECONDS = 30
 AS_ROOT = "run the command with sudo (the docker group is not enough), or use --runtime hollow to simulate containers"
 MOUNT_OPTION_SYNTAX = frozenset(',"\\')
 """dockerd puts its data directory into overlayfs' options without escaping these."""
@@ -172,7 +174,8 @@ def _check_dockerd(state_dir: Path) -> Iterator[Finding]:
 
 
 def _private_daemon(state_dir: Path, run_dir: Path) -> Daemon:
-    config, endpoint = run_dir / "daemon.json", f"unix://{run_dir / 'docker.sock'}"
+    config = run_dir / "daemon.json"
+    endpoint = f"unix://{run_dir / 'docker.sock'}"
     namespace = f"{run_dir.parent.name}-{run_dir.name}"  # the daemons may share the machine's containerd
     command = [
         "dockerd",

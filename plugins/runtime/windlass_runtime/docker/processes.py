@@ -81,7 +81,8 @@ class DockerStream:
 
         Raises RuntimeDriverError at the end if a part may be missing.
         """
-        parser, check_start = FrameParser(), self._check_start
+        parser = FrameParser()
+        check_start = self._check_start
         while not self._closed:
             piece = await self._ahead.receive()
             if piece is None:

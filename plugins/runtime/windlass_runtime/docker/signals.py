@@ -26,7 +26,8 @@ def is_alive(attrs: Mapping[str, Any]) -> bool:
 
 def send_directly(attrs: Mapping[str, Any], name: str) -> bool:
     """Send a signal to the process of an inspect result. Return False if the daemon has to do it."""
-    state, number = attrs["State"], signal.Signals.__members__.get(name)
+    state = attrs["State"]
+    number = signal.Signals.__members__.get(name)
     if number is None or state.get("Paused") or attrs["HostConfig"].get("Runtime") not in RUNC:
         return False
     try:

@@ -34,7 +34,8 @@ NODE = "windlass.dev/node"
 """The node that owns the container."""
 SHARED_PID = "windlass.dev/shared-pid"
 """On a sandbox whose containers share its PID namespace."""
-USER, GROUPS = "windlass.dev/user", "windlass.dev/groups"
+USER = "windlass.dev/user"
+GROUPS = "windlass.dev/groups"
 """The numeric IDs of a container's process. Docker resolves them at each start, and does not report them."""
 IMAGE_REF = "windlass.dev/image-ref"
 """The image reference for the container's status, which Docker does not report."""
@@ -410,15 +411,21 @@ def container_status(attrs: Mapping[str, Any]) -> ContainerStatus:
     labels = attrs["Config"].get("Labels") or {}
     exit_code = int(raw.get("ExitCode") or 0)
     failed_start = raw.get("Status") == "created" and bool(raw.get("Error"))
-    state, reason, finished = ContainerState.EXITED, "", parse_time(raw.get("FinishedAt", ""))
+    state = ContainerState.EXITED
+    reason = ""
+    finished = parse_time(raw.get("FinishedAt", ""))
     if raw.get("Status") == UNKNOWN:
         state = ContainerState.UNKNOWN
     elif raw.get("Running"):
-        state, finished = ContainerState.RUNNING, 0.0
+        state = ContainerState.RUNNING
+        finished = 0.0
     elif failed_start:
-        reason, exit_code, finished = "StartError", START_ERROR_CODE, parse_time(attrs.get("Created", ""))
+        reason = "StartError"
+        exit_code = START_ERROR_CODE
+        finished = parse_time(attrs.get("Created", ""))
     elif raw.get("Status") == "created":
-        state, finished = ContainerState.CREATED, 0.0
+        state = ContainerState.CREATED
+        finished = 0.0
     else:
         reason = _exit_reason(raw, exit_code)
     return ContainerStatus(

@@ -12,7 +12,8 @@ from string import digits
 from windlass import RuntimeDriverError
 
 FIRST = IPv4Address("100.64.0.0")
-BLOCKS, BLOCK_SIZE = 1024, 4096
+BLOCKS = 1024
+BLOCK_SIZE = 4096
 
 
 class AddressBlock:

@@ -19,7 +19,8 @@ class HollowStream:
         self._output = output
         self._ended = ended
         self._input: asyncio.Queue[bytes] = asyncio.Queue(64)
-        self._written, self._closed = asyncio.Event(), asyncio.Event()
+        self._written = asyncio.Event()
+        self._closed = asyncio.Event()
         if not stdin:
             self._closed.set()
         self.sizes: list[tuple[int, int]] = []

@@ -17,7 +17,8 @@ from windlass_runtime.linux import capabilities, defaults, identity
 from windlass_runtime.linux import syscalls as sys_
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-TIOCSPTLCK, TIOCGPTPEER = 0x40045431, 0x5441
+TIOCSPTLCK = 0x40045431
+TIOCGPTPEER = 0x5441
 Config = Mapping[str, Any]
 
 
@@ -130,7 +131,8 @@ def _find(name: str, search: str) -> str:
             raise OSError(f'exec: "{name}": permission denied')
         return name
     for directory in search.split(":"):
-        if _is_executable(path := f"{directory or '.'}/{name}"):
+        path = f"{directory or '.'}/{name}"
+        if _is_executable(path):
             return path
     raise OSError(f'exec: "{name}": executable file not found in $PATH')
 

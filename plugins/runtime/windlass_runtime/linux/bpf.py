@@ -4,7 +4,13 @@ import struct
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-LD, AND, JA, JEQ, JGT, JGE, RET = 0x20, 0x54, 0x05, 0x15, 0x25, 0x35, 0x06
+LD = 0x20
+AND = 0x54
+JA = 0x05
+JEQ = 0x15
+JGT = 0x25
+JGE = 0x35
+RET = 0x06
 MAX_INSTRUCTIONS = 4096
 ARGUMENTS = 16
 """Offset of the first argument in `struct seccomp_data`; number and architecture come before."""
@@ -60,7 +66,8 @@ class Program:
         """Emit a check that continues if a condition is true, and otherwise jumps to `fail`."""
         good = self.label()
         low = ARGUMENTS + 8 * condition.index
-        high_value, low_value = condition.value >> 32, condition.value & 0xFFFFFFFF
+        high_value = condition.value >> 32
+        low_value = condition.value & 0xFFFFFFFF
         operator = condition.operator
         # Classic BPF loads 32 bits at a time, so the high half is compared first, and then the low half.
         self.emit(LD, low + 4)
@@ -113,7 +120,8 @@ def compile_filter(
     program.place(mine)
     program.emit(LD, 0)
     for number, alternatives in sorted(conditional.items()):
-        block, after = program.label(), program.label()
+        block = program.label()
+        after = program.label()
         program.emit(JEQ, number, block)
         # A conditional jump has an 8-bit offset, which a long block could exceed. JA has 32 bits.
         program.emit(JA, 0, after)
@@ -127,7 +135,8 @@ def compile_filter(
         program.emit(RET, default)
         program.place(after)
     for first, last, action in ranges({n: a for n, a in plain.items() if n not in conditional}):
-        beyond, below = program.label(), program.label()
+        beyond = program.label()
+        below = program.label()
         program.emit(JGT, last, beyond)
         program.emit(JGE, first, 0, below)
         program.emit(RET, action)

@@ -78,7 +78,8 @@ def allowed(add: Sequence[str], drop: Sequence[str], *, privileged: bool = False
     """Return a container's capabilities. An unknown name is ignored, as in runc. Pure."""
     if privileged:
         return frozenset(NAMES)
-    added, dropped = {_plain(name) for name in add}, {_plain(name) for name in drop}
+    added = {_plain(name) for name in add}
+    dropped = {_plain(name) for name in drop}
     # In containerd's order: add ALL, drop ALL, add by name, drop by name.
     start = set(NAMES if "ALL" in added else DEFAULT)
     if "ALL" in dropped:

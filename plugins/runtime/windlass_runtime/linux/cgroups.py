@@ -16,7 +16,8 @@ from windlass_runtime.linux import device_filter
 ROOT = Path("/sys/fs/cgroup")
 PARENT = "windlass"
 PERIOD_MICROS = 100_000
-MIN_SHARES, MAX_SHARES = 2, 262_144
+MIN_SHARES = 2
+MAX_SHARES = 262_144
 V1_CONTROLLERS = ("cpu", "cpuacct", "memory", "pids", "devices", "blkio", "freezer")
 ADDED_LATER = ("blkio", "freezer")
 """The version 1 hierarchies in which a container of an earlier release may have no group."""
@@ -177,7 +178,8 @@ def _create_v2(group: str, resources: Mapping[str, int], devices: Sequence[str] 
     hint = f"enable it on the kernel command line, or delegate it to {root}"
     if (root / "cgroup.type").exists() and _read_words(root / "cgroup.procs"):
         # The root of a container is no real root. Enabling a controller there would make its children unusable.
-        available, hint = [], f"move the processes of {root} into a child group"
+        available = []
+        hint = f"move the processes of {root} into a child group"
     directory = root
     for part in group.split("/"):
         available = _enable(directory, available)

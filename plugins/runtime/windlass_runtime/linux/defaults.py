@@ -28,7 +28,8 @@ LIMITS = {
 LAST_GROUP = 2**31 - 1
 IGNORED_SIGNALS = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
 """The launcher ignores these: SIGCHLD so that the kernel reaps its children, and the last two as Python does."""
-SIOCSIFFLAGS, IFF_UP = 0x8914, 1
+SIOCSIFFLAGS = 0x8914
+IFF_UP = 1
 
 
 def apply() -> None:

@@ -14,10 +14,23 @@ from windlass_runtime.linux import syscalls as sys_
 
 TYPES = {"b": 1, "c": 2}
 ACCESS = {"m": 1, "r": 2, "w": 4}
-_PROG_LOAD, _PROG_ATTACH = 5, 8
-_PROG_TYPE_CGROUP_DEVICE, _CGROUP_DEVICE, _ALLOW_MULTI = 15, 6, 2
-_LOAD_WORD, _MOVE, _MOVE_NUMBER, _AND, _SHIFT_RIGHT, _JUMP_UNLESS, _EXIT = 0x61, 0xBF, 0xB7, 0x57, 0x77, 0x55, 0x95
-_KIND, _WANTED, _MAJOR, _MINOR, _SPARE = 2, 3, 4, 5, 1
+_PROG_LOAD = 5
+_PROG_ATTACH = 8
+_PROG_TYPE_CGROUP_DEVICE = 15
+_CGROUP_DEVICE = 6
+_ALLOW_MULTI = 2
+_LOAD_WORD = 0x61
+_MOVE = 0xBF
+_MOVE_NUMBER = 0xB7
+_AND = 0x57
+_SHIFT_RIGHT = 0x77
+_JUMP_UNLESS = 0x55
+_EXIT = 0x95
+_KIND = 2
+_WANTED = 3
+_MAJOR = 4
+_MINOR = 5
+_SPARE = 1
 """The registers for the request's type, access and device numbers.
 
 Register 1 points to the request until it is loaded.

@@ -12,7 +12,8 @@ from pathlib import Path
 from windlass_runtime.linux import capabilities, user_namespaces
 from windlass_runtime.linux import syscalls as sys_
 
-FOLDER, NAME = "sandbox-root", "pause"
+FOLDER = "sandbox-root"
+NAME = "pause"
 
 
 def install(state_dir: Path, program: bytes, *, isolated: bool) -> None:

@@ -116,10 +116,12 @@ def _mount_image(directory: Path, config: Mapping[str, Any], mounts: Volumes, us
     """Mount the image and return a descriptor of its root. Fill the volumes from it, and add its own to `mounts`."""
     root = directory / "root"
     root.mkdir(exist_ok=True)
-    lower, layers = config["lower"], Path(config.get("layers_dir") or "/")
+    lower = config["lower"]
+    layers = Path(config.get("layers_dir") or "/")
     if user_namespace is not None:
         user_namespaces.create_files_as(config["first_host_id"])
-        lower, layers = _map_layers(lower, layers, directory / "layers", user_namespace), directory / "layers"
+        lower = _map_layers(lower, layers, directory / "layers", user_namespace)
+        layers = directory / "layers"
     _overlay(directory, root, lower, layers, in_memory=config["lower"] == "/")
     top = os.open(root, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     for mount, copy in mounts:
@@ -203,12 +205,14 @@ def _copy_of_image_path(root: int, path: str) -> int:
 def propagation_of(path: str, table: Path = Path("/proc/self/mountinfo")) -> set[str]:
     """Return the tags of the mount that contains a path: `shared`, `master` for a slave, or none if it is private."""
     real = os.path.realpath(path)
-    best, tags = "", set()
+    best = ""
+    tags = set()
     for line in table.read_text().splitlines():
         fields = line.split(" ")
         place = re.sub(r"\\([0-7]{3})", lambda octal: chr(int(octal[1], 8)), fields[4])
         if (real == place or real.startswith(place.rstrip("/") + "/")) and len(place) >= len(best):
-            best, tags = place, {option.partition(":")[0] for option in fields[6 : fields.index("-")]}
+            best = place
+            tags = {option.partition(":")[0] for option in fields[6 : fields.index("-")]}
     return tags
 
 

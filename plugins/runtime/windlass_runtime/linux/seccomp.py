@@ -22,7 +22,8 @@ LOCALHOST = "localhost/"
 MAX_PROFILE = 1 << 20
 ALLOW = 0x7FFF0000
 ERRNO = 0x00050000
-EPERM, ENOSYS = 1, 38
+EPERM = 1
+ENOSYS = 38
 ACTIONS = {
     "SCMP_ACT_ALLOW": ALLOW,
     "SCMP_ACT_LOG": 0x7FFC0000,
@@ -155,7 +156,8 @@ def _applies(rule: Mapping[str, Any], capabilities: frozenset[str]) -> bool:
     """Return whether a rule applies, according to Docker's `includes` and `excludes`."""
     architecture = ARCHITECTURES[platform.machine()][1]
     caps = {f"CAP_{name}" for name in capabilities}
-    includes, excludes = rule.get("includes") or {}, rule.get("excludes") or {}
+    includes = rule.get("includes") or {}
+    excludes = rule.get("excludes") or {}
     if includes.get("caps") and not caps.issuperset(includes["caps"]):
         return False
     if includes.get("arches") and architecture not in includes["arches"]:

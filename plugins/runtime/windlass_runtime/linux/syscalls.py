@@ -14,15 +14,33 @@ CLONE_NEWIPC = 0x08000000
 CLONE_NEWUSER = 0x10000000
 CLONE_NEWPID = 0x20000000
 CLONE_NEWNET = 0x40000000
-MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND, MS_REC = 1, 2, 4, 8, 32, 4096, 16384
-MS_PRIVATE, MS_SLAVE, MS_SHARED = 1 << 18, 1 << 19, 1 << 20
+MS_RDONLY = 1
+MS_NOSUID = 2
+MS_NODEV = 4
+MS_NOEXEC = 8
+MS_REMOUNT = 32
+MS_BIND = 4096
+MS_REC = 16384
+MS_PRIVATE = 1 << 18
+MS_SLAVE = 1 << 19
+MS_SHARED = 1 << 20
 MNT_DETACH = 2
-PR_SET_PDEATHSIG, PR_SET_KEEPCAPS, PR_CAPBSET_READ, PR_CAPBSET_DROP, PR_SET_NO_NEW_PRIVS = 1, 8, 23, 24, 38
+PR_SET_PDEATHSIG = 1
+PR_SET_KEEPCAPS = 8
+PR_CAPBSET_READ = 23
+PR_CAPBSET_DROP = 24
+PR_SET_NO_NEW_PRIVS = 38
 PR_SET_DUMPABLE = 4
 PR_SET_CHILD_SUBREAPER = 36
-_AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE, _OPEN_TREE_CLONE, _RESOLVE_IN_ROOT = -100, 0x1000, 0x8000, 1, 0x10
-_MOVE_FROM_FD, _MOVE_TO_FD = 0x4, 0x40
-_MOUNT_ATTR_RDONLY, _MOUNT_ATTR_IDMAP = 1, 0x100000
+_AT_FDCWD = -100
+_AT_EMPTY_PATH = 0x1000
+_AT_RECURSIVE = 0x8000
+_OPEN_TREE_CLONE = 1
+_RESOLVE_IN_ROOT = 0x10
+_MOVE_FROM_FD = 0x4
+_MOVE_TO_FD = 0x40
+_MOUNT_ATTR_RDONLY = 1
+_MOUNT_ATTR_IDMAP = 0x100000
 _MOUNT_RESTRICTIONS = {"nosuid": 2, "nodev": 4, "noexec": 8}
 _SECCOMP_SET_MODE_FILTER = 1
 _KEYCTL_JOIN_SESSION_KEYRING = 1
@@ -199,7 +217,8 @@ def drop_from_bounding_set(capability: int) -> None:
 
 def set_capabilities(permitted: int, effective: int) -> None:
     """Set the permitted and effective capabilities, and clear the inheritable ones. Raises OSError."""
-    low, high = permitted & 0xFFFFFFFF, permitted >> 32
+    low = permitted & 0xFFFFFFFF
+    high = permitted >> 32
     _call("capset", _OWN_CAPABILITIES, struct.pack("=6I", effective & 0xFFFFFFFF, low, 0, effective >> 32, high, 0))
 
 

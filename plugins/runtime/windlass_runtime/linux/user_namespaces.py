@@ -30,7 +30,8 @@ def create(first_id: int) -> int:
 
     Only a process inside can create it, and only one outside can map its IDs. So a child holds it for a moment.
     """
-    (result, result_writer), (release, release_writer) = os.pipe(), os.pipe()
+    (result, result_writer) = os.pipe()
+    (release, release_writer) = os.pipe()
     child = os.fork()
     if child == 0:
         try:

@@ -35,7 +35,8 @@ def program(machine: str) -> bytes:
 
 def install(state_dir: Path) -> None:
     """Write the program, unless it is there: the disk may be full. Running waiters keep the file that this replaces."""
-    path, content = state_dir / NAME, program(os.uname().machine)
+    path = state_dir / NAME
+    content = program(os.uname().machine)
     if path.exists() and path.read_bytes() == content:
         return
     temporary = state_dir / f".{NAME}"

@@ -174,7 +174,8 @@ class Console:
     def release(self) -> list[Client]:
         """Accept no more clients, and pass the connected ones to the caller."""
         self._listener.close()
-        clients, self._clients = self._clients, []
+        clients = self._clients
+        self._clients = []
         return clients
 
 
@@ -184,7 +185,10 @@ def send_exit(clients: Sequence[Client], code: int) -> None:
         for client in clients:
             client.pending += frames.frame(frames.EXIT, frames.CODE.pack(code))
             selector.register(client.socket, selectors.EVENT_WRITE, client)
-        while selector.get_map() and (ready := selector.select(STALL_SECONDS)):
+        while selector.get_map():
+            ready = selector.select(STALL_SECONDS)
+            if not ready:
+                break
             for key, _ in ready:
                 if not _flush(key.data):
                     selector.unregister(key.data.socket)

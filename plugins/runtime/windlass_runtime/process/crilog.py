@@ -44,7 +44,8 @@ class LogWriter:
         self._rotate_bytes = rotate_bytes
         self._max_files = max_files
         self._partial = {"stdout": b"", "stderr": b""}
-        self._file, self._size = -1, 0
+        self._file = -1
+        self._size = 0
         self.problem = ""
         self._write(b"")
 
@@ -76,7 +77,8 @@ class LogWriter:
 
     def close(self) -> None:
         """Close the file."""
-        file, self._file = self._file, -1
+        file = self._file
+        self._file = -1
         if file >= 0:
             os.close(file)
 

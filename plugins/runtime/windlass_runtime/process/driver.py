@@ -343,7 +343,8 @@ class ProcessDriver:
     async def _watch_container(self, container_id: str, sandbox_id: str) -> None:
         """Watch for the exit of a container's shim and for OOM kills, and pass the container to the monitor."""
         directory = self._records.container_dir(container_id)
-        run, config = read_json(directory / "run.json"), read_json(directory / "config.json")
+        run = read_json(directory / "run.json")
+        config = read_json(directory / "config.json")
         if run is None or config is None:
             raise RuntimeDriverError("the container's shim exited unexpectedly", reason="RunContainerError")
         if config["cgroups"]:
@@ -419,7 +420,8 @@ class ProcessDriver:
             raise RuntimeDriverError(f"container {container_id[:12]} not found", reason="NotFound")
         if follow:
             await self._adopt_container(container_id)  # if it is starting, it is not watched yet
-        watch, exited = self._directories if follow else None, partial(self._watch.wait, container_id)
+        watch = self._directories if follow else None
+        exited = partial(self._watch.wait, container_id)
         async for line in read_log(Path(config["log_path"]), LineSelection(since, tail), watch=watch, exited=exited):
             yield line
 

@@ -15,7 +15,8 @@ from windlass_runtime.process import external
 from windlass_runtime.process.files import read_json, start_time
 from windlass_runtime.process.spawning import Child, spawn
 
-HANGUP, KILL = b"H", b"K"
+HANGUP = b"H"
+KILL = b"K"
 HANGUP_SECONDS = 1.0
 INSIDE = sys_.CLONE_NEWNS | sys_.CLONE_NEWCGROUP | sys_.CLONE_NEWUTS | sys_.CLONE_NEWIPC | sys_.CLONE_NEWNET
 Config = Mapping[str, Any]

@@ -16,7 +16,10 @@ def read_bytes(path: str | Path) -> bytes:
     descriptor = os.open(path, os.O_RDONLY)
     try:
         data = os.read(descriptor, READ_BYTES)
-        while len(data) % READ_BYTES == 0 and (more := os.read(descriptor, READ_BYTES)):
+        while len(data) % READ_BYTES == 0:
+            more = os.read(descriptor, READ_BYTES)
+            if not more:
+                break
             data += more
         return data
     finally:
@@ -79,5 +82,6 @@ def open_pipes(*, stdin: bool) -> tuple[tuple[int, int, int], tuple[int, ...]]:
     Without `stdin`, ours is -1 and its input is empty.
     """
     child_in, our_in = os.pipe() if stdin else (os.open(os.devnull, os.O_RDONLY), -1)
-    (our_out, child_out), (our_err, child_err) = os.pipe(), os.pipe()
+    (our_out, child_out) = os.pipe()
+    (our_err, child_err) = os.pipe()
     return (our_in, our_out, our_err), (child_in, child_out, child_err)

@@ -49,7 +49,9 @@ async def launch_lock(directory: Path) -> AsyncIterator[int]:
 
 async def writable(descriptor: int) -> None:
     """Wait until a descriptor can be written to. It may be read or closed meanwhile, because a copy is watched."""
-    loop, ready, copy = asyncio.get_running_loop(), asyncio.Event(), os.dup(descriptor)
+    loop = asyncio.get_running_loop()
+    ready = asyncio.Event()
+    copy = os.dup(descriptor)
     loop.add_writer(copy, ready.set)
     try:
         await ready.wait()
@@ -60,7 +62,8 @@ async def writable(descriptor: int) -> None:
 
 async def receive(connection: socket.socket) -> tuple[bytes, list[int]]:
     """Return the next message with its descriptors. The message is empty if the connection is closed."""
-    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    ready = asyncio.Event()
     loop.add_reader(connection.fileno(), ready.set)
     try:
         await ready.wait()

@@ -60,7 +60,8 @@ class LogReader:
 
         A rotation meanwhile moves files in the direction of this search, so none is missed.
         """
-        current, found = os.fstat(self._file) if self._file >= 0 else None, dict[int, int]()
+        current = os.fstat(self._file) if self._file >= 0 else None
+        found = dict[int, int]()
         for path in (self._path, *(rotated(self._path, number) for number in range(1, MAX_FILES * 4 + 1))):
             with contextlib.suppress(OSError):
                 file = open_log(path, os.O_RDONLY)
@@ -77,7 +78,8 @@ class LogReader:
     def _advance(self) -> None:
         if self._file >= 0:
             os.close(self._file)
-        self._file, self._rest = self._newer.pop(), b""
+        self._file = self._newer.pop()
+        self._rest = b""
         if 0 <= self._max_bytes < os.fstat(self._file).st_size:
             os.lseek(self._file, -self._max_bytes, os.SEEK_END)
             self._rest = b"x" * MAX_RAW_LINE_BYTES  # overlong, so the partial first line is skipped
@@ -97,7 +99,9 @@ class LogReader:
         for file in (self._file, *self._newer):
             if file >= 0:
                 os.close(file)
-        self._file, self._newer, self._rest = -1, [], b""
+        self._file = -1
+        self._newer = []
+        self._rest = b""
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,7 +25,9 @@ from windlass_runtime.process.console import send_exit
 from windlass_runtime.process.files import boot_id, read_json, receive, start_time
 from windlass_runtime.process.spawning import exit_code
 
-SERVED, REPLACED, PROBLEM = b"S", b"R", b"P"
+SERVED = b"S"
+REPLACED = b"R"
+PROBLEM = b"P"
 """The monitor's messages to the driver. A problem is followed by the container's id, a blank and the text."""
 HANDOVER_POLL_SECONDS = 0.01
 RETRY_SECONDS = 1.0
@@ -116,7 +118,8 @@ class Monitor:
         try:
             container_id, descriptors = receive(self._driver, 256, 1)
         except ConnectionResetError:  # it has exited with messages unread
-            container_id, descriptors = b"", []
+            container_id = b""
+            descriptors = []
         if not container_id:
             self._selector.unregister(self._driver)
             self._driver.close()
@@ -148,7 +151,8 @@ class Monitor:
     def _step(self, container_id: str) -> None:
         served = self._served[container_id]
         is_running = served.pump.step(0)
-        if (problem := served.pump.log.problem) and problem != served.reported:
+        problem = served.pump.log.problem
+        if problem and problem != served.reported:
             served.reported = problem
             self._report(container_id, problem)
         self._congested.discard(container_id)

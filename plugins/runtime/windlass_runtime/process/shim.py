@@ -53,7 +53,8 @@ class Streams:
 
 def run_sandbox(directory: Path, config: Config) -> None:
     """Become the sandbox's process: new namespaces, then the pause program. Raises OSError."""
-    isolated, state_dir = config["namespaces"], directory.absolute().parents[1]
+    isolated = config["namespaces"]
+    state_dir = directory.absolute().parents[1]
     os.chdir(directory)  # from a user namespace, the directories above it may be closed
     root = _unshare(state_dir, config) if isolated else None
     ready, go = os.pipe()
@@ -282,7 +283,8 @@ def run_container(
     try:
         child, streams = _spawn(directory, config, lock, hooks, template)
     except OSError as error:
-        child, streams = Child(0, -1, become.failure(error)), Streams()
+        child = Child(0, -1, become.failure(error))
+        streams = Streams()
     if problem := child.problem:
         if child.pid:
             child.wait()

@@ -67,7 +67,8 @@ def fork_child(
         os.close(descriptor)
     if hooks:
         hooks.attend(pid)
-    terminal, problem = -1, b""
+    terminal = -1
+    problem = b""
     with reports:  # exec closes the other end
         while (received := receive(reports, 4096, 1))[0]:
             message, descriptors = received

@@ -207,14 +207,18 @@ def numeric_user(record: Record, passwd_layer: Path | None, group_layer: Path | 
     """
     if passwd_layer is None or group_layer is None:
         return {}
-    user, groups, strict = record["user"], record["supplemental_groups"], record["strict_groups"]
+    user = record["user"]
+    groups = record["supplemental_groups"]
+    strict = record["strict_groups"]
     try:
         found = identity.resolve(user, groups, passwd_layer, group_root=group_layer, strict=strict)
     except OSError as error:
         raise RuntimeDriverError(str(error), reason=FAILED) from error
-    if record["first_host_id"] and (highest := max(found.uid, *found.groups)) >= IDS_PER_POD:
-        message = f"with hostUsers: false, user and group IDs must be less than {IDS_PER_POD}, but one is {highest}"
-        raise RuntimeDriverError(message, reason=FAILED)
+    if record["first_host_id"]:
+        highest = max(found.uid, *found.groups)
+        if highest >= IDS_PER_POD:
+            message = f"with hostUsers: false, user and group IDs must be less than {IDS_PER_POD}, but one is {highest}"
+            raise RuntimeDriverError(message, reason=FAILED)
     resolved = {"user": f"{found.uid}:{found.gid}", "supplemental_groups": list(found.groups)}
     declared = {"supplemental_groups": groups, "strict_groups": strict}  # for a command of another user
     return {**resolved, "strict_groups": True, "is_resolved": True, "declared_groups": declared}

@@ -32,7 +32,8 @@ log = get_logger(__name__)
 
 def chain_ids(diff_ids: Iterable[str]) -> list[str]:
     """Return the ids of an image's layers, given the digests of their tars from the lowest up. Pure."""
-    ids, chain = [], ""
+    ids = []
+    chain = ""
     for diff_id in diff_ids:
         chain = digest(chain, diff_id) if chain else digest(diff_id)
         ids.append(chain[:ID_LENGTH])
@@ -113,7 +114,8 @@ class Layers:
             before = replace(budget)
             size = unpack_layer(tar, target, budget)
             used = {"used_bytes": budget.used_bytes - before.used_bytes, "entries": budget.entries - before.entries}
-            if (found := f"sha256:{tar.hash.hexdigest()}") != diff_id:
+            found = f"sha256:{tar.hash.hexdigest()}"
+            if found != diff_id:
                 raise ArchiveError(f"layer digest mismatch: got {found}, expected {diff_id}")
             if below:
                 sys_.unmount(str(target))

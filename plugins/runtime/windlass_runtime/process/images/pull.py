@@ -108,7 +108,8 @@ class Puller:
 
     async def _pull_from(self, repository: Repository, name: str) -> str:
         image = await repository.resolve()
-        if (size := sum(layer.size for layer in image.manifest.layers)) > self._store.max_bytes:
+        size = sum(layer.size for layer in image.manifest.layers)
+        if size > self._store.max_bytes:
             raise RegistryError(f"the image has {size} bytes, and `max_image_bytes` is {self._store.max_bytes}")
         ids = chain_ids(image.configuration.diff_ids)
         transfer = _Transfer(repository, image, ids, [asyncio.Event() for _ in ids], self._store.budget())
@@ -161,7 +162,8 @@ class Puller:
             raise RegistryError(str(error)) from error
 
     async def _unpack(self, transfer: _Transfer, index: int, download: Download) -> None:
-        limit, diff_id = self._store.max_bytes, transfer.image.configuration.diff_ids[index]
+        limit = self._store.max_bytes
+        diff_id = transfer.image.configuration.diff_ids[index]
         tar = await shielded(asyncio.to_thread(decompressed, download.file, 0, download.size, limit))
         try:
             add = partial(self._store.layers.add, transfer.ids[: index + 1], diff_id, tar, transfer.budget)

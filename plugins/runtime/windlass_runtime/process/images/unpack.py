@@ -28,7 +28,8 @@ MAX_DEPTH = 256
 MAX_SYMLINKS = 40
 MAX_ID = 2**32 - 2
 MAX_TIME_NS = 2**63 - 1
-WHITEOUT, OPAQUE = ".wh.", ".wh..wh..opq"
+WHITEOUT = ".wh."
+OPAQUE = ".wh..wh..opq"
 KEPT_XATTRS = (b"security.capability", b"user.", b"system.posix_acl_")
 """Others could instruct overlayfs or the node's security modules."""
 NODES = {tarfile.FIFOTYPE: stat.S_IFIFO, tarfile.CHRTYPE: stat.S_IFCHR, tarfile.BLKTYPE: stat.S_IFBLK}

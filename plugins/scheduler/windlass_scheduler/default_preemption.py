@@ -84,7 +84,9 @@ def choose_victims(pod: PodInfo, node_names: Sequence[str], cluster: Preview, bu
     """
     lower = {name: [other for other in cluster.pods(name) if other.priority < pod.priority] for name in node_names}
     trials = [(name, others) for name, others in lower.items() if others]
-    victims, violating, order = {}, {}, {}
+    victims = {}
+    violating = {}
+    order = {}
     for (name, others), fits in zip(trials, cluster.fits_each(trials), strict=True):
         if fits:
             # Reprieve the pods whose budget would be violated first, then by priority, then the oldest.
@@ -173,7 +175,8 @@ class DefaultPreemption:
                 break
         if not found and len(order) > MAX_NODES_PER_CALL:
             tried.update(order[:MAX_NODES_PER_CALL])
-            self._searching_for, self._tried = pod.uid, tried
+            self._searching_for = pod.uid
+            self._tried = tried
             return None
         if not found:
             return "", Victims(())

@@ -163,7 +163,8 @@ class InterPodAffinity:
                 total = near if total is None else total + near
         if total is None:
             return None
-        low, high = total.min(), total.max()
+        low = total.min()
+        high = total.max()
         return None if low == high else (total - low) * (MAX_SCORE / (high - low))
 
 

@@ -13,7 +13,9 @@ from windlass import Change, ChangeType, Obj, Progress, Store
 from windlass.objects import from_label_selector
 from windlass_kinds.objects.pods import CPU, matches_node, pod_requests, resource_amount
 
-PODS, NODES, HOST = "core/pods/", "core/nodes/", "kubernetes.io/hostname"
+PODS = "core/pods/"
+NODES = "core/nodes/"
+HOST = "kubernetes.io/hostname"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 

@@ -22,7 +22,9 @@ def _compare(nodes: NodeColumns, key: str, values: Sequence[str], compare: Calla
 
 
 def _expression(nodes: NodeColumns, expression: Mapping[str, Any]) -> Mask:
-    key, operator, values = expression["key"], expression["operator"], expression.get("values") or ()
+    key = expression["key"]
+    operator = expression["operator"]
+    values = expression.get("values") or ()
     if operator == "In":
         return nodes.label_in(key, values)
     if operator == "NotIn":
@@ -47,7 +49,8 @@ def _field(nodes: NodeColumns, expression: Mapping[str, Any]) -> Mask:
 
 def matches_term(nodes: NodeColumns, term: Mapping[str, Any]) -> Mask:
     """Return which nodes match all expressions and fields of a node selector term. An empty term matches none."""
-    expressions, fields = term.get("matchExpressions") or (), term.get("matchFields") or ()
+    expressions = term.get("matchExpressions") or ()
+    fields = term.get("matchFields") or ()
     if not expressions and not fields:
         return np.zeros(nodes.size, dtype=np.bool_)
     mask = np.ones(nodes.size, dtype=np.bool_)

@@ -11,7 +11,8 @@ from windlass.plugin.interfaces.cluster_view import DeviceShare, NodeColumns, Po
 from windlass.plugin.interfaces.scheduler import MAX_SCORE, ClusterEvent, Rejection, SupplyPlugin
 from windlass_scheduler.shapes import Sharing
 
-CPU, MEMORY = "cpu", "memory"
+CPU = "cpu"
+MEMORY = "memory"
 NATIVE = frozenset({CPU, MEMORY, "ephemeral-storage"})
 DEFAULT_WEIGHTS = {CPU: 1, MEMORY: 1}
 STRATEGIES = ("LeastAllocated", "MostAllocated", "RequestedToCapacityRatio")
@@ -62,13 +63,15 @@ class NodeResourcesFit:
                 if resource not in NATIVE and any(supplier.supplies(resource) for supplier in self._suppliers):
                     never = never & (allocatable > 0)
                 rejections.append(Rejection(reason, never, unresolvable=True))
-        if (share := pod.requirements.device_share) is not None:
+        share = pod.requirements.device_share
+        if share is not None:
             rejections += _share_rejections(share, nodes)
         return rejections
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores:
         """See `ScorePlugin`. The pod's own requests are included, and resources that a node lacks are ignored."""
-        total, weights = np.zeros(nodes.size), np.zeros(nodes.size)
+        total = np.zeros(nodes.size)
+        weights = np.zeros(nodes.size)
         for resource, weight in self._weights.items():
             if resource not in NATIVE and not pod.requirements.requests.get(resource):
                 continue

@@ -105,7 +105,8 @@ class OfflineScheduler:
         config: Mapping[str, Any],
     ) -> None:
         recorder: Any = _NoRecorder()
-        self._clock, self._flushed_at = clock, -math.inf
+        self._clock = clock
+        self._flushed_at = -math.inf
         self._scheduler = _UntimedScheduler(
             client, informers, recorder, clock=clock, registrations=registrations, config=config
         )

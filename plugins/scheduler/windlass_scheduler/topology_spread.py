@@ -48,11 +48,13 @@ def _selected(constraint: Constraint, pod: Neighbour, nodes: NodeColumns) -> Wei
 
 def _sums(nodes: NodeColumns, tally: Tally, topology_key: str, counted: Mask | None) -> tuple[Counts, Mask]:
     """Return each domain's pod count by label code, and which domains exist. Only `counted` nodes are included."""
-    sums, sizes = tally.by_domain(topology_key), nodes.domain_sizes(topology_key)
+    sums = tally.by_domain(topology_key)
+    sizes = nodes.domain_sizes(topology_key)
     if counted is not None:
         (left_out,) = (~counted).nonzero()
         domains = nodes.label_codes(topology_key)[left_out]
-        sums, sizes = sums.copy(), sizes.copy()
+        sums = sums.copy()
+        sizes = sizes.copy()
         np.subtract.at(sums, domains, tally.by_node()[left_out])
         np.subtract.at(sizes, domains, 1)
         sums[-1] = 0  # the entry for nodes without the label
@@ -92,7 +94,8 @@ class PodTopologySpread:
             counted = _counted_nodes(pod, nodes, constraint)
             if len(hard) > 1 and lacks_label.any():
                 counted = ~lacks_label if counted is None else counted & ~lacks_label
-            key, tally = constraint["topologyKey"], self._tally(pod, nodes, index, constraint)
+            key = constraint["topologyKey"]
+            tally = self._tally(pod, nodes, index, constraint)
             sums, exists = _sums(nodes, tally, key, counted)
             limit = _global_minimum(constraint, sums, exists) + constraint["maxSkew"]
             full = sums > limit - tally.weight(pod.requirements.neighbour)

@@ -22,7 +22,8 @@ class _Shelf:
     """Pods that differ only in their amounts, by arrival. `needs` has a column for each: its requests and its share."""
 
     def __init__(self, resources: Sequence[str], node_names: frozenset[str]) -> None:
-        self.resources, self.node_names = resources, node_names
+        self.resources = resources
+        self.node_names = node_names
         self.pods: list[QueuedPod] = []
         self.needs: Counts = np.empty((len(resources) + 1, 0), dtype=np.int64)
 
@@ -39,7 +40,8 @@ class _Shelf:
             table, pod.requirements, np.array([row]), removed=table.removed([row], [lower]) if lower else None
         )
         free = [node.allocatable(name)[0] - node.requested(name)[0] for name in self.resources]
-        free.append(node.free_shares(share.resource).max() if (share := pod.requirements.device_share) else 0)
+        share = pod.requirements.device_share
+        free.append(node.free_shares(share.resource).max() if share else 0)
         fits = (self.needs <= np.array(free)[:, np.newaxis]).all(axis=0)
         return self.pods[fits.argmax()] if fits.any() else None
 
@@ -60,7 +62,8 @@ class BacklogQueue(SchedulingQueue):
         """Set an unschedulable pod aside until one of these nodes has the resources that it requests."""
         super()._leave_unschedulable(queued)
         requests = {name: amount for name, amount in queued.pod.requirements.requests.items() if amount > 0}
-        share, kind = queued.pod.requirements.device_share, (tuple(requests), frozenset(node_names))
+        share = queued.pod.requirements.device_share
+        kind = (tuple(requests), frozenset(node_names))
         key = queued.pod.priority, share and share.resource, *kind
         shelf = self._shelved[queued] = self._shelves.setdefault(key, _Shelf(*kind))
         index = shelf.index(queued)

@@ -104,7 +104,10 @@ class BatchPlanner:
 
     def try_out(self, pod: PodInfo, more: int) -> int | Diagnosis:
         """Like `place`, for a planner that is not kept: the last pod on the only node needs no scores and no cache."""
-        if more or self._table.size != 1 or (skipped := self.skipped_if_fits(pod, 0)) is None:
+        if more or self._table.size != 1:
+            return self.place(pod, more)
+        skipped = self.skipped_if_fits(pod, 0)
+        if skipped is None:
             return self.place(pod, more)
         self._assume(pod, 0, skipped)
         return 0
@@ -216,7 +219,8 @@ class BatchPlanner:
 
     def skipped_if_fits(self, pod: PodInfo, row: int) -> frozenset[str] | None:
         """Return the plugins that skip a pod, or None if it does not fit the row."""
-        framework, whole = self._framework, TableView(self._table, pod.requirements)
+        framework = self._framework
+        whole = TableView(self._table, pod.requirements)
         found = framework.pre_filter(pod, whole)
         if found.rejected_by or (found.node_names is not None and self._table.names[row] not in found.node_names):
             return None
@@ -288,7 +292,8 @@ class BatchPlanner:
         if state.named is not None or (is_current and same_plugins):
             return
         # Invalidate first, so that a plugin failure cannot leave a partly updated cache marked as current.
-        version, state.version = state.version, -1
+        version = state.version
+        state.version = -1
         if (
             same_plugins
             and version >= (0 if state.is_shared else table.whole_version)
@@ -302,7 +307,8 @@ class BatchPlanner:
             state.disturbed = state.used < 2
         elif table.version == version + 1:
             state.disturbed = False
-        state.levels, state.used = [], 0
+        state.levels = []
+        state.used = 0
         state.level = np.zeros(table.size, dtype=np.int64)
 
     def _set_active_plugins(self, state: _ClassState, found: PreFiltered) -> bool:
@@ -313,7 +319,8 @@ class BatchPlanner:
         if found.skipped != state.skipped or state.version < 0:
             only_local = found.skipped | framework.other_plugins | state.per_pod
             is_outdated = is_outdated or only_local != state.only_local
-            state.skipped, state.only_local = found.skipped, only_local
+            state.skipped = found.skipped
+            state.only_local = only_local
             alone = framework.is_row_local(found.skipped) and not state.per_pod
             state.only_others = None if alone else found.skipped | (framework.row_local_plugins - state.per_pod)
         named = None if found.node_names is None else self._rows_named(found.node_names)
@@ -361,7 +368,8 @@ class BatchPlanner:
             if state.disturbed or more < 4 + self._table.size // 1000:
                 return  # too few pods follow; the next refresh evaluates just this row
             state.level[row] = level
-            version, state.version = state.version, -1
+            version = state.version
+            state.version = -1
             self._look_ahead(state, pod, more)
             state.version = version
         state.level[row] = level

@@ -76,7 +76,10 @@ class BindingWriter:
             await self._has_pending.wait()
         taken = [self._pending.popleft()]
         capacity = MAX_BATCH_SIZE - len(taken[0].pods)
-        while self._pending and (capacity := capacity - len(self._pending[0].pods)) >= 0:
+        while self._pending:
+            capacity -= len(self._pending[0].pods)
+            if capacity < 0:
+                break
             taken.append(self._pending.popleft())
         return taken
 

@@ -58,10 +58,13 @@ def option_errors(registrations: Sequence[SchedulerPluginRegistration], config: 
 
 
 def _table_errors(registration: SchedulerPluginRegistration, table: Mapping[str, Any]) -> list[str]:
-    options, found = dict(table), []
-    if not isinstance(enabled := options.pop("enabled", True), bool):
+    options = dict(table)
+    found = []
+    enabled = options.pop("enabled", True)
+    if not isinstance(enabled, bool):
         found.append(f"enabled must be true or false, not {enabled!r}")
-    if type(weight := options.pop("weight", 1)) not in (int, float):
+    weight = options.pop("weight", 1)
+    if type(weight) not in (int, float):
         found.append(f"weight must be a number, not {weight!r}")
     if options and registration.check_options is not None:
         found += registration.check_options(options)

@@ -109,7 +109,9 @@ class Scheduler:
         config: Mapping[str, Any] | None = None,
     ) -> None:
         options = dict(config or {})
-        self._client, self._informers, self._clock = client, informers, clock
+        self._client = client
+        self._informers = informers
+        self._clock = clock
         self._batch_size = int(options.get("batch_size", BATCH_SIZE))
         self._bind_concurrency = int(options.get("bind_concurrency", REPORT_CONCURRENCY))
         self._jobs: asyncio.Queue[Job] = asyncio.Queue()
@@ -261,8 +263,10 @@ class Scheduler:
                 self._wake_pods()
 
     def _wake_pods(self) -> None:
-        if self._waking is None and (events := self._tracker.take_events()) is not None:
-            self._waking = self._start_waking(events)
+        if self._waking is None:
+            events = self._tracker.take_events()
+            if events is not None:
+                self._waking = self._start_waking(events)
         if self._waking is not None and len(list(islice(self._waking, WAKE_STEPS_PER_TURN))) < WAKE_STEPS_PER_TURN:
             self._waking = None
 
@@ -283,7 +287,8 @@ class Scheduler:
             return nominated  # the scheduling cycle will hit the same failure and report it
 
     def _should_requeue(self, queued: QueuedPod, events: ClusterEvents) -> bool:
-        pod, profile = queued.pod, self.profiles.of(queued.pod)
+        pod = queued.pod
+        profile = self.profiles.of(queued.pod)
         if any(change.concerns(pod) for change in events.changes):
             return True
         if queued.place is Place.IN_FLIGHT or queued.rejected_by:
@@ -308,7 +313,8 @@ class Scheduler:
         if self._waking is None:
             self._wake_pods()  # first, so that a newer pod does not overtake a waiting one of higher priority
         batch = self.queue.pop_batch(self._batch_size)
-        self._must_yield, deadline = False, self._clock.monotonic() + TURN_SECONDS
+        self._must_yield = False
+        deadline = self._clock.monotonic() + TURN_SECONDS
         known: CachedDiagnosis | None = None
         others = self._place_nominated(batch)
         for index, queued in enumerate(others):
@@ -320,7 +326,8 @@ class Scheduler:
                     known = self._decide(queued, len(others) - index - 1, known)
             except PluginFailureError as error:
                 self._failed(queued, str(error))
-        plain, self._plain = self._plain, []
+        plain = self._plain
+        self._plain = []
         for start in range(0, len(plain), MAX_BATCH_SIZE):
             self._start(partial(self._bind_all, plain[start : start + MAX_BATCH_SIZE]))
         return len(batch)
@@ -338,7 +345,8 @@ class Scheduler:
 
     def _decide(self, queued: QueuedPod, more: int, known: CachedDiagnosis | None) -> CachedDiagnosis | None:
         """Place a pod, or report why not. `known` is the previous pod's diagnosis."""
-        requirements, planner = queued.pod.requirements, self.profiles.of(queued.pod).planner
+        requirements = queued.pod.requirements
+        planner = self.profiles.of(queued.pod).planner
         if known is not None and known[:2] == (self.table.version, requirements):
             result: int | Diagnosis = known.diagnosis
         else:
@@ -350,7 +358,8 @@ class Scheduler:
         return known
 
     def _reserve(self, queued: QueuedPod, row: int, skipped: frozenset[str]) -> None:
-        node_name, profile = self.table.names[row], self.profiles.of(queued.pod)
+        node_name = self.table.names[row]
+        profile = self.profiles.of(queued.pod)
         pod = self.table.placements.get(queued.pod.uid) or queued.pod  # with its device
         status = profile.framework.reserve(pod, node_name, skipped)
         if status.code is not Code.SUCCESS:
@@ -447,7 +456,8 @@ class Scheduler:
 
     def _end_cycle(self, reserved: _Reserved, status: PluginStatus) -> None:
         queued, node_name, skipped, _ = reserved
-        pod, framework = reserved.pod, self.profiles.of(queued.pod).framework
+        pod = reserved.pod
+        framework = self.profiles.of(queued.pod).framework
         was_announced = pod.uid in self._announced
         self._announced.discard(pod.uid)
         if status.code is Code.SUCCESS:

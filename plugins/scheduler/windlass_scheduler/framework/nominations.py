@@ -52,7 +52,8 @@ class Nominations:
 
     def reserve(self, uid: str) -> int | None:
         """Add an unplaced pod's placeholder to the table. Return its row, or None if nothing is reserved."""
-        nomination, table = self._nominated.get(uid), self._table
+        nomination = self._nominated.get(uid)
+        table = self._table
         if nomination is None or not table.has_node(nomination.node_name) or table.placements.row_of(uid) is not None:
             return None
         if table.placements.row_of(nomination.placeholder.uid) is None:
@@ -109,7 +110,8 @@ class Nominations:
             nomination = self._nominated.get(pod.uid)
             if nomination is not None and nomination.pod.requirements is not pod.requirements:
                 self.nominate(pod, nomination.node_name)  # the placeholder must reserve the pod's current requirements
-            if (row := self._table.placements.row_of(PREFIX + pod.uid)) is not None:
+            row = self._table.placements.row_of(PREFIX + pod.uid)
+            if row is not None:
                 classes[pod.requirements][pod] = row
         for rows in classes.values():
             first = next(iter(rows))

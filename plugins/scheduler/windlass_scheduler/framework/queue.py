@@ -100,7 +100,8 @@ class SchedulingQueue:
             queued = self._pods[pod.uid] = QueuedPod(pod, sequence=self._sequence)
             self._enter(queued)
             return queued
-        old, queued_place = queued.pod, queued.place
+        old = queued.pod
+        queued_place = queued.place
         changed = old.requirements is not pod.requirements or old.priority != pod.priority
         if queued_place is Place.UNSCHEDULABLE and changed:
             self._leave_unschedulable(queued)
@@ -188,7 +189,8 @@ class SchedulingQueue:
         self._held.discard(queued)
         if self._pods.get(queued.pod.uid) is queued:
             self._set_backoff(queued)
-            queued.place, queued.entry = Place.BACKOFF, 0
+            queued.place = Place.BACKOFF
+            queued.entry = 0
 
     def park(self, queued: QueuedPod, rejected_by: str = "", *, alone: bool = False) -> None:
         """Move a pod to the unschedulable set, unless it was deleted meanwhile. For `rejected_by`, see `QueuedPod`.
@@ -296,7 +298,8 @@ class SchedulingQueue:
         """Move an unschedulable pod to the active queue, or into the rest of its back-off."""
         self._leave_unschedulable(queued)
         if queued.backoff_until > self._clock.monotonic():
-            queued.place, queued.entry = Place.BACKOFF, 0
+            queued.place = Place.BACKOFF
+            queued.entry = 0
         else:
             self._enter(queued)
 
@@ -308,7 +311,9 @@ class SchedulingQueue:
     def _enter(self, queued: QueuedPod) -> None:
         status = self._pre_enqueue(queued.pod)
         if status.code is not Code.SUCCESS:
-            queued.place, queued.message, queued.entry = Place.GATED, status.message, 0
+            queued.place = Place.GATED
+            queued.message = status.message
+            queued.entry = 0
             return
         if queued.place is Place.GATED:
             queued.admitted_at = self._clock.monotonic()

@@ -43,14 +43,18 @@ class TableSimulation:
     """
 
     def __init__(self, scheduler: Simulations, plugin: str) -> None:
-        self._table, self._queue, self._profiles = scheduler.table, scheduler.queue, scheduler.profiles
-        self._parser, self._start_binding = scheduler.parser, scheduler.start_binding
+        self._table = scheduler.table
+        self._queue = scheduler.queue
+        self._profiles = scheduler.profiles
+        self._parser = scheduler.parser
+        self._start_binding = scheduler.start_binding
         self._own_gate = frozenset({plugin})
         self._trials: list[ExitStack] = []
 
     def find(self, uid: str) -> Placement | None:
         """See `Simulation`."""
-        pod, row = self._table.placements.get(uid), self._table.placements.row_of(uid)
+        pod = self._table.placements.get(uid)
+        row = self._table.placements.row_of(uid)
         if pod is not None and row is not None:
             return Placement(pod, self._table.names[row])
         queued = self._queue.get(uid)
@@ -74,13 +78,15 @@ class TableSimulation:
 
     def read(self, pod: ObjView) -> PodInfo:
         """See `Simulation`."""
-        if (name := scheduler_name_of(pod)) not in self._profiles.names():
+        name = scheduler_name_of(pod)
+        if name not in self._profiles.names():
             raise ValueError(f'no scheduler profile is named "{name}"')
         return self._parser.parse(pod)
 
     def nodes_for(self, pod: PodInfo) -> list[str]:
         """See `Simulation`."""
-        framework, nodes = self._profiles.of(pod).framework, TableView(self._table, pod.requirements)
+        framework = self._profiles.of(pod).framework
+        nodes = TableView(self._table, pod.requirements)
         try:
             found = framework.pre_filter(pod, nodes)
             return [] if found.rejected_by else nodes.names(framework.feasible(pod, nodes, found.skipped))
@@ -140,7 +146,8 @@ class TableSimulation:
 
     def remove(self, uid: str) -> None:
         """See `Simulation`."""
-        table, placement = self._table, self.find(uid)
+        table = self._table
+        placement = self.find(uid)
         if placement is None or not table.has_node(placement.node_name):
             return  # a deleted node would lose its row with its last pod
         if table.is_assumed(uid):
@@ -172,8 +179,12 @@ class TableSimulation:
 
     def _reserve(self, pod: PodInfo, node_name: str, undo: ExitStack) -> frozenset[str] | str:
         """Assume and reserve a pod. Return the plugins that skip it, or why it is rejected."""
-        profile, row = self._profiles.of(pod), self._table.rows.get(node_name)
-        if row is None or (skipped := profile.planner.skipped_if_fits(pod, row)) is None:
+        profile = self._profiles.of(pod)
+        row = self._table.rows.get(node_name)
+        if row is None:
+            return f"pod {pod.key} does not fit on node {node_name} beside the other pods"
+        skipped = profile.planner.skipped_if_fits(pod, row)
+        if skipped is None:
             return f"pod {pod.key} does not fit on node {node_name} beside the other pods"
         self._table.assume(pod, row)
         undo.callback(self._table.forget, pod.uid)

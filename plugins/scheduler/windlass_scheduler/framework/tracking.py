@@ -92,7 +92,8 @@ class ClusterTracker:
         if not self._has_events.is_set():
             return None
         self._has_events.clear()
-        events, self._events = self._events, ClusterEvents()
+        events = self._events
+        self._events = ClusterEvents()
         return events
 
     def record_row_change(self, row: int | None) -> None:

@@ -82,7 +82,8 @@ class VolumeBinding:
 
     async def start(self, handle: SchedulerHandle) -> None:
         """See `StartPlugin`."""
-        self._client, self._clock = handle.client, handle.clock
+        self._client = handle.client
+        self._clock = handle.clock
         self._cache = VolumeCache(handle)
         self._waits = ClaimWaits(handle.clock)
         self._failures = ProvisioningFailures(handle.clock)
@@ -128,7 +129,8 @@ class VolumeBinding:
     def _without_volume(self, claims: Sequence[ObjView], nodes: NodeColumns) -> Sequence[Rejection]:
         if not claims:
             return ()
-        no_volume, no_space = no_nodes(nodes), no_nodes(nodes)
+        no_volume = no_nodes(nodes)
+        no_space = no_nodes(nodes)
         for claim, found in match_on_all_nodes(nodes, claims, self._candidates):
             provisionable, has_capacity = self._provisioning(claim, nodes)
             no_volume |= ~found & ~provisionable
@@ -164,7 +166,8 @@ class VolumeBinding:
 
     def _provisioning(self, claim: ObjView, nodes: NodeColumns) -> tuple[Mask, Mask]:
         """Return the nodes for which a volume can be provisioned, and those of them with enough capacity."""
-        provisioner, nowhere = self._provisioner(claim), no_nodes(nodes)
+        provisioner = self._provisioner(claim)
+        nowhere = no_nodes(nodes)
         if provisioner == NO_PROVISIONER:
             return nowhere, nowhere
         provisionable = in_topologies(nodes, self._cache.storage_class(claim).get("allowedTopologies") or ())
@@ -217,7 +220,8 @@ class VolumeBinding:
         except (WindlassError, OSError, TimeoutError) as error:
             return _failed(str(error))
         while True:
-            waiting, problem = [], ""
+            waiting = []
+            problem = ""
             for decision in decisions:
                 is_bound, failure = self._check_claim(decision, versions[decision.claim])
                 problem = problem or failure
@@ -261,7 +265,8 @@ class VolumeBinding:
     def _check_claim(self, decision: Decision, version: str) -> tuple[bool, str]:
         """Return whether a claim is bound, or why it cannot be bound as planned."""
         namespace, name = decision.claim.split("/")
-        claim, node = self._cache.claims.get(namespace, name), self._cache.nodes.get("", decision.node_name)
+        claim = self._cache.claims.get(namespace, name)
+        node = self._cache.nodes.get("", decision.node_name)
         if claim is None:
             return False, f'persistentvolumeclaim "{name}" not found'
         if node is None:

@@ -24,7 +24,8 @@ from windlass_kinds.objects.volumes import (
     storage_class_of,
 )
 
-CLASS_INDEX, CAPACITY_INDEX = "storage class", "capacity class"
+CLASS_INDEX = "storage class"
+CAPACITY_INDEX = "capacity class"
 UNBOUND_IMMEDIATE = "pod has unbound immediate PersistentVolumeClaims"
 
 
@@ -67,7 +68,8 @@ class VolumeCache:
 
     def claims_of(self, pod: PodInfo) -> PodClaims:
         """Split a pod's claims into bound and delayed ones. Raises UnusableClaimError."""
-        bound, delayed = [], []
+        bound = []
+        delayed = []
         for name, ephemeral in claims_of(pod.obj):
             claim = self._claim(pod, name, ephemeral=ephemeral)
             if is_fully_bound(claim):

@@ -41,8 +41,11 @@ class NodeVolumeLimits:
     async def start(self, handle: SchedulerHandle) -> None:
         """See `StartPlugin`."""
         informer = handle.informers.informer
-        self._claims, self._persistent = informer(PERSISTENTVOLUMECLAIMS), informer(PERSISTENTVOLUMES)
-        self._classes, nodes, attachments = informer(STORAGECLASSES), informer(CSINODES), informer(VOLUMEATTACHMENTS)
+        self._claims = informer(PERSISTENTVOLUMECLAIMS)
+        self._persistent = informer(PERSISTENTVOLUMES)
+        self._classes = informer(STORAGECLASSES)
+        nodes = informer(CSINODES)
+        attachments = informer(VOLUMEATTACHMENTS)
         for followed in (self._claims, self._persistent, self._classes, nodes, attachments):
             await followed.wait_settled()
         self._stops = (
@@ -84,7 +87,8 @@ class NodeVolumeLimits:
 
     def _set_limit(self, driver: str, node_name: str, limit: int | None) -> None:
         """Record a node's volume limit for a driver. None means unlimited."""
-        limits, nodes = self._limits.setdefault(driver, {}), self._nodes_by_capacity.setdefault(driver, {})
+        limits = self._limits.setdefault(driver, {})
+        nodes = self._nodes_by_capacity.setdefault(driver, {})
         volumes = self._volumes[driver, node_name]
         if node_name in limits:
             nodes[limits.pop(node_name) - volumes].discard(node_name)

@@ -27,7 +27,8 @@ def match_on_all_nodes(
     for claim in sorted(claims, key=requested):
         has_one = no_nodes(nodes)
         for volume in candidates(claim):
-            name, accessible = volume["metadata"]["name"], nodes_for_volume(nodes, volume)
+            name = volume["metadata"]["name"]
+            accessible = nodes_for_volume(nodes, volume)
             here = ~has_one if accessible is None else accessible & ~has_one
             if name in taken:
                 here &= ~taken[name]

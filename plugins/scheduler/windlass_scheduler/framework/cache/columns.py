@@ -22,7 +22,9 @@ from windlass_scheduler.framework.cache.podinfo import MEMORY
 from windlass_scheduler.framework.cache.shares import SharedDevices
 
 PODS_RESOURCE = "pods"
-POD_COUNT, NONZERO, REQUESTED = 0, {CPU: 1, MEMORY: 2}, 3
+POD_COUNT = 0
+NONZERO = {CPU: 1, MEMORY: 2}
+REQUESTED = 3
 """The layout of `NodeTable.held`: the pod count, CPU and memory as used for scoring, then each resource's requests."""
 
 
@@ -176,7 +178,8 @@ class NodeTable:
 
     def _same_scheduling_fields(self, row: int, obj: Mapping[str, Any]) -> bool:
         old = self._objects[row]
-        old_status, status = old.get("status") or {}, obj.get("status") or {}
+        old_status = old.get("status") or {}
+        status = obj.get("status") or {}
         return bool(
             old.get("spec") == obj.get("spec")
             and old["metadata"].get("labels") == obj["metadata"].get("labels")
@@ -323,7 +326,8 @@ class NodeTable:
         vector = self._vector(pod.requirements)
         held = self.held[:, row]
         held += vector if sign > 0 else -vector
-        if (share := pod.requirements.device_share) is not None:
+        share = pod.requirements.device_share
+        if share is not None:
             line = REQUESTED + self.resource_row(share.resource)
             self.held[line, row] += self.shares.change(share, row, pod.device, sign)
         self._touch(row)
@@ -341,7 +345,8 @@ class NodeTable:
 
     def node_info(self, row: int) -> NodeInfo:
         """Return one row as plain Python."""
-        allocatable, held = self.allocatable[:, row].tolist(), self.held[:, row].tolist()
+        allocatable = self.allocatable[:, row].tolist()
+        held = self.held[:, row].tolist()
         return NodeInfo(
             name=self.names[row],
             labels=self.labels.row(row),

@@ -33,10 +33,12 @@ class ImageColumns:
 
     def set_row(self, row: int, images: Sequence[Mapping[str, Any]]) -> bool:
         """Record a node's images. Return whether they changed."""
-        before, self._rows[row] = self._rows.get(row, ()), images
+        before = self._rows.get(row, ())
+        self._rows[row] = images
         if images == before:
             return False
-        old, new = _sizes(before), _sizes(images)
+        old = _sizes(before)
+        new = _sizes(images)
         for name, _ in old.items() ^ new.items():
             self._columns.pop(name, None)
             rows = self._by_name.setdefault(name, {})

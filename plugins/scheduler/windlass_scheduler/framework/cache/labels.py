@@ -43,7 +43,8 @@ class _KeyColumn:
         if row >= len(self.codes):
             more = np.full(max(row + 1, 2 * len(self.codes)) - len(self.codes), -1, dtype=np.int64)
             self.codes = np.concatenate([self.codes, more])
-        old, new = int(self.codes[row]), self._code(labels.get(key))
+        old = int(self.codes[row])
+        new = self._code(labels.get(key))
         if old == new:
             return
         self.codes[row] = new

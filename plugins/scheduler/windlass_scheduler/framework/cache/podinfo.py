@@ -103,8 +103,10 @@ class PodParser:
 
     def parse(self, obj: Mapping[str, Any]) -> PodInfo:
         """Parse one pod. Raises ValueError for an invalid quantity."""
-        metadata, spec = obj["metadata"], reserved_spec(obj)
-        namespace, name = metadata.get("namespace", ""), metadata["name"]
+        metadata = obj["metadata"]
+        spec = reserved_spec(obj)
+        namespace = metadata.get("namespace", "")
+        name = metadata["name"]
         share, device = self._share(obj) if "annotations" in metadata else (None, None)
         return PodInfo(
             namespace=namespace,

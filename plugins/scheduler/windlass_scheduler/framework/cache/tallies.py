@@ -120,7 +120,8 @@ class RunningTally:
 
     def by_domain(self, topology_key: str) -> Counts:
         """See `Tally`."""
-        domains, version = self._domains.get(topology_key), self._labels.version(topology_key)
+        domains = self._domains.get(topology_key)
+        version = self._labels.version(topology_key)
         if domains is None or domains.version != version:
             rows, amounts = self._sparse()
             sums = np.zeros(len(self._labels.sizes(topology_key)), dtype=np.int64)
@@ -183,7 +184,8 @@ class Tallies:
         """Replay the changes that a tally has missed, or count it again if that takes fewer steps."""
         behind = self._changes - tally.seen
         can_replay = tally.seen >= 0 and behind <= len(self._log)
-        placed, steps = {}, RECOUNT_STEPS
+        placed = {}
+        steps = RECOUNT_STEPS
         for neighbour in () if can_replay and behind <= steps else self._candidates(tally.weigh):
             placed[neighbour] = self._placed[neighbour]
             steps += len(placed[neighbour])

@@ -108,7 +108,8 @@ def explain(scheduler: Scheduler, obj: Mapping[str, Any]) -> Explanation:
             f"the pod uses another scheduler: no profile is named {wanted!r} (profiles: {', '.join(names)})"
         )
     uid = obj["metadata"]["uid"]
-    queued, placed = scheduler.queue.get(uid), scheduler.table.placements.get(uid)
+    queued = scheduler.queue.get(uid)
+    placed = scheduler.table.placements.get(uid)
     if placed is not None:
         node_name = str(obj["spec"].get("nodeName") or "")
         scheduler.table.remove_pod(uid)
@@ -133,7 +134,8 @@ def _fitting(nodes: Sequence[NodeResult]) -> str:
 
 def node_results(scheduler: Scheduler, pod: PodInfo) -> list[NodeResult]:
     """Run every plugin on every node, including the plugins that follow a rejection."""
-    profile, table = scheduler.profiles.of(pod), scheduler.table
+    profile = scheduler.profiles.of(pod)
+    table = scheduler.table
     view = TableView(table, pod.requirements)
     names = [table.names[row] for row in np.flatnonzero(view.valid()).tolist()]
     found = profile.framework.pre_filter(pod, view)

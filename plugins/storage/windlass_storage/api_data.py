@@ -99,7 +99,8 @@ class ProjectedDriver(ApiDataDriver):
         files: dict[str, FileContent] = {}
         waits: list[float] = []
         problems: list[str] = []
-        mode, budget = default_mode_of(source), Budget()
+        mode = default_mode_of(source)
+        budget = Budget()
         for entry in source.get("sources") or ():
             try:
                 found, wait = await projection(entry, mode, request, access, budget)

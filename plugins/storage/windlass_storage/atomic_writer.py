@@ -18,8 +18,10 @@ from pathlib import Path
 
 from windlass import VolumeDriverError
 
-DATA, NEW_DATA = "..data", "..data_tmp"
-MAX_PATH, MAX_PART = 4096, 255
+DATA = "..data"
+NEW_DATA = "..data_tmp"
+MAX_PATH = 4096
+MAX_PART = 255
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,7 +139,8 @@ def _link(top: Path, payload: Payload) -> None:
         elif not entry.name.startswith("..") and entry.name not in wanted:
             entry.unlink()
     for name in wanted:
-        link, link_target = top / name, f"{DATA}/{name}"
+        link = top / name
+        link_target = f"{DATA}/{name}"
         if not (link.is_symlink() and str(link.readlink()) == link_target):
             temporary = top / f"..link_{os.getpid()}"
             temporary.unlink(missing_ok=True)

@@ -12,7 +12,8 @@ from windlass.plugin.interfaces.volume import Published, PublishRequest, VolumeA
 from windlass_storage.binding import file_system_usage
 from windlass_storage.ephemeral import EphemeralDriver
 
-HOST_DEVICES, DEVICE_ROOT = "windlass.dev/host-devices", "/dev/"
+HOST_DEVICES = "windlass.dev/host-devices"
+DEVICE_ROOT = "/dev/"
 CHECKS: dict[str, tuple[Callable[[int], bool], str]] = {
     "Directory": (stat.S_ISDIR, "a directory"),
     "DirectoryOrCreate": (stat.S_ISDIR, "a directory"),
@@ -36,7 +37,8 @@ class HostPathDriver(EphemeralDriver):
         """
         spec = (request.persistent_volume or {}).get("spec") or request.volume
         source = spec["hostPath"]
-        path, kind = source["path"], source.get("type") or ""
+        path = source["path"]
+        kind = source.get("type") or ""
         if not path.startswith("/"):
             raise VolumeDriverError(f"hostPath {path!r} must be an absolute path")
         if path.startswith(DEVICE_ROOT) and HOST_DEVICES in annotations_of(request.pod) and not kind:

@@ -16,7 +16,9 @@ EXHAUSTED = "ResourceExhausted"
 MEBIBYTE = 1 << 20
 SUPERBLOCK = 1024  # the offset of ext4's superblock
 BLOCK = 512  # the unit of st_blocks
-FIFREEZE, FITHAW = 0xC0045877, 0xC0045878  # ioctls from linux/fs.h
+# ioctls from linux/fs.h
+FIFREEZE = 0xC0045877
+FITHAW = 0xC0045878
 
 
 def file_system_bytes(image: Path) -> int:

@@ -49,8 +49,10 @@ from windlass_storage.commands import run_blocking
 HOSTPATH_PROVISIONER = "windlass.dev/hostpath"
 EXHAUSTED = "ResourceExhausted"
 # These names are stored in existing data directories, and must not change.
-RESERVATIONS, SNAPSHOTS = ".promises", ".snapshots"
-RETAINED, RETAINED_NOTES = "windlass.dev/retained", ".retained"
+RESERVATIONS = ".promises"
+SNAPSHOTS = ".snapshots"
+RETAINED = "windlass.dev/retained"
+RETAINED_NOTES = ".retained"
 FOLLOWED_PARTS = 3
 """The end of a provisioned volume's path that is the same in every data directory: `volumes/local/NAME`."""
 

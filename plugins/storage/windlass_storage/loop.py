@@ -171,7 +171,8 @@ class LoopDriver:
         return await asyncio.shield(self._create_snapshot(name, persistent_volume))
 
     async def _create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
-        image, copy = self._image(persistent_volume), self._snapshot_image(name)
+        image = self._image(persistent_volume)
+        copy = self._snapshot_image(name)
         unfinished = copy.with_name(f".{copy.name}")
         async with self._lock(image), self._lock(copy):
             if not copy.exists():

@@ -50,7 +50,8 @@ class NfsDriver(UnstagedDriver):
 
 def mount_command(source: Obj, target: str, options: "list[str] | tuple[str, ...]", *, readonly: bool) -> list[str]:
     """Return the command that mounts an export. Raises VolumeDriverError for an invalid server or path. Pure."""
-    server, path = str(source.get("server") or ""), str(source.get("path") or "")
+    server = str(source.get("server") or "")
+    path = str(source.get("path") or "")
     if not server or server.startswith("-") or "/" in server:
         raise VolumeDriverError(f"nfs: {server!r} is not a valid server name or address")
     if not path.startswith("/"):

@@ -60,7 +60,8 @@ def keyed_files(
     kind: str, obj: ObjView | None, source: ObjView, default_mode: int, budget: Budget
 ) -> dict[str, FileContent]:
     """Return the files of a ConfigMap or Secret source; an absent object or key is fine only if optional."""
-    name, optional = source.get("secretName") or source.get("name") or "", bool(source.get("optional"))
+    name = source.get("secretName") or source.get("name") or ""
+    optional = bool(source.get("optional"))
     if obj is None:
         if optional:
             return {}

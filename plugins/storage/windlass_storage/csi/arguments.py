@@ -18,7 +18,8 @@ async def read_secrets(volume: CsiVolume, field: str, access: VolumeAccess) -> M
     reference = volume.secret(field)
     if reference is None:
         return {}
-    secret, what = await access.fetch("Secret", *reference), f"the Secret {'/'.join(reference)} in {field}"
+    secret = await access.fetch("Secret", *reference)
+    what = f"the Secret {'/'.join(reference)} in {field}"
     if secret is None:
         raise VolumeDriverError(f"{what} does not exist")
     try:
@@ -31,7 +32,8 @@ async def read_tokens(volume: CsiVolume, access: VolumeAccess) -> Mapping[str, s
     """Return the attribute with the tokens that the CSIDriver requests, if it does. Raises ApiError."""
     tokens = {}
     for wanted in volume.settings.get("tokenRequests") or ():
-        audience, seconds = wanted.get("audience") or "", wanted.get("expirationSeconds") or DEFAULT_TOKEN_SECONDS
+        audience = wanted.get("audience") or ""
+        seconds = wanted.get("expirationSeconds") or DEFAULT_TOKEN_SECONDS
         token, _ = await access.token(volume.request.pod, audience, seconds)
         tokens[audience] = {"token": token, "expirationTimestamp": _expiry(token)}
     text = json.dumps(dict(sorted(tokens.items())), separators=(",", ":"))

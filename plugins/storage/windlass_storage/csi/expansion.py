@@ -14,7 +14,8 @@ from windlass_storage.csi.arguments import read_secrets
 from windlass_storage.csi.endpoint import CallError, Capability, Endpoint
 from windlass_storage.csi.volume import CsiVolume
 
-PENDING, ERROR = "FileSystemResizePending", "NodeResizeError"
+PENDING = "FileSystemResizePending"
+ERROR = "NodeResizeError"
 CONDITIONS = (PENDING, ERROR, "Resizing", "ControllerResizeError")
 STATUSES = "allocatedResourceStatuses"
 INFEASIBLE = ("InvalidArgument", "NotFound", "OutOfRange")
@@ -43,7 +44,8 @@ class NodeExpansion:
     """Expands the published volumes of a node. The caller holds the volume's lock."""
 
     def __init__(self, node_name: str, node: BrokerAccess) -> None:
-        self._node_name, self._node = node_name, node
+        self._node_name = node_name
+        self._node = node
         self._sizes: dict[tuple[str, str], int] = {}
         """The size of each volume as this node last saw it, by driver and handle."""
         self._postponed: set[tuple[str, str]] = set()
@@ -56,8 +58,10 @@ class NodeExpansion:
 
     async def finish(self, volume: CsiVolume, endpoint: Endpoint, access: VolumeAccess) -> None:
         """Expand a volume if its claim requires that. Raises VolumeDriverError and ApiError."""
-        pod, key = volume.request.pod, (volume.driver, volume.handle)
-        name, namespace = claim_of(pod, volume.request.volume), pod["metadata"]["namespace"]
+        pod = volume.request.pod
+        key = (volume.driver, volume.handle)
+        name = claim_of(pod, volume.request.volume)
+        namespace = pod["metadata"]["namespace"]
         claim = await access.fetch("PersistentVolumeClaim", namespace, name)
         if claim is None or volume.readonly or key in self._postponed:
             return

@@ -22,7 +22,8 @@ class Mounter:
     """Pods share a staging path, and two volumes of one pod may share a target path. The last user unmounts it."""
 
     def __init__(self, directory: KubeletDirectory, records: Records) -> None:
-        self._directory, self._records = directory, records
+        self._directory = directory
+        self._records = records
         self._staged: dict[str, bool] = {}
         """The staging paths that this process has handled, and whether the driver staged each."""
         self._published: set[str] = set()
@@ -32,7 +33,8 @@ class Mounter:
 
         Raises VolumeDriverError, ApiError and OSError.
         """
-        path, before = str(volume.staging_path), await self._record(volume, endpoint)
+        path = str(volume.staging_path)
+        before = await self._record(volume, endpoint)
         is_new = path not in self._staged
         is_staged = await endpoint.supports(Capability.STAGE_UNSTAGE_VOLUME) if is_new else self._staged[path]
         after = replace(before, staging_path=path, is_staged=is_staged)
@@ -55,7 +57,8 @@ class Mounter:
 
     async def publish(self, volume: CsiVolume, endpoint: Endpoint, access: VolumeAccess) -> None:
         """Publish a volume, unless that is done and its driver does not want it repeated. Raises as `stage` does."""
-        path, before = str(volume.target_path), await self._record(volume, endpoint)
+        path = str(volume.target_path)
+        before = await self._record(volume, endpoint)
         after = replace(before, target_path=path, device_path=volume.device_path)
         if path in self._published and not volume.settings.get("requiresRepublish"):
             await self._records.save(after)
@@ -97,7 +100,8 @@ class Mounter:
     async def unmount(self, record: Record, endpoint: Endpoint) -> None:
         """Unpublish and unstage a pod's volume, and delete its record. Raises VolumeDriverError and OSError."""
         others = [other for other in (await self._records.all()).values() if other.target != record.target]
-        if (path := record.target_path) and all(other.target_path != path for other in others):
+        path = record.target_path
+        if path and all(other.target_path != path for other in others):
             self._published.discard(path)
             if record.device_path:
                 await in_own_thread(mounts.unmount_all, record.device_path)
@@ -106,7 +110,8 @@ class Mounter:
             await self._remove(path)
         record = replace(record, target_path="", device_path="")
         await self._records.save(record)
-        if (path := record.staging_path) and all(other.staging_path != path for other in others):
+        path = record.staging_path
+        if path and all(other.staging_path != path for other in others):
             self._staged.pop(path, None)
             if record.is_staged and await endpoint.supports(Capability.STAGE_UNSTAGE_VOLUME):
                 await endpoint.call("NodeUnstageVolume", volume_id=record.handle, staging_target_path=path)

@@ -27,7 +27,8 @@ class DriverRegistry:
     """The drivers that are registered on this node."""
 
     def __init__(self, directory: KubeletDirectory, access: BrokerAccess) -> None:
-        self._directory, self._access = directory, access
+        self._directory = directory
+        self._access = access
         self._watcher = watcher_of(directory)
         self._arrived = asyncio.Event()
         self._limits: dict[str, int] = {}

@@ -9,7 +9,8 @@ from windlass_storage.csi.endpoint import CallError, Capability, Endpoint
 
 PERIOD_SECONDS = 60.0
 """The kubelet's period. The agent samples more often, and a driver's call may be a request to its storage service."""
-BYTES, INODES = 1, 2
+BYTES = 1
+INODES = 2
 log = get_logger(__name__)
 
 

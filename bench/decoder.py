@@ -99,7 +99,8 @@ def microseconds(call, number):
 
 def main():
     raw = orjson.dumps(POD)
-    plain, own = plain_schema(Pod, {})(), Pod()
+    plain = plain_schema(Pod, {})()
+    own = Pod()
     plain.load(POD)
     print(
         json.dumps(

@@ -32,10 +32,8 @@ ASKED = 1_000
 
 
 def service(number, headless=False):
-    name, ip = (
-        f"{'db' if headless else 'web'}-{number}",
-        f"10.{96 + number // 65536}.{number // 256 % 256}.{number % 256}",
-    )
+    name = f"{'db' if headless else 'web'}-{number}"
+    ip = f"10.{96 + number // 65536}.{number // 256 % 256}.{number % 256}"
     ips = ["None"] if headless else [ip]
     meta = {"name": name, "namespace": "shop", "uid": name, "resourceVersion": "1"}
     return {"metadata": meta, "spec": {"clusterIP": ips[0], "clusterIPs": ips, "ports": [{"name": "http", "port": 80}]}}
@@ -107,8 +105,11 @@ def queries(count, services):
 
 class Client(asyncio.DatagramProtocol):
     def __init__(self, messages, at_once):
-        self.messages, self.at_once = messages, at_once
-        self.sent, self.latencies, self.began = 0, [], {}
+        self.messages = messages
+        self.at_once = at_once
+        self.sent = 0
+        self.latencies = []
+        self.began = {}
         self.finished = asyncio.get_running_loop().create_future()
 
     def connection_made(self, transport):

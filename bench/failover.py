@@ -25,9 +25,11 @@ from pathlib import Path
 from harness.failover_clients import KUBECTL_PROBES, NODE_PORT, PROBES, SPACE, Clients, last_failure, longest_pause
 
 MACHINES = Path(__file__).parents[1] / "examples/high-availability/machines"
-NAME, SUBNET = os.environ.get("NAME", "wl-failover"), os.environ.get("SUBNET", "198.18.78")
+NAME = os.environ.get("NAME", "wl-failover")
+SUBNET = os.environ.get("SUBNET", "198.18.78")
 DIR = Path(os.environ.get("DIR", f"/var/lib/{NAME}"))
-POOL_ADDRESS, API_ADDRESS = f"{SUBNET}.100", f"{SUBNET}.101"
+POOL_ADDRESS = f"{SUBNET}.100"
+API_ADDRESS = f"{SUBNET}.101"
 KUBECONFIG = DIR / "laptop.kubeconfig"
 API_SERVICE = "/api/v1/namespaces/kube-system/services/windlass-api"
 MANAGER_LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/windlass-manager"
@@ -39,7 +41,8 @@ BOUNDS_SECONDS = {
     **dict.fromkeys(PROBES, 5),
     **dict.fromkeys(("pool address", "Endpoints kubernetes", *KUBECTL_PROBES), 10),
 }
-SETTLE_SECONDS, RECOVERY_SECONDS = 6, 180
+SETTLE_SECONDS = 6
+RECOVERY_SECONDS = 180
 APPLICATION = f"""
 apiVersion: apps/v1
 kind: DaemonSet
@@ -93,8 +96,10 @@ class Drill:
     """Applies the faults one after another, and collects what went wrong."""
 
     def __init__(self, clients, down_seconds):
-        self.clients, self.down_seconds = clients, down_seconds
-        self.members, self.problems = {1, 2, 3}, []
+        self.clients = clients
+        self.down_seconds = down_seconds
+        self.members = {1, 2, 3}
+        self.problems = []
 
     async def run(self, faults):
         await self.wait_until_healthy()
@@ -132,8 +137,10 @@ class Drill:
 
     async def apply(self, fault, number):
         roles = [role for role, holder in (await self.roles()).items() if holder == number]
-        healthy, title = self.members - {number}, f"{fault} {number} ({', '.join(roles) or 'no role'})"
-        before, had_address = await self.containers(healthy), self.clients.has_pool_address(number)
+        healthy = self.members - {number}
+        title = f"{fault} {number} ({', '.join(roles) or 'no role'})"
+        before = await self.containers(healthy)
+        had_address = self.clients.has_pool_address(number)
         self.clients.stop(number)
         began = time.monotonic()
         await machines("cut" if fault == "cut" else "kill", number)
@@ -160,7 +167,9 @@ class Drill:
 
     async def observe_outage(self, title, number, end):
         """Watch the Nodes until `end`. Return when the lost API server left the Endpoints `kubernetes`."""
-        healthy, not_ready, removed_at = {f"machine{n}" for n in self.members - {number}}, set(), float("inf")
+        healthy = {f"machine{n}" for n in self.members - {number}}
+        not_ready = set()
+        removed_at = float("inf")
         while time.monotonic() < end:
             if f"{SUBNET}.{number}" not in await self.endpoints("kubernetes"):
                 removed_at = min(removed_at, time.monotonic())
@@ -182,7 +191,8 @@ class Drill:
 
     def measure(self, healthy, began, repaired):
         """Return the worst times of the healthy machines. The pause of writes includes that of the repair."""
-        results, now = self.clients.results, time.monotonic()
+        results = self.clients.results
+        now = time.monotonic()
         seconds = {name: max(last_failure(results[name, n], began, repaired) for n in healthy) for name in PROBES}
         seconds["writes"] = max(longest_pause(results["writes", n], began, now) for n in healthy)
         return seconds | {name: longest_pause(results[name, 0], began, repaired) for name in KUBECTL_PROBES}

@@ -23,7 +23,9 @@ from tests.support.repository import ROOT
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.processes.records import Records
 
-TARGET_MS, PAUSE_SECONDS, AFTERMATH_SECONDS = 100, 0.002, 1
+TARGET_MS = 100
+PAUSE_SECONDS = 0.002
+AFTERMATH_SECONDS = 1
 SCHEMA = {"type": "object", "x-kubernetes-validations": [{"rule": "self.metadata.name.size() > 1"}]}
 CRD = {
     "apiVersion": "apiextensions.k8s.io/v1",
@@ -42,7 +44,8 @@ OPENAPI_PROTOBUF = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
 
 def slowest_ms(client, act):
     """Return the slowest of the requests that a client sends while `act` runs, and shortly afterwards."""
-    times, is_done = [], threading.Event()
+    times = []
+    is_done = threading.Event()
 
     def probe():
         while not is_done.wait(PAUSE_SECONDS):

@@ -27,11 +27,17 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.processes.records import Records
 from windlass_runtime.linux import cgroups
 
-IDLE_MB, AFTER_MB, LIMIT_MB = 150, 200, 400
+IDLE_MB = 150
+AFTER_MB = 200
+LIMIT_MB = 400
 CONTAINERS_MB = 20
 """The part of the limit that is left for the guestbook's containers, which have cgroups of their own."""
-PODS, SETTLE_SECONDS, IDLE_SECONDS, AFTER_SECONDS = 60, 10, 30, 300
-REQUEST_PAUSE_SECONDS, ROLLOUT_SECONDS = 2, 300
+PODS = 60
+SETTLE_SECONDS = 10
+IDLE_SECONDS = 30
+AFTER_SECONDS = 300
+REQUEST_PAUSE_SECONDS = 2
+ROLLOUT_SECONDS = 300
 
 
 def report(title, script, pods, seconds):
@@ -83,9 +89,11 @@ def serve_guestbook(cluster, minutes):
     import_busybox(cluster)
     cluster.windlass("apply", "-f", str(ROOT / "examples/guestbook"), "--wait", "--data-dir", str(cluster.data_dir))
     address = cluster.get("service", "guestbook", "-n", "default")["spec"]["clusterIP"]
-    url, http = f"http://{address}/cgi-bin/guestbook", urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    url = f"http://{address}/cgi-bin/guestbook"
+    http = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     cluster.fetch(url)
-    results, end = [], time.monotonic() + 60 * minutes
+    results = []
+    end = time.monotonic() + 60 * minutes
     while time.monotonic() < end:
         for _ in range(ROLLOUT_SECONDS // REQUEST_PAUSE_SECONDS):
             try:
@@ -102,7 +110,8 @@ def serve_guestbook(cluster, minutes):
 def run_limited(minutes):
     """Print the figures, and return what failed."""
     with memory_cgroup(LIMIT_MB - CONTAINERS_MB) as group, orchestrator("process") as side:
-        cluster, data_dir = side.cluster, DataDir(side.cluster.data_dir)
+        cluster = side.cluster
+        data_dir = DataDir(side.cluster.data_dir)
         up = [sys.executable, "-m", "windlass.cli", "up", "--runtime", "process", "--data-dir", str(data_dir.root)]
         cluster.run("sh", "-c", 'echo $$ > "$0" && exec "$@"', str(group / "cgroup.procs"), *up)
         results = serve_guestbook(cluster, minutes)

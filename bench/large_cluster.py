@@ -36,7 +36,9 @@ AFTER_RESTART_SECONDS = 60
 
 class LargeCluster:
     def __init__(self, plane, nodes, pods):
-        self.plane, self.nodes, self.pods = plane, nodes, pods
+        self.plane = plane
+        self.nodes = nodes
+        self.pods = pods
         self.joined = 0
         self.latencies_ms = defaultdict(list)
         self.failures = 0
@@ -74,7 +76,8 @@ class LargeCluster:
             await plane.send([plane.request("POST", "/api/v1/nodes", objects.node(n)) for n in numbers])
             self.joined = numbers.stop
         for number in range(self.pods // NAMESPACE_PODS):
-            await plane.create_namespace(namespace := f"team-{number}")
+            namespace = f"team-{number}"
+            await plane.create_namespace(namespace)
             path = f"/api/v1/namespaces/{namespace}/pods"
             pods = [objects.pod(f"pod-{n}", f"{number}.{n}", f"app-{n // 5}") for n in range(NAMESPACE_PODS)]
             await plane.binding_rate(namespace, len(pods), [plane.request("POST", path, pod) for pod in pods])
@@ -84,7 +87,8 @@ class LargeCluster:
 
     async def use(self, second):
         """Send one second's requests."""
-        request, path = self.plane.request, "/api/v1/namespaces/team-0/pods"
+        request = self.plane.request
+        path = "/api/v1/namespaces/team-0/pods"
         names = [f"short-{second}-{n}" for n in range(20)]
         await self.send("create a pod", [request("POST", path, objects.pod(name, name)) for name in names])
         await self.send("get a pod", [request("GET", f"{path}/pod-{n}") for n in range(50)])
@@ -98,7 +102,8 @@ class LargeCluster:
 
     async def hold(self, seconds):
         self.latencies_ms.clear()
-        cpu, started = self.plane.cpu_seconds(), time.monotonic()
+        cpu = self.plane.cpu_seconds()
+        started = time.monotonic()
         for second in itertools.takewhile(lambda _: time.monotonic() < started + seconds, itertools.count()):
             await asyncio.gather(self.use(second), asyncio.sleep(1))
         for kind, values in self.latencies_ms.items():
@@ -110,7 +115,8 @@ class LargeCluster:
         print(f"failed requests: {self.failures}; nodes marked NotReady: {await self.lost_nodes()}", flush=True)
 
     async def crash(self):
-        server, started = self.plane.processes[0], time.monotonic()
+        server = self.plane.processes[0]
+        started = time.monotonic()
         logging.getLogger("asyncio").disabled = True  # it would report every connection that is reset
         server.kill()
         server.start()
@@ -126,7 +132,8 @@ class LargeCluster:
 
     async def run(self, seconds):
         async with asyncio.TaskGroup() as tasks:
-            heartbeats, started = tasks.create_task(self.renew_leases()), time.monotonic()
+            heartbeats = tasks.create_task(self.renew_leases())
+            started = time.monotonic()
             await self.fill()
             print(
                 f"{self.nodes:,} nodes and {self.pods:,} running pods after {time.monotonic() - started:.0f} s",

@@ -26,7 +26,8 @@ class Connection(asyncio.Protocol):
     """
 
     def __init__(self, take: Callable[[], Sequence[bytes] | None], record: Callable[[float, int], None]) -> None:
-        self.take, self.record = take, record
+        self.take = take
+        self.record = record
         self.buffer = bytearray()
         self.waiting: Iterator[bytes] = iter(())
         loop = asyncio.get_running_loop()
@@ -67,7 +68,8 @@ class Connection(asyncio.Protocol):
             length = int(head[at + 15 :].split(b"\r\n", 1)[0]) if at >= 0 else 0
             if len(self.buffer) < end + 4 + length:
                 return
-        status, self.buffer = int(self.buffer[9:12]), bytearray()
+        status = int(self.buffer[9:12])
+        self.buffer = bytearray()
         if not self.greeted.done():
             self.greeted.set_result(None)
             return
@@ -93,7 +95,9 @@ async def run(
     Return their rate, latency percentiles (ms) and failures.
     """
     assert ipaddress.ip_address(host).is_loopback
-    number, latencies, failures = 0, [], 0
+    number = 0
+    latencies = []
+    failures = 0
 
     def take():
         nonlocal number

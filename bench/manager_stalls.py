@@ -24,7 +24,8 @@ from windlass.testing.simulation.nodes import running_status
 
 PROBED_MANAGER = (sys.executable, "-P", HERE / "harness/probed_manager.py")
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
-CORE, APPS = "/api/v1/namespaces/large", "/apis/apps/v1/namespaces/large"
+CORE = "/api/v1/namespaces/large"
+APPS = "/apis/apps/v1/namespaces/large"
 MERGE = "application/merge-patch+json"
 NO_GRACE = {"terminationGracePeriodSeconds": 0}
 
@@ -80,11 +81,13 @@ async def roll(plane, size):
 
 async def service(plane, _size):
     """One Service and one budget select its pods, which become ready"""
-    selector, named = {"app": "web"}, {"metadata": {"name": "web"}}
+    selector = {"app": "web"}
+    named = {"metadata": {"name": "web"}}
     await send(plane, "POST", f"{CORE}/services", named | {"spec": {"selector": selector, "ports": [{"port": 80}]}})
     budget = named | {"spec": {"selector": {"matchLabels": selector}, "maxUnavailable": 1}}
     await send(plane, "POST", "/apis/policy/v1/namespaces/large/poddisruptionbudgets", budget)
-    now, reports = rfc3339(datetime.now(UTC)), []
+    now = rfc3339(datetime.now(UTC))
+    reports = []
     for n, pod in enumerate(await items(plane, f"{CORE}/pods")):
         address = f"12.{n >> 16}.{n >> 8 & 255}.{n & 255}"
         status = {"status": running_status(pod, now) | {"podIP": address, "podIPs": [{"ip": address}]}}

@@ -71,7 +71,8 @@ async def attach(hosts: list[str], pods: list[str], state: Path) -> list[str]:
 def attach_by_hand(hosts: list[str], pods: list[str]) -> None:
     """Join them once more."""
     for number, (path, pod) in enumerate(zip(hosts, pods, strict=True)):
-        local, remote = HOSTS[number][0], HOSTS[1 - number][0]
+        local = HOSTS[number][0]
+        remote = HOSTS[1 - number][0]
         run(
             path,
             "ip link add hand0 type bridge",
@@ -92,7 +93,8 @@ def serve() -> None:
             connection, _ = server.accept()
             with connection:
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                buffer, total = bytearray(BLOCK), 0
+                buffer = bytearray(BLOCK)
+                total = 0
                 echoes = connection.recv(1) == b"e"
                 while count := connection.recv_into(buffer):
                     total += count
@@ -107,7 +109,9 @@ def ask(address: str, kind: str) -> None:
     with socket.create_connection((address, PORT), 10) as connection:
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         connection.sendall(kind[:1].encode())
-        block, trips, began = bytes(BLOCK), 0, time.perf_counter()
+        block = bytes(BLOCK)
+        trips = 0
+        began = time.perf_counter()
         while time.perf_counter() - began < SECONDS:
             if kind == "echo":
                 connection.sendall(b"x")

@@ -54,11 +54,18 @@ from windlass.client.kubeconfig import load_kubeconfig
 from windlass.client.transport import HttpRequest
 from windlass.plugin.hostfs.privileges import Ability, can, lacking
 
-PODS, JOBS = "/api/v1/namespaces/default/pods", "/apis/batch/v1/namespaces/default/jobs"
+PODS = "/api/v1/namespaces/default/pods"
+JOBS = "/apis/batch/v1/namespaces/default/jobs"
 EVENTS = "/api/v1/namespaces/default/events"
-TRIES, MANY, COMPLETIONS, PARALLELISM, LOG_LINES = 10, 60, 50, 10, 50_000
-EXEC_TRIES, EXEC_PAUSE_SECONDS = 300, 0.05
-SETTLE_SECONDS, IDLE_SECONDS = 5, 30
+TRIES = 10
+MANY = 60
+COMPLETIONS = 50
+PARALLELISM = 10
+LOG_LINES = 50_000
+EXEC_TRIES = 300
+EXEC_PAUSE_SECONDS = 0.05
+SETTLE_SECONDS = 5
+IDLE_SECONDS = 30
 """The periodic work of both nodes runs every 10, 15 or 30 seconds."""
 STEP_SECONDS = 180
 SERVER = "trap 'exit 0' TERM; httpd -p 8080 -h /etc; sleep 99999 & wait"
@@ -259,7 +266,8 @@ def measure_exec(names):
     Nearly all of it is kubectl's and runc's, and drifts with the machine by more than the nodes differ. So the clusters
     run side by side, and take turns.
     """
-    commands, times = {}, {name: [] for name in names}
+    commands = {}
+    times = {name: [] for name in names}
     with ExitStack() as stack:
         for name in names:
             kubeconfig = stack.enter_context(node(name, stock=True))

@@ -43,7 +43,9 @@ WEBSOCKET = b"Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version
 )
 DEFAULT = "watches=5000 uploads=1000 lists=50 writes=1"
 UNREAD_SECONDS = 30
-OBJECTS, OBJECT_BYTES, REPLICAS = 1000, 2000, 10
+OBJECTS = 1000
+OBJECT_BYTES = 2000
+REPLICAS = 10
 OPENED_AT_ONCE = 50
 QUIET_SECONDS = 5
 SET_UP_SECONDS = 180
@@ -53,7 +55,9 @@ class Tenant:
     """The noisy tenant. Each of `LOADS` is a method that keeps one connection busy. `counts` has the outcomes."""
 
     def __init__(self, port, ca, token, revision):
-        self.port, self.tls, self.token = port, ssl.create_default_context(cafile=ca), token
+        self.port = port
+        self.tls = ssl.create_default_context(cafile=ca)
+        self.token = token
         self.watch = f"{NOISY}?watch=1&resourceVersion={revision}"
         self.counts = Counter()
         self._opening = asyncio.Semaphore(OPENED_AT_ONCE)
@@ -139,7 +143,8 @@ class Tenant:
 
     async def _repeat(self, name, request_of):
         """Send requests one after another. Connect again if the server disconnects."""
-        numbers, loop = itertools.count(), asyncio.get_running_loop()
+        numbers = itertools.count()
+        loop = asyncio.get_running_loop()
 
         def record(_seconds, status):
             self.counts[f"{name} with status {status}"] += 1
@@ -176,8 +181,9 @@ LOADS = [name for name in vars(Tenant) if not name.startswith("_") and name != "
 async def _discard(reader, *, is_stream):
     """Read until the response ends."""
     with suppress(OSError):
-        while (data := await reader.read(1 << 20)) and is_stream and not data.endswith(b"0\r\n\r\n"):
-            continue
+        while data := await reader.read(1 << 20):
+            if not is_stream or data.endswith(b"0\r\n\r\n"):
+                break
 
 
 def make_noise(address, *arguments):
@@ -208,7 +214,8 @@ async def api(port, tls, token="", *, reconnects=False):
 
 async def create_tenant(admin, name, *, has_role=True):
     """Return the token of a ServiceAccount in a new namespace. With the role, it may edit that namespace."""
-    metadata, accounts = {"metadata": {"name": name}}, f"/api/v1/namespaces/{name}/serviceaccounts"
+    metadata = {"metadata": {"name": name}}
+    accounts = f"/api/v1/namespaces/{name}/serviceaccounts"
     await admin.call("POST", "/api/v1/namespaces", metadata)
     await admin.call("POST", accounts, metadata)
     binding = {
@@ -256,7 +263,9 @@ async def readiness(admin):
 
 async def observe(title, admin, tenant, data_dir, duration):
     """Print one row, and return whether it meets the targets."""
-    latencies, rollouts, before = [], [], await readiness(admin)
+    latencies = []
+    rollouts = []
+    before = await readiness(admin)
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(administer(admin, latencies)), group.create_task(roll_out(tenant, rollouts))]
         await asyncio.sleep(duration)

@@ -127,7 +127,8 @@ def handshakes(target: tuple[str, int]) -> tuple[float, float]:
 
 def show_handshakes(what: str) -> None:
     """Measure straight and by way of the first Service, in turns."""
-    direct, through = handshakes(SERVER), handshakes((address(0), 80))
+    direct = handshakes(SERVER)
+    through = handshakes((address(0), 80))
     print(
         f"  {what}: handshake p50 {through[0]:.0f} us, p99 {through[1]:.0f} us by Service; "
         f"{direct[0]:.0f}, {direct[1]:.0f} straight: {through[1] / direct[1]:.2f} times at p99",
@@ -140,9 +141,11 @@ async def nftables(count: int) -> None:
     proxy = NftablesProxy()
     await proxy.setup(CONFIG)
     states = {("default", f"s{n}"): state(n) for n in range(count)}
-    start, used = time.perf_counter(), processor_seconds()
+    start = time.perf_counter()
+    used = processor_seconds()
     await proxy.sync(states)
-    full, used = time.perf_counter() - start, processor_seconds() - used
+    full = time.perf_counter() - start
+    used = processor_seconds() - used
     changes = []
     for shift in range(1, CHANGES + 1):
         start = time.perf_counter()

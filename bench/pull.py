@@ -59,7 +59,11 @@ def in_whole_seconds(member):
 
 def push_image(registry, name):
     """Push the image, and return its name."""
-    files, blobs, diff_ids, count, unpacked = source_files(), [], [], 0, 0
+    files = source_files()
+    blobs = []
+    diff_ids = []
+    count = 0
+    unpacked = 0
     for megabytes in LAYER_MB[name]:
         blob = io.BytesIO()
         with gzip.GzipFile(fileobj=blob, mode="wb", compresslevel=6) as out, tarfile.open(fileobj=out, mode="w") as tar:
@@ -67,7 +71,8 @@ def push_image(registry, name):
                 path = next(files)
                 tar.add(path, recursive=False, filter=in_whole_seconds)
                 tar.inodes.clear()  # a hard link to a file that was skipped would be invalid
-                count, unpacked = count + 1, unpacked + path.lstat().st_size
+                count += 1
+                unpacked += path.lstat().st_size
         blobs.append(blob.getvalue())
         with gzip.open(io.BytesIO(blobs[-1])) as tar:
             diff_ids.append(f"sha256:{hashlib.file_digest(tar, 'sha256').hexdigest()}")
@@ -106,7 +111,8 @@ def pull_with_windlass(root, registry, image):
         cluster.up()
         agent = cluster.process("hostagent")
         Path(f"/proc/{agent}/clear_refs").write_text("5")  # resets the peak
-        memory, cpu = memory_mb(agent, "VmRSS"), cpu_seconds(agent)
+        memory = memory_mb(agent, "VmRSS")
+        cpu = cpu_seconds(agent)
         pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "bench"}, "spec": spec}
         cluster.create("default", registry.pull_secret, pod)
         seconds = wait_until(reported_seconds, 600, interval=1)
@@ -124,7 +130,8 @@ def pull_with_containerd(root, registry, image):
         f'version = 2\nroot = "{root}/root"\nstate = "{root}/state"\ngrpc.address = "{socket}"\n'
         'disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n'
     )
-    (hosts := root / "hosts" / registry.host).mkdir(parents=True)
+    hosts = root / "hosts" / registry.host
+    hosts.mkdir(parents=True)
     (hosts / "hosts.toml").write_text(f'[host."https://{registry.host}"]\nca = "{registry.ca_file}"\n')
     ctr = ["ctr", "--address", socket]
     with subprocess.Popen(["containerd", "--config", root / "config.toml"], stderr=subprocess.DEVNULL) as daemon:

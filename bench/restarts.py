@@ -111,7 +111,8 @@ def measure(dockerd: PrivateDockerd, environment: dict[str, str]) -> None:
     print(f"{PODS} probed pods Ready after {time.perf_counter() - begun:.1f} s")
     bare = bare_seconds(dockerd)
     times = restart_seconds(dockerd)
-    p50, p99 = times[len(times) // 2], times[min(len(times) - 1, int(len(times) * 0.99))]
+    p50 = times[len(times) // 2]
+    p99 = times[min(len(times) - 1, int(len(times) * 0.99))]
     print(
         f"death to restarted: p50 {p50 * 1e3:.0f} ms, p99 {p99 * 1e3:.0f} ms; bare create and start {bare * 1e3:.0f} "
         f"ms; beyond it p50 {(p50 - bare) * 1e3:.0f} ms, p99 {(p99 - bare) * 1e3:.0f} ms"

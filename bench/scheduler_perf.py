@@ -67,7 +67,8 @@ class Informer:
 
     def put(self, obj: Obj) -> None:
         key = (obj["metadata"].get("namespace", ""), obj["metadata"]["name"])
-        old, self.objects[key] = self.objects.get(key), obj
+        old = self.objects.get(key)
+        self.objects[key] = obj
         for handler in self.handlers:
             handler("MODIFIED" if old else "ADDED", old, obj)
 
@@ -127,7 +128,8 @@ class Api:
 class TimedScheduler(Scheduler):
     """Adds up the processor time that deciding takes, waking included."""
 
-    spent, _inside = 0.0, False
+    spent = 0.0
+    _inside = False
 
     def schedule_batch(self) -> int:
         return self._timed(super().schedule_batch)
@@ -138,7 +140,8 @@ class TimedScheduler(Scheduler):
     def _timed(self, work: Callable[[], Any]) -> Any:
         if self._inside:
             return work()
-        self._inside, start = True, time.process_time()  # some plugins are called in a thread of their own
+        self._inside = True
+        start = time.process_time()  # some plugins are called in a thread of their own
         try:
             return work()
         finally:
@@ -159,7 +162,8 @@ async def run(workload: Workload, registrations: Sequence[Any] = REGISTRATIONS) 
             or (waiting := scheduler.queue.statistics())["active"] + waiting["in_flight"]
         ):
             await asyncio.sleep(0.05)
-        scheduler.spent, start = 0.0, time.perf_counter()
+        scheduler.spent = 0.0
+        start = time.perf_counter()
         for index in workload.measure(api):
             if index % 512 == 511:
                 await asyncio.sleep(0)

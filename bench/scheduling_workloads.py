@@ -19,7 +19,8 @@ from windlass.apis.resources import (
     STORAGECLASSES,
 )
 
-HOST, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
+HOST = "kubernetes.io/hostname"
+ZONE = "topology.kubernetes.io/zone"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 DRIVER = "ebs.csi.aws.com"
@@ -58,7 +59,9 @@ def pod(
 ) -> Obj:
     """`owner`, `finalizers` and `port` are no fields of a spec: they go where they belong."""
     requests = {"cpu": "100m", "memory": "500Mi"} if requests is None else requests
-    owner, finalizers, port = spec.pop("owner", ""), spec.pop("finalizers", []), spec.pop("port", 0)
+    owner = spec.pop("owner", "")
+    finalizers = spec.pop("finalizers", [])
+    port = spec.pop("port", 0)
     metadata = {"name": name, "namespace": namespace, "labels": labels or {}, "finalizers": finalizers}
     if owner:
         metadata["ownerReferences"] = [

@@ -42,7 +42,8 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()
     sys.path.insert(0, str(EXAMPLE))
-    without, with_it = registrations(), registrations(EntryPoint("cost-aware", "windlass_cost_aware.plugin", GROUP))
+    without = registrations()
+    with_it = registrations(EntryPoint("cost-aware", "windlass_cost_aware.plugin", GROUP))
     assert len(with_it) == len(without) + 1
     gc.set_threshold(*DAEMON_THRESHOLDS)  # as in the manager
     names = tuple(TYPES)
@@ -52,7 +53,8 @@ def main() -> None:
         for turn in range(options.rounds):
             for plugged in (False, True) if turn % 2 == 0 else (True, False):
                 rates[plugged].append(rate_of(workload, with_it if plugged else without))
-        plain, plugged = statistics.median(rates[False]), statistics.median(rates[True])
+        plain = statistics.median(rates[False])
+        plugged = statistics.median(rates[True])
         print(
             f"{workload.name} {workload.shape()}: {plain:,.0f} decisions/s without, {plugged:,.0f} with the plugin: "
             f"{1 - plugged / plain:.1%} slower; target 10%"

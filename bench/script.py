@@ -61,7 +61,8 @@ def seconds_to_output(command, directory, version, environment, module="starlett
     (directory / "train.py").write_text(f"import {module}\nprint({version!r})\n")
     streams = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
     with subprocess.Popen(command, shell=True, cwd=directory, env=environment, **streams) as process:
-        line, elapsed = process.stdout.readline(), time.perf_counter() - started
+        line = process.stdout.readline()
+        elapsed = time.perf_counter() - started
         _, errors = process.communicate()
     if process.returncode or line.strip() != version:
         sys.exit(f"`{command}` did not run the script:\n{errors}")

@@ -52,7 +52,8 @@ class Process:
     """A server that runs in `directory`, with its log there. Leaving the context kills it and its children."""
 
     def __init__(self, name, command, directory):
-        self.name, self.log = name, directory / f"{name}.log"
+        self.name = name
+        self.log = directory / f"{name}.log"
         self._command = [str(word) for word in command]
         self.start()
 
@@ -119,7 +120,8 @@ def memory_kib(pid, field):
 def api_server(store, program=WINDLASS):
     """Run an API server in a new data directory. Yield its process, that directory and its port."""
     with tempfile.TemporaryDirectory(prefix="windlass-bench-") as name:
-        data_dir, port = DataDir(Path(name)), free_port()
+        data_dir = DataDir(Path(name))
+        port = free_port()
         data_dir.prepare()
         issue_identities(data_dir, Cluster(store, "hollow", port, "bench", HOST, "10.244.0.0/24"))
         command = [*program, "apiserver", "--data-dir", name, "--store", store, "--bind", f"{HOST}:{port}"]

@@ -34,7 +34,8 @@ from windlass.cli.local.datadir import DataDir
 from windlass.testing.netns import private_network
 from windlass_cluster.images.busybox import ensure_busybox
 
-NODE, PORT = "soak", 6443
+NODE = "soak"
+PORT = 6443
 METRICS = {
     "apiserver": f"https://{HOST}:{PORT}/metrics",
     "manager": f"http://{HOST}:10257/metrics",
@@ -42,7 +43,8 @@ METRICS = {
 }
 OUTCOME = re.compile(r'(code|result|reason)="[^"]*"')
 """Labels with a closed set of values. The first conflict of a run may occur at any time, and adds a series."""
-STEP_SECONDS, SETTLE_SECONDS = 120, 3
+STEP_SECONDS = 120
+SETTLE_SECONDS = 3
 LIMITS = {"MB": 0.03, "Events": 0.03}
 """Allowed growth by the last word of a row. Events expire in batches. Other rows are counts, which must not grow."""
 WINDOW = 1 / 12
@@ -93,7 +95,8 @@ def daemons(data_dir):
 
 async def measure(churn, data_dir, seen):
     """Return the current value of every row, and the series that are not in `seen` yet."""
-    rows, series = {}, {}
+    rows = {}
+    series = {}
     for name, pid in daemons(data_dir).items():
         status = fields_of(pid, "status")
         # Not RSS or PSS, which change when the kernel drops or shares pages of libraries.
@@ -142,11 +145,15 @@ async def attempt(work, failures):
 
 async def soak(data_dir, options, record):
     async with ControlPlane("Windlass", PORT, admin_context(data_dir), "", []).session() as session:
-        churn, serial, seen = Churn(session), 0, set()
+        churn = Churn(session)
+        serial = 0
+        seen = set()
         await churn.prepare()
-        before, started = usage(data_dir), time.monotonic()
+        before = usage(data_dir)
+        started = time.monotonic()
         while time.monotonic() - started < options.minutes * 60:
-            serial, failures = serial + 1, []
+            serial += 1
+            failures = []
             for step in churn.steps():
                 await attempt(step(serial), failures)
             # Sample just before the next round, when the cluster has had the most time to clean up.
@@ -155,7 +162,8 @@ async def soak(data_dir, options, record):
             record(seconds=round(time.monotonic() - started), failures=failures, **sample)
         record(churn=usage_since(data_dir, before, started))
     await asyncio.sleep(SETTLE_SECONDS)
-    before, started = usage(data_dir), time.monotonic()
+    before = usage(data_dir)
+    started = time.monotonic()
     await asyncio.sleep(options.idle_seconds)
     record(idle=usage_since(data_dir, before, started))
 
@@ -169,7 +177,8 @@ def report(path):
     end = samples[-1]["seconds"]
     count = max(1, round(len(samples) * WINDOW))
     second_half = [sample for sample in samples if sample["seconds"] >= end / 2]
-    windows, grown = (samples[:1], second_half[:count], second_half[-count:]), []
+    windows = (samples[:1], second_half[:count], second_half[-count:])
+    grown = []
     print("| | First round | Halfway | End | Second half |\n|---|--:|--:|--:|--:|")
     for row in samples[-1]["rows"]:
         limit = LIMITS.get(row.split()[-1], 0)

@@ -42,7 +42,8 @@ from windlass.testing.kinds import builtin_scheme
 
 ADMIN = {"subject": ((("organizationName", "system:masters"),), (("commonName", "admin"),))}
 NAMESPACE = "/api/v1/namespaces/default"
-PODS, MAPS = f"{NAMESPACE}/pods", f"{NAMESPACE}/configmaps"
+PODS = f"{NAMESPACE}/pods"
+MAPS = f"{NAMESPACE}/configmaps"
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 POLICIES = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
@@ -56,7 +57,10 @@ async def call(app, method, target, body=b"", *, expect=(200, 201), until=None, 
     body = body if isinstance(body, bytes) else orjson.dumps(body)
     headers = {"content-type": "application/json"} | {name.replace("_", "-"): text for name, text in headers.items()}
     scope = asgi_scope(method, *target.partition("?")[::2], headers, body) | {"extensions": {PEER_CERTIFICATE: ADMIN}}
-    events, sent, lines, done = [{"type": "http.request", "body": body}], [], 0, asyncio.Event()
+    events = [{"type": "http.request", "body": body}]
+    sent = []
+    lines = 0
+    done = asyncio.Event()
 
     async def receive():
         return events.pop() if events else await done.wait() and {"type": "http.disconnect"}
@@ -64,8 +68,10 @@ async def call(app, method, target, body=b"", *, expect=(200, 201), until=None, 
     async def send(message):
         nonlocal lines
         sent.append(message.get("status") or message.get("body", b"")[:300])
-        if until and (lines := lines + message.get("body", b"").count(b"\n")) >= until:
-            done.set()
+        if until:
+            lines += message.get("body", b"").count(b"\n")
+            if lines >= until:
+                done.set()
 
     await app(scope, receive, send)
     if sent[0] not in expect:
@@ -74,13 +80,17 @@ async def call(app, method, target, body=b"", *, expect=(200, 201), until=None, 
 
 async def measure(work):
     """Return the longest loop iteration in this thread and in all threads, and the total CPU time, in seconds."""
-    began, task, own, every = time.process_time(), asyncio.ensure_future(work), 0.0, 0.0
+    began = time.process_time()
+    task = asyncio.ensure_future(work)
+    own = 0.0
+    every = 0.0
     ticking = 0.0
     while not task.done():
         before = time.thread_time(), time.process_time()
         await asyncio.sleep(0)
         took = time.thread_time() - before[0]
-        own, every = max(own, took), max(every, time.process_time() - before[1])
+        own = max(own, took)
+        every = max(every, time.process_time() - before[1])
         ticking += took if took < 50e-6 else 0  # an iteration that only ran this probe
     task.result()
     return own, every, time.process_time() - began - ticking
@@ -177,14 +187,19 @@ async def writes(app, size):
     await call(app, "POST", f"{POLICIES}ies", {"metadata": {"name": "p"}, "spec": policy})
     binding = {"policyName": "p", "validationActions": ["Deny"]}
     await call(app, "POST", f"{POLICIES}ybindings", {"metadata": {"name": "p"}, "spec": binding})
-    await call(app, "POST", PODS, large := pod("large", size // 4))
-    huge, as_yaml, dry = orjson.dumps(pod("huge", 2 * size)), yaml.safe_dump(large).encode(), "?dryRun=All"
+    large = pod("large", size // 4)
+    await call(app, "POST", PODS, large)
+    huge = orjson.dumps(pod("huge", 2 * size))
+    as_yaml = yaml.safe_dump(large).encode()
+    dry = "?dryRun=All"
     invalid = huge.replace(b'"name":"c', b'"name":"C')
     costly = {"metadata": {"name": "c"}, "spec": {"n": [*range(side)]}}
     keys = {"metadata": {"name": "c"}, "data": {f"k{i}": "" for i in range(side)}}
     wide = {"properties": {f"f{i}": {"type": "string", "default": "x", "maxLength": 9} for i in range(size // 2)}}
-    one, strategic = f"{PODS}/large{dry}", "application/strategic-merge-patch+json"
-    label, images = {"metadata": {"labels": {"a": "b"}}}, {"spec": large["spec"]}
+    one = f"{PODS}/large{dry}"
+    strategic = "application/strategic-merge-patch+json"
+    label = {"metadata": {"labels": {"a": "b"}}}
+    images = {"spec": large["spec"]}
 
     async def describe(path, **headers):
         await declare(app, f"small{next(numbers)}", {})
@@ -212,7 +227,8 @@ async def writes(app, size):
 async def run(size, rounds, words, data_dir):
     """Return the figures of each row on a new server."""
     CertificateAuthority(data_dir / "pki")
-    plugins, found = PluginManager(load_config(None).plugins, probes_imports=False), {}
+    plugins = PluginManager(load_config(None).plugins, probes_imports=False)
+    found = {}
     plugins.load()
     pauses = [0.0]
     options = ServerOptions(data_dir, "sqlite", ("127.0.0.1:6443",))
@@ -242,7 +258,8 @@ def main():
     parser.add_argument("--sizes", default="1000,10000")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("words", nargs="*")
-    arguments, results = parser.parse_args(), {}
+    arguments = parser.parse_args()
+    results = {}
     configure_logging("error")
     for size in map(int, arguments.sizes.split(",")):
         with tempfile.TemporaryDirectory(prefix="windlass-bench-") as name:

@@ -32,7 +32,8 @@ from windlass.testing.dockerd import PrivateDockerd
 REPLICAS = int(os.environ.get("BENCH_PODS", "50"))
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "2"))
 DEADLINE_SECONDS = 300
-SETTLE_SECONDS, MEASURE_SECONDS = 10, 20
+SETTLE_SECONDS = 10
+MEASURE_SECONDS = 20
 BARE_THREADS = 4
 POLL_SECONDS = 0.1
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
@@ -86,7 +87,8 @@ class Windlass:
     """A cluster of one node on the daemon."""
 
     def __init__(self, root: Path, port: int, daemon: PrivateDockerd) -> None:
-        self.root, self.daemon = root, daemon
+        self.root = root
+        self.daemon = daemon
         self.connection = http.client.HTTPSConnection(
             "127.0.0.1", port, context=admin_context(DataDir(root)), timeout=30
         )
@@ -130,7 +132,8 @@ def daemons(daemon: PrivateDockerd) -> list[int]:
 @contextmanager
 def windlass(daemon: PrivateDockerd):
     """Start a cluster on a Docker daemon; remove it and all it made."""
-    root, port = Path(tempfile.mkdtemp(prefix="windlass-bench-")), free_port()
+    root = Path(tempfile.mkdtemp(prefix="windlass-bench-"))
+    port = free_port()
     command = [sys.executable, "-m", "windlass.cli"]
     environment = {**os.environ, "DOCKER_HOST": daemon.endpoint}
     options = ["--port", str(port), "--node-name", "bench", "--runtime", "docker", "--max-pods", "250"]
@@ -171,7 +174,8 @@ def round_bare(daemon: PrivateDockerd, results: Results) -> None:
 
 def report(name: str, results: Results) -> float:
     """Print a contender's medians; return the one of starting."""
-    median, removal = statistics.median(results.starts), statistics.median(results.removals)
+    median = statistics.median(results.starts)
+    removal = statistics.median(results.removals)
     spread = ", ".join(f"{start:.1f}" for start in results.starts)
     line = f"{name:<20}{median:6.1f} s to start {REPLICAS} ({spread}), {removal:.1f} s to remove"
     if results.rests:
@@ -187,7 +191,8 @@ def main() -> None:
     """Measure all in turns on one daemon."""
     if not can(Ability.NODE) or shutil.which("dockerd") is None:
         sys.exit("a node's privileges and dockerd are needed")
-    ours, bare = Results(), Results()
+    ours = Results()
+    bare = Results()
     with PrivateDockerd.temporary() as daemon:
         daemon.import_busybox()
         with windlass(daemon) as cluster:
@@ -195,7 +200,8 @@ def main() -> None:
                 turns = [lambda: cluster.round(ours), lambda: round_bare(daemon, bare)]
                 for turn in turns if number % 2 == 0 else reversed(turns):
                     turn()
-    mine, loop = report("windlass", ours), report("bare loop", bare)
+    mine = report("windlass", ours)
+    loop = report("bare loop", bare)
     print(f"{loop / mine:.0%} of the bare loop's rate")
 
 

@@ -15,7 +15,9 @@ from xml.etree import ElementTree as ET
 
 from servers import ROUNDS
 
-PODS, NODES, STARTS = 1000, 4, 10
+PODS = 1000
+NODES = 4
+STARTS = 10
 CLIENT_TESTS = sorted(Path(__file__).with_name("client_tests").glob("test_*.py"))
 
 

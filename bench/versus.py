@@ -31,7 +31,9 @@ from harness.rows import ROWS, create, stall
 from servers import ROUNDS, clean_up_on_sigterm
 
 NAMES = [row.__name__ for row in ROWS]
-WARM_UP_SECONDS, IDLE_SECONDS, DAY_SECONDS = 15, 60, 86400
+WARM_UP_SECONDS = 15
+IDLE_SECONDS = 60
+DAY_SECONDS = 86400
 
 
 def print_row(title, values, *, less_is_better=False, note=""):

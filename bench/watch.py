@@ -14,7 +14,9 @@ import time
 from load import request
 from servers import windlass
 
-WATCHERS, RATE, SECONDS = 1000, 100, 10
+WATCHERS = 1000
+RATE = 100
+SECONDS = 10
 PATH = "/api/v1/namespaces/default/configmaps"
 STAMP = re.compile(rb'"data":\{"t":"(\d+)"\}')
 
@@ -47,7 +49,8 @@ async def run(server) -> None:
     """Connect the watchers, write events at the rate, and print what was delivered."""
     context = ssl.create_default_context(cafile=server["ca"])
     context.load_cert_chain(server["cert"], server["key"])
-    loop, seen = asyncio.get_running_loop(), {}
+    loop = asyncio.get_running_loop()
+    seen = {}
     made = []
     for start in range(0, WATCHERS, 50):
         batch = (

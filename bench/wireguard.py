@@ -39,7 +39,9 @@ def join_by_hand(hosts, pids, directory):
     """Give pod N the address 10.99.N.2, and route between the two through another tunnel."""
     keys = [shell("wg", "genkey") for _ in hosts]
     for own, other in ((0, 1), (1, 0)):
-        host, link, key = hosts[own], f"hand{os.getpid()}-{own}", directory / f"key{own}"
+        host = hosts[own]
+        link = f"hand{os.getpid()}-{own}"
+        key = directory / f"key{own}"
         key.touch(0o600)
         key.write_text(keys[own])
         peer = f"peer {shell('wg', 'pubkey', text=keys[other]).strip()} endpoint {hosts[other].address}:{PORT}"

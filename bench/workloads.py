@@ -26,7 +26,9 @@ from windlass.cli.local.datadir import DataDir
 
 SCALE = float(os.environ.get("BENCH_SCALE", "1"))
 NODES, DEPLOYED, SETS, SHORT = (max(1, int(count * SCALE)) for count in (1000, 5000, 200, 10_000))
-DEADLINE_SECONDS, REST_SECONDS, POLL_SECONDS = 1200, 60, 0.5
+DEADLINE_SECONDS = 1200
+REST_SECONDS = 60
+POLL_SECONDS = 0.5
 WRITES = re.compile(
     r'apiserver_request_total\{code="20.",group="[^"]*",resource="(\w*)",[^}]*'
     r'verb="(POST|PUT|PATCH|APPLY|DELETE)"[^}]*\} (\S+)'
@@ -128,7 +130,8 @@ class Bench:
 
     def measure(self, name, pods, act, claim) -> None:
         """Do something, wait until it is done, and print what it cost."""
-        cpu, writes = self.cpu(), self.writes()
+        cpu = self.cpu()
+        writes = self.writes()
         act()
         seconds = self.wait(claim)
         server, manager = (after - before for after, before in zip(self.cpu(), cpu, strict=True))
@@ -143,7 +146,8 @@ class Bench:
 
     def rest(self) -> None:
         """Let a minute pass and print what was written."""
-        before, cpu = self.writes(), self.cpu()
+        before = self.writes()
+        cpu = self.cpu()
         time.sleep(REST_SECONDS)
         done = {what: count for what, count in (self.writes() - before).items() if what.split()[1] not in HEARTBEATS}
         server, manager = ((after - b) / REST_SECONDS for after, b in zip(self.cpu(), cpu, strict=True))
@@ -163,7 +167,8 @@ def run(server) -> None:
     ):
         bench = Bench(server, running.pid)
         bench.wait(lambda: "joined" in (root / "fleet.log").read_text())
-        apps, jobs = "/apis/apps/v1/namespaces/default", "/apis/batch/v1/namespaces/default"
+        apps = "/apis/apps/v1/namespaces/default"
+        jobs = "/apis/batch/v1/namespaces/default"
 
         def status(path, field):
             return (bench.get(path).get("status") or {}).get(field) or 0

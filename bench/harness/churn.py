@@ -15,7 +15,9 @@ HOME = "soak"
 """The namespace that stays. Its Events are not deleted with it, so they must expire."""
 WEB = f"/apis/apps/v1/namespaces/{HOME}/deployments/web"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
-REPLICAS, BURST, WATCHES = 2, 8, 10
+REPLICAS = 2
+BURST = 8
+WATCHES = 10
 POLL_SECONDS = 0.5
 SERVER = "trap 'exit 0' TERM; httpd -p 8080 -h /etc; echo started; sleep 99999 & wait"
 
@@ -85,7 +87,8 @@ class Churn:
         await self.until(f"/api/v1/namespaces/{HOME}/pods", lambda found: len(found["items"]) == replicas)
 
     async def service(self, serial):
-        path, name = f"/api/v1/namespaces/{HOME}", f"web-{serial}"
+        path = f"/api/v1/namespaces/{HOME}"
+        name = f"web-{serial}"
         await self.call("POST", f"{path}/services", _service(name))
         try:
             await self.until(f"{path}/endpoints/{name}", lambda found: found.get("subsets"))
@@ -118,7 +121,8 @@ class Churn:
         name = f"round-{serial}"
         template = _template(name, "echo $ROUND", envFrom=[{"configMapRef": {"name": name}}])
         template["spec"]["restartPolicy"] = "Never"
-        jobs, metadata = f"/apis/batch/v1/namespaces/{name}/jobs", {"metadata": {"name": name}}
+        jobs = f"/apis/batch/v1/namespaces/{name}/jobs"
+        metadata = {"metadata": {"name": name}}
         await self.call("POST", "/api/v1/namespaces", metadata)
         try:
             await self.call("POST", f"/api/v1/namespaces/{name}/configmaps", {**metadata, "data": {"ROUND": name}})

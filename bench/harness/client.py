@@ -62,12 +62,16 @@ class ControlPlane:
 
         Return pods per second from the first of them until a watch has seen `count` pods bound.
         """
-        query, bound = {"watch": "1", "resourceVersion": "0", "fieldSelector": "spec.nodeName!="}, set()
+        query = {"watch": "1", "resourceVersion": "0", "fieldSelector": "spec.nodeName!="}
+        bound = set()
         async with self.session() as session, asyncio.TaskGroup() as tasks:
             sending = tasks.create_task(self.send(requests))
             while len(bound) < count:  # the server ends a watch that lags
                 async with session.get(f"/api/v1/namespaces/{namespace}/pods", params=query) as response:
-                    while len(bound) < count and (line := await response.content.readline()):
+                    while len(bound) < count:
+                        line = await response.content.readline()
+                        if not line:
+                            break
                         if line.startswith(b'{"type":"ADDED"'):
                             bound.add(orjson.loads(line)["object"]["metadata"]["uid"])
             finished = time.perf_counter()

@@ -79,7 +79,8 @@ def find_program(name):
 
 
 def _kubernetes_commands(port, etcd_port):
-    client, peer = f"http://{HOST}:{etcd_port}", f"http://{HOST}:{free_port()}"
+    client = f"http://{HOST}:{etcd_port}"
+    peer = f"http://{HOST}:{free_port()}"
     # Without this, the client-side rate limits would decide the result.
     unthrottled = (
         "--kubeconfig=kubeconfig --secure-port=0 --leader-elect=false --kube-api-qps=5000 --kube-api-burst=5000"
@@ -125,12 +126,16 @@ def kubernetes():
     """Run etcd, kube-apiserver, kube-controller-manager and kube-scheduler."""
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubernetes-bench-")))
-        port, etcd_port, token, processes = free_port(), free_port(), secrets.token_hex(16), []
+        port = free_port()
+        etcd_port = free_port()
+        token = secrets.token_hex(16)
+        processes = []
         subprocess.run(SELF_SIGN.split(), cwd=directory, check=True, capture_output=True)
         (directory / "tokens.csv").write_text(f"{token},admin,,system:masters\n")
         (directory / "kubeconfig").write_text(KUBECONFIG.format(url=f"https://{HOST}:{port}", token=token))
         tls = ssl.create_default_context()
-        tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE  # the certificate is self-signed
+        tls.check_hostname = False
+        tls.verify_mode = ssl.CERT_NONE  # the certificate is self-signed
         for name, options in _kubernetes_commands(port, etcd_port).items():
             processes.append(stack.enter_context(Process(name, [find_program(name), *options.split()], directory)))
             if name == "etcd":  # kube-apiserver would wait a second after a refused connection

@@ -14,11 +14,14 @@ import aiohttp
 
 from windlass_hostlib.hostnet.namespaces import entered
 
-SPACE, NODE_PORT, API_SERVICE = "/api/v1/namespaces/default", 30080, ("10.96.0.1", 443)
+SPACE = "/api/v1/namespaces/default"
+NODE_PORT = 30080
+API_SERVICE = ("10.96.0.1", 443)
 PROBES = ("Service", "Ingress", "Service kubernetes")
 KUBECTL_PROBES = ("kubectl get", "kubectl create")
 KUBECTL_INTERVAL_SECONDS = 0.5
-INTERVAL_SECONDS, WRITE_TIMEOUT_SECONDS = 0.2, 2
+INTERVAL_SECONDS = 0.2
+WRITE_TIMEOUT_SECONDS = 2
 PROBE_TIMEOUT_SECONDS = 1
 """A request fails before its SYN is sent again, which might reach another endpoint."""
 
@@ -38,9 +41,15 @@ class Clients:
     """`results` has (time, success) pairs by client and machine. Machine 0 is this computer, outside the cluster."""
 
     def __init__(self, group, name, subnet, pool_address, *, ca, token):
-        self.results, self.acknowledged, self.most_holders = defaultdict(list), [], 0
-        self._group, self._name, self._subnet, self._pool_address = group, name, subnet, pool_address
-        self._tls, self._headers = ssl.create_default_context(cafile=ca), {"Authorization": f"Bearer {token}"}
+        self.results = defaultdict(list)
+        self.acknowledged = []
+        self.most_holders = 0
+        self._group = group
+        self._name = name
+        self._subnet = subnet
+        self._pool_address = pool_address
+        self._tls = ssl.create_default_context(cafile=ca)
+        self._headers = {"Authorization": f"Bearer {token}"}
         self._sessions = {}
         pool = self._probe("pool", 0, (pool_address, 8080))
         self._tasks = {0: [group.create_task(pool), group.create_task(self._count_holders())]}
@@ -71,14 +80,16 @@ class Clients:
         """Read from any running machine's API server, and retry until one responds."""
         while True:
             for number in list(self._sessions):
-                if (found := await self._call(number, "GET", path, timeout_seconds=timeout_seconds)) is not None:
+                found = await self._call(number, "GET", path, timeout_seconds=timeout_seconds)
+                if found is not None:
                     return found
             await asyncio.sleep(INTERVAL_SECONDS)
 
     async def _call(self, number, method, path, body=None, timeout_seconds=WRITE_TIMEOUT_SECONDS):
         if number not in self._sessions:
             return None
-        url, timeout = f"https://{self._subnet}.{number}:6443{path}", aiohttp.ClientTimeout(timeout_seconds)
+        url = f"https://{self._subnet}.{number}:6443{path}"
+        timeout = aiohttp.ClientTimeout(timeout_seconds)
         with suppress(aiohttp.ClientError, TimeoutError):
             async with self._sessions[number].request(method, url, json=body, timeout=timeout) as response:
                 return await response.json() if response.ok else None
@@ -121,7 +132,9 @@ class Clients:
 
     async def _request(self, name, number, target):
         """Fetch a page on a new connection. For the API, which requires TLS, only connect."""
-        sent_at, ok, loop = time.monotonic(), False, asyncio.get_running_loop()
+        sent_at = time.monotonic()
+        ok = False
+        loop = asyncio.get_running_loop()
         with self._socket(number) as connection, suppress(OSError):
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
                 await loop.sock_connect(connection, target)

@@ -32,7 +32,8 @@ WIDGETS = {
 
 
 def node(number):
-    name, capacity = f"node-{number}", {"cpu": "64", "memory": "256Gi", "pods": "250"}
+    name = f"node-{number}"
+    capacity = {"cpu": "64", "memory": "256Gi", "pods": "250"}
     return {
         "metadata": {"name": name, "labels": {HOSTNAME: name, "topology.kubernetes.io/zone": f"zone-{number % 3}"}},
         "status": {"capacity": capacity, "allocatable": capacity, "conditions": [{"type": "Ready", "status": "True"}]},

@@ -27,7 +27,8 @@ from windlass.testing.netns import private_network
 
 PARALLELISM = 10
 """How many containers a rolling update replaces at a time. None is added before one has been told to stop."""
-POLL_SECONDS, WAIT_SECONDS = 0.02, 180
+POLL_SECONDS = 0.02
+WAIT_SECONDS = 180
 NOMAD_DIRECTORY = Path(__file__).resolve().parents[2] / "build/reference/nomad/bin"
 NOMAD_PORT = 4646
 NOMAD_OUTSIDE_FINGERPRINTS = "env_aws,env_azure,env_digitalocean,env_gce,consul,vault"
@@ -116,7 +117,9 @@ class Nomad:
         self._program = shutil.which("nomad", path=f"{NOMAD_DIRECTORY}{os.pathsep}{os.environ['PATH']}")
         if self._program is None:
             raise SystemExit("nomad is not on the PATH. `.ci/setup reference` installs it.")
-        self._driver, self._directory, self._stack = driver, directory, stack
+        self._driver = driver
+        self._directory = directory
+        self._stack = stack
         self._http = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         directory.chmod(0o755)  # the tasks of `exec` run as nobody
         config = {

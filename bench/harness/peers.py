@@ -16,9 +16,14 @@ from pathlib import Path
 from harness.orchestrators import PARALLELISM, orchestrator
 from harness.usage import cluster_processes, idle_usage
 
-TRIES, MANY = 5, 60
-SETTLE_SECONDS, CLEAN_UP_SECONDS, IDLE_SECONDS, LOADED_SECONDS = 5, 2, 20, 10
-POLL_SECONDS, STEP_SECONDS = 0.01, 300
+TRIES = 5
+MANY = 60
+SETTLE_SECONDS = 5
+CLEAN_UP_SECONDS = 2
+IDLE_SECONDS = 20
+LOADED_SECONDS = 10
+POLL_SECONDS = 0.01
+STEP_SECONDS = 300
 ROWS = {
     "idle memory": "Idle memory, MB (PSS)",
     "idle cpu": "Idle CPU, % of a core",
@@ -55,7 +60,8 @@ class Measurement:
     """Measures one orchestrator, from inside its network namespace."""
 
     def __init__(self, cluster, verbose):
-        self._cluster, self._verbose = cluster, verbose
+        self._cluster = cluster
+        self._verbose = verbose
         self._earlier = {path.name for path in Path("/proc").iterdir()}
 
     def run(self):
@@ -63,7 +69,8 @@ class Measurement:
         self._cluster.start()
         figures = {"start": time.perf_counter() - began}
         self._cluster.load_image()
-        first, second = Version(), Version()
+        first = Version()
+        second = Version()
         figures["idle cpu"], figures["idle memory"] = self._usage(first, 0, IDLE_SECONDS)
         figures["one"] = self._singles()
         figures["many"] = self._time(lambda: self._cluster.deploy("many", MANY, first.script), {first: MANY})
@@ -76,7 +83,8 @@ class Measurement:
         began = time.perf_counter()
         act()
         while True:
-            found, elapsed = command_lines(self._earlier), time.perf_counter() - began
+            found = command_lines(self._earlier)
+            elapsed = time.perf_counter() - began
             if all(found[version.command_line] == number for version, number in wanted.items()):
                 return elapsed
             if elapsed > STEP_SECONDS:
@@ -85,7 +93,8 @@ class Measurement:
 
     def _singles(self):
         """Each container starts while the earlier ones run, so only the first one pays for setting up the network."""
-        versions, times = {f"one{number}": Version() for number in range(1 + TRIES)}, []
+        versions = {f"one{number}": Version() for number in range(1 + TRIES)}
+        times = []
         for number, (name, version) in enumerate(versions.items()):
             times.append(self._time(partial(self._cluster.deploy, name, 1, version.script), {version: 1}))
             time.sleep(0.5 + number * 0.37 % 0.5)  # uneven, so that the containers do not fall in step with a poll

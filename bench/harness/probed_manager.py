@@ -24,7 +24,8 @@ class Probe:
         now = time.thread_time()
         self.longest = max(self.longest, now - self.ticked)
         self.longest_without_gc = max(self.longest_without_gc, now - self.ticked - self.gc_seconds)
-        self.ticked, self.gc_seconds = now, 0.0
+        self.ticked = now
+        self.gc_seconds = 0.0
         asyncio.get_running_loop().call_later(TICK_SECONDS, self.tick)
 
     def note_collection(self, phase, _info):

@@ -30,7 +30,8 @@ async def create(plane, namespace, size):
 
 async def create_protobuf(plane, namespace, size):
     """The same from a protobuf client, /s"""
-    await plane.create_namespace(namespace := f"{namespace}-protobuf")
+    namespace = f"{namespace}-protobuf"
+    await plane.create_namespace(namespace)
     bodies = (protobuf.encode(objects.pod(f"pod-{n}", n, **UNSCHEDULED)) for n in range(size))
     headers = {"content_type": MEDIA_TYPE, "accept": f"{MEDIA_TYPE},application/json"}
     return await plane.rate([plane.request("POST", _pods(namespace), body, **headers) for body in bodies])
@@ -52,7 +53,8 @@ async def apply(plane, namespace, size):
     """Server-side apply of a Deployment, new and then changed, /s"""
 
     def request(name, serial):
-        path, body = f"{_deployments(namespace)}/{name}?fieldManager=bench", objects.deployment(name, serial, 0)
+        path = f"{_deployments(namespace)}/{name}?fieldManager=bench"
+        body = objects.deployment(name, serial, 0)
         return plane.request("PATCH", path, body, content_type="application/apply-patch+yaml")
 
     passes = [[request(f"app-{n}", f"{n}.{version}") for n in range(size // 5)] for version in (1, 2)]
@@ -77,7 +79,8 @@ async def table(plane, namespace, size):
 
 async def stall(plane, namespace, size):
     """Slowest get while another client lists tables, ms"""
-    gets, slowest = [plane.request("GET", f"{_pods(namespace)}/pod-0")] * 100, 0.0
+    gets = [plane.request("GET", f"{_pods(namespace)}/pod-0")] * 100
+    slowest = 0.0
     async with asyncio.TaskGroup() as tasks:
         lister = tasks.create_task(table(plane, namespace, size))
         while not lister.done():
@@ -104,7 +107,8 @@ async def bind_distinct(plane, namespace, size):
 
 async def deployments(plane, namespace, size):
     """Deployments of 5 with anti-affinity until bound, pods/s"""
-    await plane.create_namespace(namespace := f"{namespace}-apps")
+    namespace = f"{namespace}-apps"
+    await plane.create_namespace(namespace)
     apps = [objects.deployment(f"app-{n}", n, 5, affinity=objects.one_per_node(f"app-{n}")) for n in range(size // 5)]
     requests = [plane.request("POST", _deployments(namespace), app) for app in apps]
     return await plane.binding_rate(namespace, 5 * len(apps), requests)

@@ -35,10 +35,8 @@ def cluster_processes(script, count):
             found[int(path.name)] = Process(str((path / "ns/net").readlink()), str((path / "ns/pid").readlink()), words)
     own = found.pop(os.getpid())
     workloads = [process for process in found.values() if script in process.words]
-    networks, inside = (
-        {own.network, *(process.network for process in workloads)},
-        {process.pid_namespace for process in workloads},
-    )
+    networks = {own.network, *(process.network for process in workloads)}
+    inside = {process.pid_namespace for process in workloads}
     assert len(inside) == count, f"found {len(inside)} workloads instead of {count}"
     return {
         pid: process
@@ -70,7 +68,8 @@ def idle_usage(processes, seconds, *, verbose):
     """Wait. Return the CPU time of the processes meanwhile in percent of a core, and then their PSS in MB."""
     before = read_each(cpu_seconds_with_children, processes)
     time.sleep(seconds)
-    cpu, memory = Counter(), Counter()
+    cpu = Counter()
+    memory = Counter()
     for pid, used in read_each(cpu_seconds_with_children, before).items():
         cpu[processes[pid].name] += 100 * (used - before[pid]) / seconds
     for pid, kib in read_each(lambda pid: memory_kib(pid, "Pss"), processes).items():

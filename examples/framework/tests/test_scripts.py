@@ -83,7 +83,8 @@ async def test_a_command_reports_its_exit_code_and_the_end_of_its_output():
 
 def test_an_agent_repeats_no_run_and_kills_a_deleted_one(windlass_cluster_factory, tmp_path):
     cluster = windlass_cluster_factory(**OPTIONS, scheduler=False)
-    os.mkfifo(pipe := tmp_path / "pipe")
+    pipe = tmp_path / "pipe"
+    os.mkfifo(pipe)
     (started,) = cluster.apply(manifest("Run", "started", command="true", worker="one"))
     set_phase(cluster, started, "Running")
     cluster.apply(manifest("Run", "short", command="true", worker="one"))

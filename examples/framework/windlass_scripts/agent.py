@@ -40,8 +40,10 @@ class Agent:
     """Marks a Run as Running before it starts the command, so that no restart or reassignment can repeat it."""
 
     def __init__(self, client: Client, name: str, slots: int) -> None:
-        self.client, self.clock = client, SystemClock()
-        self.name, self.slots = name, slots
+        self.client = client
+        self.clock = SystemClock()
+        self.name = name
+        self.slots = slots
         self.informers = InformerFactory(client, self.clock)
         self.runs = self.informers.informer(RUNS, field_selector=f"spec.worker={name}")
         self.loop = KeyedLoop("agent", self.clock)

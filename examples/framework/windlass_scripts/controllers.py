@@ -31,8 +31,10 @@ class ScriptController:
     """
 
     def __init__(self, context: ControllerContext) -> None:
-        self.client, self.clock = context.client, context.clock
-        self.scripts, self.runs = context.informers.informer(SCRIPTS), context.informers.informer(RUNS)
+        self.client = context.client
+        self.clock = context.clock
+        self.scripts = context.informers.informer(SCRIPTS)
+        self.runs = context.informers.informer(RUNS)
         self.runs.add_index("script", script_key)
         self.loop = KeyedLoop("scripts", context.clock)
         self.loop.feed(self.scripts, own_key)
@@ -42,7 +44,8 @@ class ScriptController:
         await self.loop.run(self.reconcile)
 
     async def reconcile(self, name: str) -> float | None:
-        script, runs = self.scripts.get("", name), self.runs.by_index("script", name)
+        script = self.scripts.get("", name)
+        runs = self.runs.by_index("script", name)
         if script is None or "deletionTimestamp" in script["metadata"]:
             return None
         for run in obsolete_runs(script, runs):
@@ -51,7 +54,8 @@ class ScriptController:
         if not script["spec"].get("schedule"):
             return None
         last = script.get("status", {}).get("lastDueTime") or script["metadata"]["creationTimestamp"]
-        due, now = Schedule(script["spec"]["schedule"]).next_after(parse_rfc3339(last)), self.clock.now()
+        due = Schedule(script["spec"]["schedule"]).next_after(parse_rfc3339(last))
+        now = self.clock.now()
         if now < due:
             return (due - now).total_seconds()
         if all(is_finished(run) for run in runs):
@@ -65,7 +69,8 @@ class WorkerController:
     """Deletes the Workers that miss four heartbeats. It looks only for changes, so their clocks may be wrong."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self.client, self.clock = context.client, context.clock
+        self.client = context.client
+        self.clock = context.clock
         self.workers = context.informers.informer(WORKERS)
 
     async def run(self) -> None:

@@ -14,7 +14,8 @@ class Scheduler:
     def __init__(self, choose_worker: Callable[..., str], context: ControllerContext) -> None:
         self.choose_worker = choose_worker
         self.client = context.client
-        self.runs, self.workers = context.informers.informer(RUNS), context.informers.informer(WORKERS)
+        self.runs = context.informers.informer(RUNS)
+        self.workers = context.informers.informer(WORKERS)
         self.last_assignment = "0"
         self.loop = KeyedLoop("run-scheduler", context.clock)
         self.loop.feed(self.runs, lambda _: ["all"])

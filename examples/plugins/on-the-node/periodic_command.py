@@ -41,7 +41,8 @@ async def run_command(node: WorkerNode, pod: Obj) -> str:
 async def report(node: WorkerNode, pod: Obj, outcome: str) -> None:
     """Show the outcome as a condition: a node may change only the status of its pods."""
     patch = {"status": {"conditions": [{"type": ANNOTATION, "status": "True", "message": outcome}]}}
-    name, namespace = pod["metadata"]["name"], pod["metadata"]["namespace"]
+    name = pod["metadata"]["name"]
+    namespace = pod["metadata"]["namespace"]
     with suppress(NotFoundError):
         await node.client.patch(PODS, name, patch, namespace, subresource="status", patch_type=STRATEGIC)
 

@@ -7,7 +7,8 @@ from windlass_diagnosis import Check, Problem
 
 
 async def blocks_drain(deployment, cluster):
-    replicas, labels = deployment["spec"]["replicas"], deployment["spec"]["template"]["metadata"]["labels"]
+    replicas = deployment["spec"]["replicas"]
+    labels = deployment["spec"]["template"]["metadata"]["labels"]
     for budget in await cluster.find(PODDISRUPTIONBUDGETS, deployment["metadata"]["namespace"]):
         applies = from_label_selector(budget["spec"].get("selector")).matches(labels)
         if applies and replicas == budget["spec"].get("minAvailable") == 1:

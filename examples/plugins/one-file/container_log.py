@@ -9,7 +9,8 @@ class ContainerLog:
     """A container listener."""
 
     def on_container_event(self, event):
-        meta, container = event.pod["metadata"], event.container
+        meta = event.pod["metadata"]
+        container = event.container
         code = f" with code {container.exit_code}" if event.type == "exited" else ""
         name = f"{meta['namespace']}/{meta['name']}"
         logging.getLogger("containers").info("%s: %s %s%s", name, container.name, event.type, code)

@@ -10,7 +10,8 @@ class LogWrites:
 
     async def process_response(self, req, resp, _resource, _succeeded):
         if req.context.verb in ("create", "update", "patch", "delete", "deletecollection"):
-            user, verb = req.context.user.name, req.context.verb
+            user = req.context.user.name
+            verb = req.context.verb
             logging.getLogger("writes").info("%s %s %s: %d", user, verb, req.path, resp.status_code)
 
 

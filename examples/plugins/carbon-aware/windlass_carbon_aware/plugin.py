@@ -15,7 +15,9 @@ from windlass.plugin.interfaces.cluster_view import PodInfo
 from windlass.plugin.interfaces.scheduler import SKIP, ClusterEvent, Code, PluginStatus, SchedulerHandle
 
 FLEXIBLE = "carbon-aware.example.com/flexible"
-NAMESPACE, NAME, KEY = "kube-system", "carbon-intensity", "grams-per-kwh"
+NAMESPACE = "kube-system"
+NAME = "carbon-intensity"
+KEY = "grams-per-kwh"
 
 
 class Section(marshmallow.Schema):

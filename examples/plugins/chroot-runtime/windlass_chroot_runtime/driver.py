@@ -49,7 +49,8 @@ class ChrootDriver:
     """Sandboxes and containers are directories. Only the event subscribers are kept in memory."""
 
     def __init__(self, state_dir: str, images: Mapping[str, str]) -> None:
-        self._sandboxes, self._containers = Path(state_dir) / "sandboxes", Path(state_dir) / "containers"
+        self._sandboxes = Path(state_dir) / "sandboxes"
+        self._containers = Path(state_dir) / "containers"
         self._images = images
         self._listeners: set[asyncio.Queue[RuntimeEvent]] = set()
 

@@ -48,10 +48,12 @@ def write_log(child, path):
                 name, rest = key.data
                 data = os.read(key.fd, MAX_LINE_BYTES)
                 *lines, rest = (rest + data).split(b"\n")
-                now, part = time.time_ns(), b""
+                now = time.time_ns()
+                part = b""
                 stamp = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(now // 10**9)) + f".{now % 10**9:09d}Z"
                 if rest and (not data or len(rest) >= MAX_LINE_BYTES):
-                    part, rest = b"%s %s P %s\n" % (stamp.encode(), name.encode(), rest), b""
+                    part = b"%s %s P %s\n" % (stamp.encode(), name.encode(), rest)
+                    rest = b""
                 log.write(b"".join(b"%s %s F %s\n" % (stamp.encode(), name.encode(), line) for line in lines) + part)
                 key.data[1] = rest
                 if not data:

@@ -22,7 +22,8 @@ class CommandStream:
     @classmethod
     async def begin(cls, command: Sequence[str], *, stdin: bool) -> "CommandStream":
         """Start the command."""
-        pipe, nothing = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
+        pipe = asyncio.subprocess.PIPE
+        nothing = asyncio.subprocess.DEVNULL
         return cls(
             await asyncio.create_subprocess_exec(
                 *command, stdin=pipe if stdin else nothing, stdout=pipe, stderr=pipe, start_new_session=True
@@ -34,7 +35,10 @@ class CommandStream:
         pieces: asyncio.Queue[tuple[str, bytes]] = asyncio.Queue(maxsize=8)
 
         async def read(name: str, stream: asyncio.StreamReader | None) -> None:
-            while stream is not None and (data := await stream.read(CHUNK)):
+            while stream is not None:
+                data = await stream.read(CHUNK)
+                if not data:
+                    break
                 await pieces.put((name, data))
             await pieces.put((name, b""))
 

@@ -14,7 +14,8 @@ from windlass import Resource
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
 from windlass.plugin.interfaces.scheduler import SKIP, SUCCESS, Code, PluginStatus, Preview, SchedulerHandle
 
-NAME, SIZE = "gang.example.com/name", "gang.example.com/size"
+NAME = "gang.example.com/name"
+SIZE = "gang.example.com/size"
 PODS = Resource("", "v1", "pods")
 
 
@@ -32,7 +33,8 @@ class Gang:
 
     def notify(self) -> None:
         """Wake all tasks that wait for a change."""
-        previous, self.changed = self.changed, asyncio.Event()
+        previous = self.changed
+        self.changed = asyncio.Event()
         previous.set()
 
 
@@ -46,7 +48,8 @@ class GangScheduler:
 
     async def start(self, handle: SchedulerHandle) -> None:
         """Watch all pods."""
-        self._handle, self._loop = handle, asyncio.get_running_loop()
+        self._handle = handle
+        self._loop = asyncio.get_running_loop()
         pods = handle.informers.informer(PODS)
         await pods.wait_synced()
         self._stop = pods.on_event(self._on_pod, replay=True)
@@ -60,7 +63,8 @@ class GangScheduler:
         labels = metadata.get("labels") or {}
         if NAME not in labels:
             return
-        key, uid = (metadata["namespace"], labels[NAME]), metadata["uid"]
+        key = (metadata["namespace"], labels[NAME])
+        uid = metadata["uid"]
         gang = self._gangs.setdefault(key, Gang())
         has_ended = new is None or (new.get("status") or {}).get("phase") in ("Succeeded", "Failed")
         if has_ended:
@@ -90,7 +94,8 @@ class GangScheduler:
         name, size, gang = self._of(pod)
         if len(gang.members) < size:
             return PluginStatus(Code.UNSCHEDULABLE, f'gang "{name}" has {len(gang.members)} of {size} pods')
-        missing, capacity = size - len(gang.placed), capacity_for(pod, nodes)
+        missing = size - len(gang.placed)
+        capacity = capacity_for(pod, nodes)
         if capacity < missing:
             return PluginStatus(
                 Code.UNSCHEDULABLE, f'gang "{name}" needs capacity for {missing} pods, but only {capacity} fit'

@@ -50,7 +50,8 @@ def test_failed_writes_and_dry_runs_take_no_seat(windlass_cluster):
         create(windlass_cluster, pod("b", "unknown"))
     with pytest.raises(ForbiddenError, match="cannot be changed"):
         windlass_cluster.patch("pods", "a", {"metadata": {"labels": {LABEL: None}}})
-    path, dry_run = "/api/v1/namespaces/default/pods", {"dryRun": "All"}
+    path = "/api/v1/namespaces/default/pods"
+    dry_run = {"dryRun": "All"}
     windlass_cluster.run(lambda client: client.raw("POST", path, params=dry_run, body=pod("b")))
     windlass_cluster.run(lambda client: client.raw("DELETE", f"{path}/a", params=dry_run))
     assert used(windlass_cluster) == 1

@@ -43,7 +43,8 @@ class TestMacvlan(NetworkConformance):
             assert "wlmacvlan0" not in output_of("nft", "list", "ruleset")
 
     async def test_pods_reach_each_other_and_their_node(self, driver, netns):
-        one, two = netns(), netns()
+        one = netns()
+        two = netns()
         await driver.add("one", one)
         attachment = await driver.add("two", two)
         assert ping(one, attachment.ips[0])
@@ -59,7 +60,8 @@ class TestMacvlan(NetworkConformance):
         )
 
     async def test_a_pod_reaches_another_by_a_service_address(self, driver, netns):
-        one, two = netns(), netns()
+        one = netns()
+        two = netns()
         await driver.add("one", one)
         attachment = await driver.add("two", two)
         rule = f"type nat hook prerouting priority dstnat; ip daddr 10.96.0.7 dnat to {attachment.ips[0]};"

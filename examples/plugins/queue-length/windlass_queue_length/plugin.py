@@ -30,7 +30,8 @@ class QueueLength:
     """Provides the external metrics that have a configured query."""
 
     def __init__(self, context: MetricsContext) -> None:
-        self._database, self._queries = context.config["database"], context.config["queries"]
+        self._database = context.config["database"]
+        self._queries = context.config["queries"]
 
     async def pods_metric(self, query: MetricQuery, pods: Sequence[Mapping[str, Any]]) -> None:
         """Return None: there are no pod metrics."""

@@ -68,7 +68,8 @@ class SqliteVolumes:
     def _stage(self, name: str, staging: str) -> None:
         if mounts.mounts_at_or_below(staging):
             return
-        work, new = self._work / name, self._work / f".{name}"
+        work = self._work / name
+        new = self._work / f".{name}"
         if not work.exists():
             trees.remove(str(new))
             new.mkdir(parents=True, mode=0o755)

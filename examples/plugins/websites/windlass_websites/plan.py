@@ -7,7 +7,8 @@ Obj = dict[str, Any]
 
 def plan(website: Obj) -> list[tuple[str, Obj]]:
     """Return the objects that a Website needs, each with its resource name."""
-    name, spec = website["metadata"]["name"], website["spec"]
+    name = website["metadata"]["name"]
+    spec = website["spec"]
     labels = {"example.org/website": name}
     container = {"name": "site", "image": spec["image"], "ports": [{"containerPort": spec["port"]}]}
     backend = {"service": {"name": name, "port": {"number": 80}}}

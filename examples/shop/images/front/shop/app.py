@@ -24,7 +24,8 @@ class Orders:
             orders = cursor.fetchall()
         if request.path == "/":
             rows = "".join(f"<li value={number}>{html.escape(item)}" for number, item in orders)
-            pod, version = os.environ["HOSTNAME"], os.environ.get("VERSION", "1")
+            pod = os.environ["HOSTNAME"]
+            version = os.environ.get("VERSION", "1")
             response.content_type = falcon.MEDIA_HTML
             response.text = PAGE.format(count=count, rows=rows, pod=pod, version=version)
         else:
@@ -41,7 +42,8 @@ class Orders:
             number = cursor.fetchone()[0]
         if request.content_type == falcon.MEDIA_URLENCODED:
             raise falcon.HTTPSeeOther("/")
-        response.status, response.media = falcon.HTTP_CREATED, {"id": number, "item": item}
+        response.status = falcon.HTTP_CREATED
+        response.media = {"id": number, "item": item}
 
 
 class Reports:
@@ -71,7 +73,8 @@ def unavailable(_request: falcon.Request, _response: falcon.Response, error: Exc
 
 app = falcon.App()
 app.add_error_handler(psycopg2.OperationalError, unavailable)
-app.add_route("/", orders := Orders())
+orders = Orders()
+app.add_route("/", orders)
 app.add_route("/orders", orders)
 app.add_route("/reports", Reports())
 app.add_route("/ready", Ready())

@@ -28,7 +28,8 @@ PARTS = [Path("core/pyproject.toml"), *filter(_is_built_in, sorted(Path("plugins
 def _metadata() -> dict[str, Any]:
     # The root is last, because its `windlass-auth` takes the place of the core's.
     tables = [*(_read(path)["project"] for path in PARTS), _read(Path("pyproject.toml"))["tool"]["windlass"]]
-    requirements, entry_points = set(), defaultdict(dict)
+    requirements = set()
+    entry_points = defaultdict(dict)
     for table in tables:
         requirements.update(table["dependencies"])
         for group, entries in {"console_scripts": table.get("scripts", {}), **table["entry-points"]}.items():

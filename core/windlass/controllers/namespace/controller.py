@@ -6,8 +6,10 @@ process exits.
 """
 
 import asyncio
+from collections.abc import Iterator
 from functools import partial
 
+from windlass.aio import every
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NAMESPACES, PODS
@@ -23,6 +25,9 @@ from windlass.plugin.interfaces.controller import ControllerContext
 
 CHUNK = 100
 CONCURRENCY = 16
+NAMESPACES_AT_ONCE = 8
+RESOURCES_AT_ONCE = 4
+"""A pass takes some fifty requests. One after another, they fall minutes behind the deletions on a busy API server."""
 AGAIN_SECONDS = 1.0
 MAX_AGAIN_SECONDS = 15.0
 SWEEP_SECONDS = (5, 65)
@@ -36,7 +41,7 @@ class NamespaceController(KeyedController):
     """A key is one namespace."""
 
     def __init__(self, context: ControllerContext) -> None:
-        super().__init__("namespace", context)
+        super().__init__("namespace", context, workers=NAMESPACES_AT_ONCE)
         self._namespaces = context.informers.informer(NAMESPACES)
         self._served = ServedResources(context.client, context.informers, context.clock)
         self._rounds: dict[str, int] = {}
@@ -128,7 +133,17 @@ class NamespaceController(KeyedController):
         """
         discovery = await self._served.get()
         found = DeletionPass(discovery_failures=discovery.failures)
-        for item in sorted(filter(_is_content, discovery.resources), key=lambda served: served.resource != PODS):
+        content = list(filter(_is_content, discovery.resources))
+        await self._empty_resources(namespace, (item for item in content if item.resource == PODS), found)
+        if found.remaining or found.content_failures:
+            return found
+        # The tasks share one iterator, so each resource is emptied once.
+        others = (item for item in content if item.resource != PODS)
+        await every(*(self._empty_resources(namespace, others, found) for _ in range(RESOURCES_AT_ONCE)))
+        return found
+
+    async def _empty_resources(self, namespace: str, items: Iterator[DiscoveredResource], found: DeletionPass) -> None:
+        for item in items:
             try:
                 await self._empty_resource(namespace, item, found)
             except ApiError as error:
@@ -136,9 +151,6 @@ class NamespaceController(KeyedController):
                 log.warning(
                     "namespace_not_emptied", namespace=namespace, resource=item.resource.qualified, error=str(error)
                 )
-            if item.resource == PODS and (found.remaining or found.content_failures):
-                break
-        return found
 
     async def _empty_resource(self, namespace: str, item: DiscoveredResource, found: DeletionPass) -> None:
         """Delete a resource's objects in chunks, and record those that wait for finalizers or a grace period."""

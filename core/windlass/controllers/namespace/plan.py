@@ -76,7 +76,7 @@ def _conditions(found: DeletionPass) -> list[Obj]:
         ),
         _condition(
             "NamespaceDeletionContentFailure",
-            "; ".join(found.content_failures),
+            "; ".join(sorted(found.content_failures)),
             (
                 "ContentDeletionFailed",
                 "Failed to delete all resource types: ",

@@ -1,7 +1,9 @@
 """A namespace's pods are deleted before the objects that protect or configure them."""
 
+import asyncio
+
 from tests.support.pods import pod_manifest
-from windlass.apis.resources import JOBS, NAMESPACES, NETWORKPOLICIES, PODS
+from windlass.apis.resources import CONFIGMAPS, JOBS, NAMESPACES, NETWORKPOLICIES, PODS
 from windlass.controllers.namespace.controller import NamespaceController
 from windlass.objects import find_condition
 from windlass.plugin.interfaces.controller import ControllerContext
@@ -27,6 +29,28 @@ async def test_other_objects_stay_until_the_last_pod_is_gone(cluster):
     await client.patch(PODS, "web", {"metadata": {"finalizers": None}}, "brief")
     await cluster.eventually(lambda: cluster.is_gone(NAMESPACES, "brief", ""))
     assert await cluster.is_gone(NETWORKPOLICIES, "closed", "brief")
+
+
+async def test_a_slow_resource_does_not_delay_the_others(cluster, monkeypatch):
+    client = cluster.client
+    controller = NamespaceController(ControllerContext(client, cluster.informers, None, cluster.clock))
+    may_respond = asyncio.Event()
+    list_objects = client.list
+
+    async def list_slowly(resource, *arguments, **options):
+        if resource == CONFIGMAPS:
+            await may_respond.wait()
+        return await list_objects(resource, *arguments, **options)
+
+    monkeypatch.setattr(client, "list", list_slowly)
+    await client.create(NAMESPACES, {"metadata": {"name": "brief"}})
+    await client.create(NETWORKPOLICIES, {"metadata": {"name": "closed"}, "spec": {}}, "brief")
+    await client.delete(NAMESPACES, "brief")
+    cluster.start(controller.run())
+    await cluster.eventually(lambda: cluster.is_gone(NETWORKPOLICIES, "closed", "brief"))
+    assert not await cluster.is_gone(NAMESPACES, "brief", "")
+    may_respond.set()
+    await cluster.eventually(lambda: cluster.is_gone(NAMESPACES, "brief", ""))
 
 
 async def test_a_job_that_waits_for_its_unscheduled_pod_does_not_block_the_deletion(cluster):

@@ -50,6 +50,13 @@ def widest(old: ContainerResources, new: ContainerResources) -> ContainerResourc
     )
 
 
+def _limit_too_low(subject: str, limit: int, usage: int) -> RuntimeDriverError:
+    """Return the error, with the words by which clients recognize the kubelet's."""
+    return RuntimeDriverError(
+        f"cannot decrease memory limits: {subject} would have a memory limit ({limit}) below current usage ({usage})"
+    )
+
+
 class Resizer:
     """One pod's allocation. `wake` triggers a sync of its worker."""
 
@@ -212,6 +219,7 @@ class Resizer:
         if widest(old, new) != old:
             await runtime.update_pod_sandbox_resources(sandbox_id, widest(old, new))
         await self._check_memory(actual, live, updates)
+        await self._check_pod_memory(observed, old.memory_limit_bytes, new.memory_limit_bytes)
         for container_id, resources in updates.items():
             await runtime.update_container_resources(container_id, resources)
             fail_point("agent.after_resize_container")
@@ -232,10 +240,17 @@ class Resizer:
         for stats in await self._context.runtime.container_stats() if lowered else ():
             limit = lowered.get(stats.container_id)
             if limit and stats.memory_working_set_bytes >= limit:
-                raise RuntimeDriverError(
-                    f'cannot decrease memory limits: container "{stats.name}" uses {stats.memory_working_set_bytes} '
-                    f"bytes, and its new limit is {limit}"
-                )
+                raise _limit_too_low(f'container "{stats.name}"', limit, stats.memory_working_set_bytes)
+
+    async def _check_pod_memory(self, observed: PodObservation, old_limit: int, limit: int) -> None:
+        """Raise RuntimeDriverError if the containers that keep running use more together than the pod's new limit."""
+        if not limit or 0 < old_limit <= limit:
+            return
+        staying = {container.id for container in observed.running() if container.id not in observed.resized}
+        all_stats = await self._context.runtime.container_stats()
+        usage = sum(stats.memory_working_set_bytes for stats in all_stats if stats.container_id in staying)
+        if usage >= limit:
+            raise _limit_too_low("the pod", limit, usage)
 
     def remove(self) -> None:
         """Remove the file, and forget the worker, with which this forms a reference cycle. Safe to repeat."""

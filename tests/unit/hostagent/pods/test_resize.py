@@ -247,3 +247,17 @@ async def test_a_running_init_container_is_resized(box):
     await box.resize(key="initContainers", cpu="300m")
     assert ("container", 300, 64) in box.updates
     assert box.status()["initContainerStatuses"][0]["resources"] == amounts("300m")
+
+
+async def test_a_pods_memory_limit_is_not_lowered_below_what_its_containers_use_together(box):
+    usage = {"hollow.windlass.dev/memory-bytes": str(20 * MI)}
+    pod = sized(container={"resources": {}}, resources=amounts(), annotations=usage)
+    pod["spec"]["containers"].append({"name": "second", "image": "app:1"})
+    await box.start(pod)
+    pod = copy.deepcopy(box.api.stored("pods", "web"))
+    pod["spec"]["resources"] = amounts(memory="32Mi")
+    box.api.put(PODS, pod)
+    await box.node.settle()
+    [message] = [one["message"] for one in box.status()["conditions"] if one["type"] == "PodResizeInProgress"]
+    assert f"the pod would have a memory limit ({32 * MI}) below current usage ({40 * MI})" in message
+    assert box.updates == []

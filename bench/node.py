@@ -64,9 +64,11 @@ PARALLELISM = 10
 LOG_LINES = 50_000
 EXEC_TRIES = 300
 EXEC_PAUSE_SECONDS = 0.05
+
+# The periodic work of both nodes runs every 10, 15 or 30 seconds.
 SETTLE_SECONDS = 5
 IDLE_SECONDS = 30
-"""The periodic work of both nodes runs every 10, 15 or 30 seconds."""
+
 STEP_SECONDS = 180
 SERVER = "trap 'exit 0' TERM; httpd -p 8080 -h /etc; sleep 99999 & wait"
 PROBE = {"httpGet": {"path": "/passwd", "port": 8080}, "periodSeconds": 5, "failureThreshold": 100}

@@ -24,18 +24,19 @@ DAEMON_THRESHOLDS = (8000, 0, 2**31 - 1)
 """Survivors move to the oldest generation quickly, and Python never starts a full collection by itself."""
 YOUNG_INTERVAL_SECONDS = 0.03
 """For informers, which keep dozens of containers for each object."""
+
+# The next interval after one in which the loop used less CPU time than this. Waking is most of an idle daemon's work.
 IDLE_INTERVAL_SECONDS = 0.3
 IDLE_CPU_SECONDS = 0.003
-"""The next interval after one in which the loop used less CPU time than this.
 
-Waking is most of an idle daemon's work.
-"""
 RELEASE_INTERVAL_SECONDS = 300.0
 SMALL_HEAP_BLOCKS = 300_000
 """A heap with fewer blocks than this, besides those of the start, is collected in a few tens of milliseconds."""
+
+# A larger heap is collected at most this often, and only if it has grown by this factor since the last time.
 FULL_INTERVAL_SECONDS = 3600.0
 FULL_GROWTH = 1.25
-"""A larger heap is collected at most this often, and only if it has grown by this factor since the last time."""
+
 M_ARENA_MAX = -8
 """The `mallopt` parameter for the number of heaps, from glibc's malloc.h."""
 _lock = threading.Lock()

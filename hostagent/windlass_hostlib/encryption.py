@@ -24,9 +24,10 @@ SETTING = "windlass.dev/encryption"
 REPORT = "windlass.dev/wireguard"
 """On a Node: its public key and addresses."""
 DEFAULT_PORT = 8473
+
+# In the state directory of the node's network.
 DIRECTORY = "wireguard"
 TUNNELS = "tunnels.json"
-"""In the state directory of the node's network."""
 
 
 class Stage(StrEnum):

@@ -11,9 +11,11 @@ from windlass.caches import Cache, transient
 KNOWN_VALUES = 512
 MAX_BYTES = 16 * 1024
 """Results for larger arguments are not cached."""
+
+# After this many misses in a row, only one call in so many consults the cache. Its keys cost a pod's creation 5%.
 MAX_MISSES = 32
 SAMPLE_EVERY = 8
-"""After this many misses in a row, only one call in so many consults the cache. Its keys cost a pod's creation 5%."""
+
 Values = ParamSpec("Values")
 Result = TypeVar("Result")
 _MISSING: Any = object()

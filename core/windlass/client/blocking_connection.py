@@ -9,10 +9,11 @@ from typing import BinaryIO
 from urllib.parse import urlsplit
 
 FAILURES = (OSError, http.client.HTTPException)
+
+# TCP keep-alive: the idle time before the first probe, the probe interval, and the number of probes.
 KEEPALIVE_IDLE_SECONDS = 15
 KEEPALIVE_INTERVAL_SECONDS = 5
 KEEPALIVE_PROBES = 3
-"""TCP keep-alive: the idle time before the first probe, the probe interval, and the number of probes."""
 
 
 class BlockingConnection:

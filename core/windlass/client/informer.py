@@ -33,9 +33,10 @@ from windlass.logs import get_logger
 Handler = Callable[[str, Obj | None, Obj | None], None]
 """Called with ADDED (None, new), MODIFIED (old, new) or DELETED (last state, None). Must not block."""
 
+# The costs of handling one object and of matching its labels, for `slices`.
 OBJECT_COST = 40
 MATCH_COST = 4
-"""The costs of handling one object and of matching its labels, for `slices`."""
+
 LIVENESS_SECONDS = 150.0
 WATCH_SECONDS = 600
 TICK_SECONDS = 0.001

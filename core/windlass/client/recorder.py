@@ -39,9 +39,11 @@ OVERDUE_SECONDS = 30.0
 
 Under steady load, the queue would grow until it is full.
 """
+
+# The pause after a write, as a multiple of its duration, and its limit. A busy API server thus gets fewer Events.
 PAUSE_PER_WRITE = 4.0
 MAX_PAUSE_SECONDS = 1.0
-"""The pause after a write, as a multiple of its duration, and its limit. A busy API server thus gets fewer Events."""
+
 DROPPED = Counter("windlass_events_dropped", "Events that were not written, by reason", ["component", "reason"])
 DROP_REASONS = ("queue", "rate", "namespace_going", "refused")
 log = get_logger(__name__)

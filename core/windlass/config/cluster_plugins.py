@@ -8,9 +8,9 @@ from typing import Any, TypedDict
 
 from windlass.errors import ConfigError
 
+# The path of that file, and in a host agent the name of its node.
 FILE_VARIABLE = "WINDLASS_CLUSTER_PLUGINS"
 NODE_VARIABLE = "WINDLASS_CLUSTER_PLUGINS_NODE"
-"""The path of that file, and in a host agent the name of its node."""
 
 
 class Entry(TypedDict):

@@ -3,9 +3,10 @@
 import random
 import socket
 
+# Below the node ports and Linux's ephemeral ports, so that nothing is assigned one of these by chance.
 FIRST = 15_000
 LAST = 30_000
-"""Below the node ports and Linux's ephemeral ports, so that nothing is assigned one of these by chance."""
+
 ATTEMPTS = 1_000
 
 

@@ -14,9 +14,11 @@ from windlass_hostagent.devices.checkpoint import Assignments
 from windlass_kinds.core.v1.nodes.devices import WHOLE_DEVICE, NodeDevice
 
 MAX_DEVICES = 128
+
+# These keep the list below the limit of 256 KiB for an object's annotations.
 MAX_TEXT = 200
 MAX_MESSAGE = 400
-"""These keep the list below the limit of 256 KiB for an object's annotations."""
+
 UNLISTED = "held under an earlier setting of its driver, such as time-slicing, or removed"
 
 

@@ -21,9 +21,10 @@ LABEL_RECURSIVE = "windlass.dev/recursive-read-only"
 """`Enabled` or `Disabled`: what became of the container's mounts that ask to be recursively read-only."""
 KILLED = 137
 """The exit code after SIGKILL."""
+
+# The reason and message of a container whose exit was not observed.
 LOST = "ContainerStatusUnknown"
 LOST_MESSAGE = "The container could not be located when the pod was terminated"
-"""The reason and message of a container whose exit was not observed."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,9 +28,11 @@ CLAIMED_AS = "claimed-as"
 """A file in the node's state with the path that is in its claim. A copy of the state takes the claim over with it."""
 KUBELET_FILES = ("cpu_manager_state", "memory_manager_state", "config.yaml", "pki")
 """A kubelet writes the first two at every start. kubeadm writes the others before that."""
+
+# Two links to a socket that a node serves in a subdirectory. The first shows that the second is not a kubelet's.
 OWN_SOCKET = ".windlass.sock"
 KUBELET_SOCKET = "kubelet.sock"
-"""Two links to a socket that a node serves in a subdirectory. The first shows that the second is not a kubelet's."""
+
 MS_REC = 1 << 14
 MS_SHARED = 1 << 20
 _CLAIMING = threading.Lock()

@@ -21,9 +21,10 @@ from windlass.logs import get_logger
 from windlass_hostlib.kubelet.calls import UNREACHABLE, RpcError, call
 from windlass_hostlib.kubelet.directory import REGISTRY, KubeletDirectory, Socket
 
+# How often the directory is listed, and how often it is looked for while it does not exist.
 SCAN_SECONDS = 0.5
 IDLE_SECONDS = 5.0
-"""How often the directory is listed, and how often it is looked for while it does not exist."""
+
 HANDSHAKE_SECONDS = 10.0
 FIRST_RETRY_SECONDS = 0.5
 MAX_RETRY_SECONDS = 120.0

@@ -16,9 +16,11 @@ from windlass.tcp_probes import SILENT_ROUNDS, Target
 
 RECOVERY_ROUNDS = 6
 """How long a peer must respond if its endpoints do not. A machine that has rebooted responds before its pods do."""
+
+# The limits of a round: peers whose turn it is, and peers that are suspected to be unreachable.
 ROUTINE_PEERS = 64
 URGENT_PEERS = 32
-"""The limits of a round: peers whose turn it is, and peers that are suspected to be unreachable."""
+
 DISCARD_PORT = 9
 """Normally closed, so the kernel responds with a reset and no process wakes up."""
 

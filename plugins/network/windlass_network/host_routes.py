@@ -9,9 +9,10 @@ from typing import Any, NamedTuple
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass_hostlib.hostnet.ipam import Network
 
+# The protocol numbers that mark Windlass' own routes.
 SERVICE_ROUTES = 87
 PEER_ROUTES = 88
-"""The protocol numbers that mark Windlass' own routes."""
+
 MAIN_TABLE = 254
 UNICAST = 1
 REJECTING = (6, 7, 8)

@@ -17,9 +17,10 @@ from windlass.registry.options import Body
 
 GZIP_WINDOW = 31
 """zlib's `wbits` for the gzip format: 16 plus the largest window size, 15."""
+
+# Both are parsed in Python, which takes milliseconds at these sizes.
 LARGE_YAML_BYTES = 4096
 LARGE_PROTOBUF_BYTES = 16384
-"""Both are parsed in Python, which takes milliseconds at these sizes."""
 
 
 async def read_bytes(request: ApiRequest) -> bytes:

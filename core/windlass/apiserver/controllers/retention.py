@@ -16,9 +16,11 @@ from windlass.registry.backend import Backend
 from windlass.store.cache.watchcache import CachedObject
 
 INTERVAL_SECONDS = 60.0
+
+# The defaults of Kubernetes: `--etcd-compaction-interval` and `--event-ttl`.
 HISTORY_SECONDS = 300.0
 EVENT_SECONDS = 3600.0
-"""The defaults of Kubernetes: `--etcd-compaction-interval` and `--event-ttl`."""
+
 DELETES_AT_ONCE = 32
 """Enough to share a commit, and too few to delay the writes of clients."""
 log = get_logger(__name__)

@@ -14,9 +14,10 @@ from windlass.cli.local.processes.table import ProcessTable
 from windlass.clock import parse_rfc3339
 from windlass.errors import WindlassError
 
+# Fast at first, because a normal start takes about a second. A slow start needs the CPU more than the polls do.
 POLL_SECONDS = 0.05
 SLOW_POLL_SECONDS = 0.25
-"""Fast at first, because a normal start takes about a second. A slow start needs the CPU more than the polls do."""
+
 START_SECONDS = 300
 PROBLEM_SECONDS = 55
 QUIET_SECONDS = 5

@@ -7,9 +7,9 @@ from urllib.parse import urlsplit
 
 from windlass.errors import RequestTimeoutError, UnavailableError
 
+# OpenSSL's X509_V_ERR codes.
 HOSTNAME_MISMATCH = 62
 ADDRESS_MISMATCH = 64
-"""OpenSSL's X509_V_ERR codes."""
 
 
 def unreachable(server: str, error: BaseException | str, proxy_url: str | None = None) -> UnavailableError:

@@ -17,9 +17,11 @@ WAIT_WARNING = "windlass.dev/wait-warning"
 SETTLE_SECONDS = 3.0
 """How long pods must stay ready. Without a readiness probe, a container is ready for a moment before each crash."""
 SETTLE_AFTER_CRASH_SECONDS = 15.0
+
+# A crash loop fails after the first number of restarts, or the second while other workloads are still starting.
 MIN_RESTARTS = 2
 MAX_RESTARTS = 5
-"""A crash loop fails after the first number of restarts, or the second while other workloads are still starting."""
+
 INDEPENDENT_SECONDS = 10.0
 """An error with a shorter grace period is one that no other workload can resolve."""
 STALLED_SECONDS = 30.0

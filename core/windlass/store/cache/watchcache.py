@@ -36,9 +36,11 @@ __all__ = ["CacheEvent", "CachedObject", "KindCache", "SlowWatcherError", "Watch
 LIST_PAGE = 500
 CHANGES_AT_ONCE = 128
 """More than a slice, because the cache must keep up with all writers together."""
+
+# The maximum number and size of drafts that wait for their commits. Some are never committed.
 DRAFTS = 1024
 DRAFT_BYTES = 16 * 1024
-"""The maximum number and size of drafts that wait for their commits. Some are never committed."""
+
 RETRY_SECONDS = (0.05, 0.1, 0.2, 0.5, 1.0)
 log = get_logger(__name__)
 

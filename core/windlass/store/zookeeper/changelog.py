@@ -11,10 +11,10 @@ from windlass.errors import CompactedError, UnknownOutcomeError
 from windlass.store.zookeeper.connection import Connection
 from windlass.store.zookeeper.layout import MalformedZnodeError, Paths, decode_entry
 
+# A segment's state is its znode's version.
 OPEN = 0
 SEALED = 1
 TRIMMED = 2
-"""A segment's state is its znode's version."""
 
 SCAN_WINDOW = 128
 

@@ -21,11 +21,13 @@ REQUEST = struct.Struct("!iii")
 """Length of what follows, xid, type."""
 REPLY = struct.Struct("!iqi")
 """xid, zxid, error."""
+
+# ZooKeeper reserves the negative xids. The connect request has none, so 0 marks it among the pending requests.
 EVENT_XID = -1
 PING_XID = -2
 AUTH_XID = -4
 HELLO_XID = 0
-"""ZooKeeper reserves the negative xids. The connect request has none, so 0 marks it among the pending requests."""
+
 MAX_XID = 2**31 - 1
 MAX_BATCH_FRAMES = 16
 """A batch of this size is sent at once, so that the server works while the rest is prepared."""

@@ -15,8 +15,9 @@ AWAY = "10.201.8.2"
 KEY = ("default", "first")
 OTHER = ("default", "second")
 SOON = 0.25
+"""The timeout for a response that must not arrive."""
 LATE = 30.0
-"""The timeouts for a response that must not arrive, and for one that must."""
+"""The timeout for a response that must arrive."""
 
 
 class Reach(Protocol):

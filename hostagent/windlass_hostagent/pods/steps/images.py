@@ -18,9 +18,11 @@ from windlass_hostagent.pods.steps.image_pins import earlier_image
 
 Wanted = tuple[str, tuple[RegistryAuth, ...]]
 PARALLEL_PULLS = 4
+
+# The interval doubles, so that progress does not use up the pod's allowance of Events.
 FIRST_PROGRESS_SECONDS = 5.0
 MAX_PROGRESS_SECONDS = 300.0
-"""The interval doubles, so that progress does not use up the pod's allowance of Events."""
+
 _LABEL = r"[a-zA-Z0-9]+(?:-+[a-zA-Z0-9]+)*"
 _COMPONENT = r"[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*"
 REFERENCE = re.compile(

@@ -10,9 +10,11 @@ MAX_STEPS = 2_000_000
 """About a second of CPU time, for the costliest expressions."""
 BYTES_PER_STEP = 16
 MAX_TEXT = 4 << 20
+
+# How often the cost is reported to the event loop, and how it is estimated.
 REPORTED_STEPS = 1000
 STEPS_PER_MICROSECOND = 4
-"""How often the cost is reported to the event loop, and how it is estimated."""
+
 COMPOUND = (list, dict, Optional)
 """The classes of values that contain others."""
 

@@ -13,9 +13,11 @@ from windlass_kinds.cel.schemas import MAX_REQUEST_BYTES, children, type_of_sche
 from windlass_kinds.cel.types import BOOL, STRING, Type
 
 REASONS = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired")
+
+# Kubernetes' limits for one expression, and for all expressions of a schema.
 MAX_COST = 10_000_000
 MAX_TOTAL_COST = 100_000_000
-"""Kubernetes' limits for one expression, and for all expressions of a schema."""
+
 _EXPRESSIONS = {
     "rule": (BOOL, "compilation failed", "cel expression must evaluate to a bool"),
     "messageExpression": (

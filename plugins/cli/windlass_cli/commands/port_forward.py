@@ -21,9 +21,10 @@ from windlass.commands import Scope, Target, scoped_command
 from windlass_cli.toolkit.completion import complete_pod_owners
 from windlass_cli.toolkit.pods import running_pod
 
+# The channels of a connection. The first message of each is the port's number.
 DATA = 0
 ERRORS = 1
-"""The channels of a connection. The first message of each is the port's number."""
+
 CHUNK_BYTES = 32 * 1024
 LOOPBACK = ("127.0.0.1", "::1")
 

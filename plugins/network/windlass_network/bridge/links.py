@@ -26,9 +26,11 @@ from windlass_network.netlink import LOOPBACK, MISSING, add_address, ignoring, i
 from windlass_network.nftables.bridged import filter_bridge
 
 IFF_UP = 1
+
+# The type and metric of the routes that earlier releases added for the cluster's ranges.
 UNREACHABLE = 7
 UNREACHABLE_METRIC = 4_278_198_272
-"""The type and metric of the routes that earlier releases added for the cluster's ranges."""
+
 NO_MASTER = 0xFFFFFFFF
 """Filters a dump to links without a master, since Linux 5.15. An older kernel returns none."""
 NODE_MARK = "windlass-node:"

@@ -29,9 +29,10 @@ from windlass_network.wireguard.site import Site
 if TYPE_CHECKING:
     from windlass_network.wireguard.mesh import Mesh
 
+# Reading a peer from the kernel costs about a millisecond, so a large cluster is tended less often.
 TEND_SECONDS = 1.0
 PEERS_PER_SECOND = 50
-"""Reading a peer from the kernel costs about a millisecond, so a large cluster is tended less often."""
+
 REPAIR_SECONDS = 10.0
 RETRY_SECONDS = 2.0
 RESOLVE_SECONDS = 60.0

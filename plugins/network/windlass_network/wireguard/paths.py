@@ -15,15 +15,14 @@ from windlass_network.wireguard.plan import Endpoint, Member
 
 PROBE_AFTER_SECONDS = 1.5
 SILENT_SECONDS = 6.0
+
+# How long each path of a silent peer is tried. It grows with the attempts, for a slow link and for a peer that is off.
 FIRST_DWELL_SECONDS = 1.0
 MAX_DWELL_SECONDS = 5.0
-"""How long each path of a silent peer is tried.
 
-It grows with the attempts, for a slow link and for a peer that is off.
-"""
+# The pause between tries of a direct path. Each try can lose the packets of a few milliseconds.
 FIRST_RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 300.0
-"""The pause between tries of a direct path. Each try can lose the packets of a few milliseconds."""
 
 
 class Step(NamedTuple):

@@ -23,10 +23,11 @@ START_SECONDS = 5
 """The window of a command that prints nothing."""
 HANGUP_SECONDS = 1.0
 TICKS_PER_SECOND = os.sysconf("SC_CLK_TCK")
+
+# Fields of /proc/PID/stat, counted from the one after the name.
 _PARENT = 1
 _SESSION = 3
 _STARTED = 19
-"""Fields of /proc/PID/stat, counted from the one after the name."""
 
 
 def _ticks() -> int:

@@ -25,9 +25,11 @@ CHECK = "docker"
 VARIABLE = "DOCKER_HOST"
 DEFAULT_ENDPOINT = "unix:///var/run/docker.sock"
 ANY_API_VERSION = "1.41"
+
+# The second is below that of the process runtime, and above the hollow one's.
 AUTO_PRIORITY = 30
 PRIORITY_WITHOUT_GPUS = 15
-"""The second is below that of the process runtime, and above the hollow one's."""
+
 CONNECT_SECONDS = 1
 INFO_SECONDS = 30
 AS_ROOT = "run the command with sudo (the docker group is not enough), or use --runtime hollow to simulate containers"

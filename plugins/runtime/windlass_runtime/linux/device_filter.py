@@ -26,15 +26,13 @@ _AND = 0x57
 _SHIFT_RIGHT = 0x77
 _JUMP_UNLESS = 0x55
 _EXIT = 0x95
+
+# The registers for the request's type, access and device numbers. Register 1 points to the request until it is loaded.
 _KIND = 2
 _WANTED = 3
 _MAJOR = 4
 _MINOR = 5
 _SPARE = 1
-"""The registers for the request's type, access and device numbers.
-
-Register 1 points to the request until it is loaded.
-"""
 
 
 def _instruction(operation: int, target: int = 0, source: int = 0, offset: int = 0, number: int = 0) -> bytes:

@@ -25,10 +25,11 @@ from windlass_runtime.process.console import send_exit
 from windlass_runtime.process.files import boot_id, read_json, receive, start_time
 from windlass_runtime.process.spawning import exit_code
 
+# The monitor's messages to the driver. A problem is followed by the container's id, a blank and the text.
 SERVED = b"S"
 REPLACED = b"R"
 PROBLEM = b"P"
-"""The monitor's messages to the driver. A problem is followed by the container's id, a blank and the text."""
+
 HANDOVER_POLL_SECONDS = 0.01
 RETRY_SECONDS = 1.0
 FINISH_SECONDS = 5.0

@@ -11,9 +11,11 @@ from windlass_kinds.cel.library.overloads import Use, declare, overload
 from windlass_kinds.cel.values import MAX_INT, MIN_INT, SECOND, Duration, Timestamp, to_int
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+
+# The calendar repeats after this time. It is used to reach the years 0 and 10000, which `datetime` lacks.
 _CYCLE_YEARS = 400
 _CYCLE_SECONDS = 146097 * 86400
-"""The calendar repeats after this time. It is used to reach the years 0 and 10000, which `datetime` lacks."""
+
 _TIMESTAMP = re.compile(
     r"(\d{4})-(\d\d)-(\d\d)T(\d\d?):(\d\d):(\d\d)(?:[.,](\d+))?(?:Z|([+-])([01]\d|2[0-4]):([0-5]\d|60))", re.ASCII
 )

@@ -22,10 +22,11 @@ from windlass_scheduler.framework.cache.podinfo import MEMORY
 from windlass_scheduler.framework.cache.shares import SharedDevices
 
 PODS_RESOURCE = "pods"
+
+# The layout of `NodeTable.held`: the pod count, CPU and memory as used for scoring, then each resource's requests.
 POD_COUNT = 0
 NONZERO = {CPU: 1, MEMORY: 2}
 REQUESTED = 3
-"""The layout of `NodeTable.held`: the pod count, CPU and memory as used for scoring, then each resource's requests."""
 
 
 def _read_taints(spec: Mapping[str, Any]) -> tuple[Taint, ...]:

@@ -35,6 +35,7 @@ RETRY_SECONDS = 10.0
 """An API server that has just started may reject requests until its caches are synced."""
 NAMESPACE = "kube-system"
 LABEL = "windlass.dev/rollout-probe"
+"""Marks the objects that a rollout creates to probe the control plane."""
 PREFIX = "windlass-probe-"
 LOWEST_PRIORITY = -(2**31)
 MAX_TERMS = 3

@@ -1,6 +1,8 @@
 """What OpenShift's patches add to a kube-apiserver. It is not Kubernetes' behaviour, so the comparisons leave it out."""
 
 SERVICE_CA = "openshift-service-ca.crt"
+ROLES = ("system:controller:service-ca-cert-publisher", "system:openshift:public-info-viewer")
+PERMISSIONS = {("discovery.k8s.io", "endpointslices/restricted", "", "create")}
 
 
 def remove_service_ca(obj):

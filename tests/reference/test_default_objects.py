@@ -3,7 +3,7 @@
 import asyncio
 from itertools import product
 
-from tests.reference import servers
+from tests.reference import openshift, servers
 from tests.support.waiting import eventually
 from windlass.client import Client
 from windlass.client.discovery import discover
@@ -42,6 +42,7 @@ def meaning(obj):
             rule["verbs"],
         )
     }
+    permissions -= openshift.PERMISSIONS
     return permissions, obj["metadata"].get("labels"), *map(obj.get, ("aggregationRule", "roleRef", "subjects", "spec"))
 
 
@@ -55,5 +56,10 @@ async def test_the_default_objects_are_those_of_kubernetes():
         expected, actual = await asyncio.gather(objects(kubernetes), eventually(with_dns))
     own = {key for key in actual.keys() - expected.keys() if not key[2].startswith("windlass")}
     assert own - {NEEDS_CLIENT_CA} == SHARED_ON_PURPOSE
-    for key in (key for key in expected if key[0] in (*COMPARED, "ServiceCIDR", "IPAddress")):
-        assert (key, meaning(actual[key])) == (key, meaning(expected[key]))
+    keys = [key for key in expected if key[0] in (*COMPARED, "ServiceCIDR", "IPAddress")]
+    differences = {
+        key: meaning(actual[key])[0] ^ meaning(expected[key])[0] if key in actual else "missing"
+        for key in keys
+        if key[2] not in openshift.ROLES and (key not in actual or meaning(actual[key]) != meaning(expected[key]))
+    }
+    assert not differences, "\n".join(map(str, differences.items()))

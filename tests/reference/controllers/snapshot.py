@@ -16,8 +16,11 @@ GENERATED = {
     r"\b100?\.\d+\.\d+\.\d+": "IP",
     rf"(?<=kube-api-access-){LETTER}{{5}}": "RANDOM",
 }
-IGNORED = re.compile(r"resourceVersion$|^metadata\.managedFields|conditions\.\w+\.message$|pending-charges$")
-"""The wording of messages does not count, as in the other comparisons. Pending charges are the API server's."""
+IGNORED = re.compile(
+    r"resourceVersion$|^metadata\.managedFields|conditions\.\w+\.message$|pending-charges$|terminatingReplicas$"
+)
+"""The wording of messages does not count, as in the other comparisons. Pending charges are the API server's.
+The reference, kube-controller-manager 1.34, does not count terminating replicas."""
 SCHEDULER_CONDITIONS = ("PodScheduled", "DisruptionTarget")
 
 

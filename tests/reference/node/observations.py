@@ -79,9 +79,14 @@ def shortened(text):
     return re.sub(r"(.)\1{99,}", lambda run: f"{run[1]}*{len(run[0])}", text)
 
 
+def without_version(text):
+    """Hide the version in a probe's User-Agent, because the kubelet is older than the API that Windlass serves."""
+    return re.sub(r"kube-probe/1\.\d+", "kube-probe/VERSION", text)
+
+
 def anonymous(observation, names):
     """Replace generated values by their kind, and the keys of `names`, such as addresses, by their values."""
-    text = json.dumps(observation)
+    text = without_version(json.dumps(observation))
     for pattern, name in GENERATED.items():
         text = re.sub(pattern, name, text)
     for value, name in names.items():

@@ -4,12 +4,15 @@ import json
 import lzma
 from pathlib import Path
 
+from tests.reference.node.observations import without_version
+
 FILE = Path(__file__).with_name("recorded.json.xz")
 
 
 def load(scenarios):
     """Return the results by name, except those of scenarios that have changed since they were recorded."""
-    found = json.loads(lzma.decompress(FILE.read_bytes())) if FILE.exists() else {}
+    text = lzma.decompress(FILE.read_bytes()).decode() if FILE.exists() else "{}"
+    found = json.loads(without_version(text))
     return {one.name: found[key] for one in scenarios if (key := _key(one)) in found}
 
 

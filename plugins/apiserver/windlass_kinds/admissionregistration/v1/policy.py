@@ -138,16 +138,20 @@ class ValidatingAdmissionPolicyBindingSpec(ObjectSchema):
 
     match_resources = Nested("Further restricts the requests that the policy matches.", MatchResources)
     param_ref = Nested("Parameter objects for the policy.", ParamRef)
-    policy_name = Str("Name of the policy.", checks=(checks.dns_subdomain,))
+    policy_name = Str("Name of the policy.", required=True, allow_empty=True, checks=(checks.dns_subdomain,))
     validation_actions = ListOf(
-        "Actions for a failed validation: Deny, Warn or Audit.", Str("An action."), list_type="set"
+        "Actions for a failed validation: Deny, Warn or Audit.",
+        Str("An action."),
+        list_type="set",
+        required=True,
+        allow_empty=True,
     )
 
 
 class ValidatingAdmissionPolicyBinding(ApiObject):
     """Enables a ValidatingAdmissionPolicy for a set of requests."""
 
-    spec = Nested("Policy, parameters and scope of the binding.", ValidatingAdmissionPolicyBindingSpec)
+    spec = Nested("Policy, parameters and scope of the binding.", ValidatingAdmissionPolicyBindingSpec, required=True)
 
 
 def variables_of(spec: Obj) -> tuple[str, ...]:

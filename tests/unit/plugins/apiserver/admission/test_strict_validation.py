@@ -71,6 +71,7 @@ async def test_a_resize_beyond_the_node(strict, code):
     async with servers.windlass(strict=strict) as transport:
         await Session(transport).prepare()
         node = {"metadata": {"name": "small"}, "status": {"capacity": {"cpu": "2"}}}
+        node["status"]["declaredFeatures"] = ["InPlacePodLevelResourcesVerticalScaling"]
         await send(transport, "POST", "/api/v1/nodes", node)
         spec = {**kinds()["Pod"].base["spec"], "nodeName": "small", "resources": {"requests": {"cpu": "1"}}}
         await send(transport, "POST", PODS, {"metadata": {"name": "a"}, "spec": spec})

@@ -25,3 +25,9 @@ def test_a_socket_that_cannot_connect_had_a_timeout_and_is_closed(tmp_path, monk
     with LocalClient(f"unix://{tmp_path}/docker.sock", "1.41", 7) as client, pytest.raises(OSError):
         client.start("x")
     assert [(connection.gettimeout(), connection.fileno()) for connection in sockets] == [(7, -1)]
+
+
+@pytest.mark.parametrize(("endpoint", "port"), [("tcp://127.0.0.1", 80), ("http://127.0.0.1:2375", 2375)])
+def test_an_endpoint_needs_no_port(endpoint, port):
+    with LocalClient(endpoint, "1.41", 1) as client:
+        assert client.base_url == f"http://127.0.0.1:{port}"

@@ -4,6 +4,7 @@ import math
 import socket
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 import requests
 from docker import APIClient
@@ -18,7 +19,7 @@ class LocalClient(APIClient):
 
     def __init__(self, endpoint: str, version: str, timeout_seconds: float) -> None:
         seconds = math.ceil(timeout_seconds)
-        super().__init__(endpoint, version, seconds)
+        super().__init__(_with_port(endpoint), version, seconds)
         if endpoint.startswith("unix://"):
             path = Path(endpoint.removeprefix("unix://")).absolute()
             self.mount("http+docker://", _Adapter(str(path), seconds))
@@ -33,6 +34,14 @@ class LocalClient(APIClient):
     @_general_configs.setter
     def _general_configs(self, _loaded: Obj) -> None:
         pass
+
+
+def _with_port(endpoint: str) -> str:
+    """Add HTTP's default port, which the asynchronous calls assume. The SDK rejects an address without one."""
+    parts = urlsplit(endpoint)
+    if parts.scheme == "unix" or parts.port:
+        return endpoint
+    return parts._replace(netloc=f"{parts.netloc}:80").geturl()
 
 
 def _raise_for_status(response: requests.Response, **_options: Any) -> None:

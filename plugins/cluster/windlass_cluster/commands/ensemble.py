@@ -152,7 +152,7 @@ def _fetch_after_election(api: Api, path: str) -> tuple[int, bytes]:
 
 
 def _is_pinned_to(volume_spec: Obj, node: str) -> bool:
-    terms = volume_spec.get("nodeAffinity", {}).get("required", {}).get("nodeSelectorTerms") or ()
+    terms = volume_spec.get("nodeAffinity", {}).get("required", {}).get("nodeSelectorTerms") or []
     if len(terms) != 1:  # terms are alternatives, so a second one could match another node
         return False
     expressions = terms[0].get("matchExpressions") or ()

@@ -162,7 +162,7 @@ def build_runtime(config: AgentConfig, node_name: str, manager: PluginManager) -
     default = _build_one_runtime(config, node_name, manager)  # the last runtime that is recorded as in use
     if not extras:
         return default
-    from windlass_hostagent.runtime_router import RuntimeRouter  # noqa: PLC0415 - most nodes have one runtime
+    from windlass_hostagent.pods.runtime_router import RuntimeRouter  # noqa: PLC0415 - most nodes have one runtime
 
     return cast("RuntimeDriver", RuntimeRouter(default, extras))
 

@@ -7,7 +7,7 @@ from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass_hostagent.pods.context import AgentContext
 
 if TYPE_CHECKING:  # most nodes never load the router
-    from windlass_hostagent.runtime_router import RuntimeRouter
+    from windlass_hostagent.pods.runtime_router import RuntimeRouter
 
 
 def _as_router(runtime: RuntimeDriver) -> "RuntimeRouter | None":

@@ -15,8 +15,8 @@ from windlass.plugin.loading.in_use import write_in_use
 from windlass_hostagent import main
 from windlass_hostagent.last_start import LastStart
 from windlass_hostagent.pods.pull_records import PullRecords
+from windlass_hostagent.pods.runtime_router import RuntimeRouter
 from windlass_hostagent.pods.steps.images import ImagePuller
-from windlass_hostagent.runtime_router import RuntimeRouter
 from windlass_hostlib.presence import PresenceProviding
 from windlass_runtime.hollow.driver import build
 

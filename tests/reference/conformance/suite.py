@@ -57,6 +57,7 @@ class Suite:
         command += [f"--output-dir={self.folder}", f"--json-report={part}.json"]
         command += [f"--focus={pattern}" for pattern in patterns_for(names)]
         command += [self.e2e_test, "--", NO_CLOUD, f"--kubeconfig={kubeconfig}", f"--kubectl-path={self.kubectl}"]
+        command += ["--num-nodes=2"]  # without it, a spec that needs two nodes skips itself
         path = self.folder / f"{part}.log"
         print(f"running {len(names)} {part} specs; their output is in {path}")
         with path.open("wb") as log:

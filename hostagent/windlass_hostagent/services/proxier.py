@@ -40,6 +40,8 @@ if TYPE_CHECKING:
 
 SERVICE_LABEL = "kubernetes.io/service-name"
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
+HEADLESS_LABEL = "service.kubernetes.io/headless"
+"""Marks an EndpointSlice that is only for DNS."""
 ZONE_LABEL = "topology.kubernetes.io/zone"
 COALESCE_SECONDS = 0.05
 CHECK_SECONDS = 15.0
@@ -212,6 +214,7 @@ class ServiceProxier:
         if key[1].startswith(POD_PREFIX):
             return PodPorts(found) if serves_host_ports(found) else None
         slices: Sequence[ObjView] = self._slices.by_index("service", "/".join(key))
+        slices = [one for one in slices if HEADLESS_LABEL not in labels_of(one)]
         if self._reachability is not None:
             slices = self._reachability.usable(slices)
         if not slices and self._dns_addresses:

@@ -158,6 +158,14 @@ async def test_a_pod_of_the_hosts_network_has_its_ports_already(setup):
     assert not setup.proxy.pods
 
 
+async def test_a_slice_with_the_headless_label_gets_no_traffic(setup):
+    [before] = setup.proxy.services[WEB].slices
+    labels = {**before["metadata"]["labels"], "service.kubernetes.io/headless": ""}
+    setup.slices.put({**before, "metadata": {**before["metadata"], "labels": labels}})
+    await setup.until(lambda: len(setup.proxy.calls) == 2)
+    assert not setup.proxy.services[WEB].slices
+
+
 async def test_the_built_in_dns_service_leads_to_this_node(setup):
     dns = service("kube-dns", "10.96.0.10")
     dns["metadata"] |= {"namespace": "kube-system", "annotations": {"windlass.dev/node-dns": "true"}}

@@ -76,6 +76,7 @@ class Dispatcher:
         tracker = self._tracker
         workload = tracker.assign(pod.obj)
         if workload is not None and (workload.is_job or tracker.rules.queue_of(pod.obj) is not None):
+            # Without a message, the scheduler does not report a nominated pod as gated.
             return PluginStatus(Code.UNSCHEDULABLE, "" if workload.nominated else workload.message)
         if tracker.is_job_unknown(pod.obj):
             return PluginStatus(Code.UNSCHEDULABLE, "its Job is unknown or has finished")

@@ -150,6 +150,7 @@ class Writer:
     def _write_for(self, workload: Workload, waiter: Waiter | None) -> Write | None:
         """Update what a workload's pods show, and return the write that it needs, if any."""
         job = None
+        # Offline is a replay, in which nobody reads the messages.
         message = status.pod_message(waiter) if waiter and not self._handle.is_offline else ""
         if workload.is_job and not is_finishing(workload.obj):
             is_needed = not (self._handle.is_offline and _keeps_waiting(workload))
@@ -157,6 +158,7 @@ class Writer:
         if message != workload.message:
             workload.message = message
             if workload.reading.keeps_pods:
+                # Another scheduling attempt publishes the new message on the pods that wait.
                 self._handle.activate(pod.uid for pod in workload.reading.pending)
         return partial(self._write_workload, workload, job) if job or workload.to_delete or workload.overdue else None
 

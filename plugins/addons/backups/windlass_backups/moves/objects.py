@@ -168,7 +168,7 @@ def _node_provisioner(move: ObjView, entry: ObjView, inventory: Inventory) -> st
 
 
 def _needs(pods: Sequence[Obj]) -> Obj:
-    """Return the resources and host ports of all the pods, as fields of one container."""
+    """Return the resources of all the pods and the host ports of the first, as fields of one container."""
     total: Counter[str] = Counter()
     for pod in pods:
         total.update(pod_requests(pod["spec"]))

@@ -92,6 +92,7 @@ def _recorded(logs: Logs, services: Sequence[Service], keys: set[str], *, wants_
         owners = pod["record"]["owners"]
         if not owners:
             continue
+        # The owners are listed from the direct one upward.
         workload_uid = owners[-1]["uid"]
         for key in services_of(pod):
             if keys and key not in keys:

@@ -47,6 +47,7 @@ def typed_value(text: str, tag: str) -> Any:
         raise ValueError(f"the number {text} is not finite; quote it if it is a string")
     if text == "-0":
         return -0.0
+    # `plain_value` turns whole floats into integers, and integers from 2**63 into floats. Compose does neither.
     if _WHOLE.fullmatch(text) and isinstance(value, int):
         return value
     is_unsigned = re.fullmatch("[0-9]{19,20}", text) and int(text) < 2**64

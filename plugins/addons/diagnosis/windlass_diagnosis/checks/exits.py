@@ -183,6 +183,7 @@ def classify(container: Container) -> Problem:
     limit = container.memory_limit
     if code == 128 + signal.SIGKILL and limit:  # Docker can miss an OOM kill
         fix = f"It may have exceeded its memory limit of {limit}. Otherwise: {fix}"
+    # A pod with a `record` is a deleted one from the history.
     is_restarted = container.restart_policy != "Never" and "record" not in container.pod
     is_restarted = is_restarted and not has_failed_for_good(container.pod, container.status)
     reason = "CrashLoop" if is_restarted else "ContainerFailed"

@@ -1,6 +1,7 @@
 """The modules that have moved can be imported by their released names."""
 
 import json
+import pkgutil
 import subprocess
 import sys
 from importlib import import_module
@@ -33,6 +34,14 @@ def test_type_checkers_find_every_released_public_module():
             assert f"from {current} import *" in path.with_suffix(".pyi").read_text()
         else:
             assert path.with_suffix(".py").exists() or (path / "__init__.py").exists(), module
+
+
+def test_strict_type_checkers_accept_the_reexported_names():
+    """`mypy --strict` takes an imported name as private unless `__all__` has it. Ruff keeps the lists complete."""
+    package = import_module("windlass_kinds.objects")
+    names = [found.name for found in pkgutil.iter_modules(package.__path__, f"{package.__name__}.")]
+    for name in ("windlass.objects", *names):
+        assert import_module(name).__all__, name
 
 
 def test_a_former_name_works_as_the_first_import():

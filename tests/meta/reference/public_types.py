@@ -81,10 +81,10 @@ def exported(module):
 
 def _exported(module):
     own = definitions(parse(module)[0])
+    if module.startswith(REEXPORTING) and list(own) == ["__all__"]:
+        return list(imports(module))  # in this order, related names stay together
     if "__all__" in own:
         return ast.literal_eval(own["__all__"][0].value)
-    if module.startswith(REEXPORTING):
-        return list(imports(module))
     return [name for name in own if name[0] != "_" and name not in ("log", "logger") and len(name) > 1]
 
 

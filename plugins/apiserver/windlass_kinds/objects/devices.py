@@ -8,3 +8,5 @@ from windlass_kinds.core.v1.nodes.devices import (
     device_share,
     node_devices,
 )
+
+__all__ = ["NUMBER_ANNOTATION", "SHARE_ANNOTATION", "WHOLE_DEVICE", "device_number", "device_share", "node_devices"]

@@ -12,3 +12,16 @@ from windlass_kinds.rules.docker_volumes import (
     REQUEST,
     DockerVolumeRequest,
 )
+
+__all__ = [
+    "CREATED_IN",
+    "CREATES_VOLUMES",
+    "DOCKER_PATH",
+    "DOCKER_VOLUME",
+    "MOVE_IN",
+    "MOVING",
+    "NAMESPACE_LABEL",
+    "NOT_IN_DOCKER",
+    "REQUEST",
+    "DockerVolumeRequest",
+]

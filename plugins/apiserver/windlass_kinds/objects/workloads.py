@@ -14,3 +14,23 @@ from windlass_kinds.rules.autoscaling import SOURCES as METRIC_SOURCE_FIELDS
 from windlass_kinds.rules.disruption_budgets import DISRUPTION_ALLOWED, SYNC_FAILED, covers, disruption_condition
 from windlass_kinds.rules.pod_records import pod_record, recorded_pods
 from windlass_kinds.rules.pod_templates import comparable_template
+
+__all__ = [
+    "ADMITTED",
+    "ADMITTED_PODS",
+    "AWAITS_ADMISSION",
+    "DEFAULT_SCALING_BEHAVIOR",
+    "DISRUPTION_ALLOWED",
+    "METRIC_SOURCE_FIELDS",
+    "SYNC_FAILED",
+    "Schedule",
+    "ScheduleError",
+    "admitted_pods",
+    "comparable_template",
+    "covers",
+    "deadline_start",
+    "disruption_condition",
+    "is_gated",
+    "pod_record",
+    "recorded_pods",
+]

@@ -55,6 +55,7 @@ from windlass_hostagent.services.choice import choose_policies, choose_proxy, fa
 from windlass_hostagent.shutdown.plan import ShutdownPolicy
 
 DEFAULT_MANIFESTS = "manifests"
+HAD_EXTRA_RUNTIMES = "had-extra-runtimes"
 PROCESS = "hostagent"
 PLUGIN = "windlass-hostagent"
 VOLUMES = hookspecs.register_volume_drivers
@@ -338,6 +339,21 @@ def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
     )
 
 
+def with_handler_rules(options: PodOptions, config: AgentConfig, plugins: PluginManager) -> PodOptions:
+    """Add the handlers that the default runtime must not run, and record that the node has extra runtimes."""
+    # The file outlives a cleanup, because the pods that selected a removed runtime return at the next start.
+    marker = config.data_dir / HAD_EXTRA_RUNTIMES
+    has_extras = bool(_extra_runtimes(config, plugins))
+    if has_extras:
+        try:
+            marker.touch()
+        except OSError as error:  # a full disk must not keep the agent from starting
+            log.warning("extra_runtimes_not_noted", error=str(error))
+    runtimes = plugins.drivers(hookspecs.register_runtimes)
+    third_party = tuple(name for name, owned in runtimes.items() if plugins.records[owned.owner].is_third_party)
+    return replace(options, runtime_plugins=third_party, strict_handlers=has_extras or marker.exists())
+
+
 def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> HostAgent:
     """Build the agent and its drivers. Raises ConfigError and PluginError."""
     tls = (config.tls_cert, config.tls_key, config.client_ca)
@@ -350,6 +366,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
     config, runtime_name = with_replacements(config, plugins), choose_runtime(config.runtime)
     runtime = build_runtime(config, node_name, plugins)
     network = build_network(config, node_name, plugins)
+    options = pod_options(config, log_root(plugins) if runtime_name != "hollow" else "")
     settings = NodeSettings(
         node_name=node_name,
         node_ip=config.node_ip or default_node_ip(),
@@ -364,7 +381,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         lease_seconds=plugins.section(PLUGIN).get("node_grace_period_seconds", DURATION_SECONDS),
         probe_nodes=plugins.section(PLUGIN).get("probe_nodes", True),
         maintenance=maintenance_settings(config),
-        pod_options=pod_options(config, log_root(plugins) if runtime_name != "hollow" else ""),
+        pod_options=with_handler_rules(options, config, plugins),
         proxy=build_proxy(config, node_name, plugins),
         policies=build_policies(config, node_name, plugins),
         degraded=fallbacks(proxy=config.proxy, policies=config.network_policies) if _has_network(config) else (),

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from windlass import Obj
 from windlass.plugin.interfaces.runtime import RuntimeDriver
-from windlass.plugin.interfaces.runtime_features import FeatureReporting, ImageUnpacking, RuntimeFeatures
+from windlass.plugin.interfaces.runtime_features import FeatureReporting, ImageUnpacking, Restriction, RuntimeFeatures
 from windlass_kinds.rules import declared_features as declared
 
 UNREPORTED = RuntimeFeatures(recursive_readonly_mounts=True)
@@ -41,6 +41,13 @@ class NodeFeatures:
     def of(self, handler: str = "") -> RuntimeFeatures:
         """Return the features of a handler, or of the default one."""
         return self._handlers.get(handler) or self._handlers.get("", UNREPORTED)
+
+    def ignores(self, handler: str) -> bool:
+        """Return whether the runtime is known to run a pod with this handler like a pod without one."""
+        enforced = self.of().enforces
+        if not handler or handler in self._handlers or enforced is None:
+            return False
+        return Restriction.RUNTIME_HANDLER not in enforced
 
     def only(self, handler: str) -> "NodeFeatures":
         """Return the features of a node that has only this handler."""

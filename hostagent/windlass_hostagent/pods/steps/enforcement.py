@@ -40,6 +40,8 @@ async def report_unenforced(context: AgentContext, pod: Obj, container: Obj, con
         handler = await runtime_handler_of(context, pod)
     enforced = context.features.of(handler).enforces
     wanted = restrictions_of(pod, container, config, context.options.max_pids)
+    if handler == context.runtime_name:  # the pod has the runtime that it selects
+        wanted.remove(Restriction.RUNTIME_HANDLER)
     missing = ", ".join(restriction for restriction in wanted if restriction not in (enforced or ()))
     if not missing:
         return

@@ -20,6 +20,12 @@ def default_runtime(runtime: RuntimeDriver) -> RuntimeDriver:
     return router.default if router else runtime
 
 
+def extra_runtimes(runtime: RuntimeDriver) -> list[str]:
+    """Return the names of the node's extra runtimes."""
+    router = _as_router(runtime)
+    return list(router.extras) if router else []
+
+
 async def with_own_runtime(context: AgentContext, sandbox_id: str) -> AgentContext:
     """Return the context with a sandbox's runtime, and its images and features. Raises RuntimeDriverError."""
     router = _as_router(context.runtime)

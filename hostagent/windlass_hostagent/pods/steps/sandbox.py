@@ -17,6 +17,7 @@ from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LAB
 from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.steps import host_ids, network
 from windlass_hostagent.pods.steps.node_files import SIMULATED, remove_node_files, resolver
+from windlass_hostagent.pods.steps.own_runtime import extra_runtimes
 from windlass_kinds.rules.extended_resources import extended_claim_name
 from windlass_kinds.rules.pod_resources import container_limits
 
@@ -82,11 +83,28 @@ async def runtime_handler_of(context: AgentContext, pod: Obj) -> str:
     return str(found["handler"])
 
 
+def _check_handler(context: AgentContext, handler: str) -> None:
+    """Raise UnsupportedError if a pod would run in another runtime than the one that it selects.
+
+    Earlier releases ran any handler, so a node without runtime plugins or extra runtimes only records `NotEnforced`.
+    """
+    if handler == context.runtime_name or not context.features.ignores(handler):
+        return
+    if context.options.strict_handlers or handler in context.options.runtime_plugins:
+        served = ", ".join([context.runtime_name, *extra_runtimes(context.runtime)])
+        raise UnsupportedError(
+            f"node {context.node_name} does not serve the handler {handler}, only {served}; "
+            "correct the pod's RuntimeClass, or add the runtime to the node's extra_runtimes"
+        )
+
+
 def _check_support(context: AgentContext, pod: Obj, handler: str) -> None:
     """Raise UnsupportedError unless the node can obey a pod's spec."""
     spec = pod["spec"]
     features = context.features.of(handler)
     runtime = f"the runtime {context.runtime_name}" + (f" with the handler {handler}" if handler else "")
+    if handler in extra_runtimes(context.runtime):
+        runtime = f"the runtime {handler}"
     # A claim that no container uses gives it no device. Earlier releases stored and ran such pods.
     uses_claims = any((container.get("resources") or {}).get("claims") for container in declared_containers(spec))
     needs_preparer = uses_claims or extended_claim_name(pod)
@@ -116,6 +134,7 @@ def _first_host_id(context: AgentContext, pod: Obj) -> int:
 async def _config(context: AgentContext, pod: Obj, attempt: int) -> SandboxConfig:
     """Resolve the sandbox's configuration. Raises RuntimeDriverError."""
     handler = await runtime_handler_of(context, pod)
+    _check_handler(context, handler)
     _check_support(context, pod, handler)
     await context.devices.brokers.prepare_node(pod)
     try:

@@ -90,6 +90,40 @@ async def test_a_pod_and_its_image_are_in_the_runtime_of_its_class(boxes, tmp_pa
     assert (status["restartCount"], list(status["state"])) == (1, ["running"])
 
 
+@pytest.mark.parametrize(
+    ("handler", "options", "phase", "warning"),
+    [
+        ("runc", {"runtime_plugins": ["oci"]}, "Running", "does not enforce: runtimeClassName"),
+        ("oci", {"runtime_plugins": ["oci"]}, "Pending", "does not serve the handler oci, only process;"),
+        ("ocii", {"strict_handlers": True}, "Pending", "does not serve the handler ocii, only process;"),
+        ("process", {"strict_handlers": True}, "Running", ""),
+    ],
+)
+async def test_a_handler_that_the_runtime_ignores(boxes, tmp_path, handler, options, phase, warning):
+    node = boxes()
+    node.context.runtime_name = "process"
+    node.context.data_dir = tmp_path
+    node.context.options = replace(node.context.options, **options)
+    node.context.fetch = returning({"handler": handler})
+    enforced = frozenset(Restriction) - {Restriction.RUNTIME_HANDLER}
+    node.runtime.runtime_features = returning({"": RuntimeFeatures(enforces=enforced)})
+    await run(node, make_pod(runtimeClassName="mine"))
+    assert node.api.stored("pods", "web")["status"]["phase"] == phase
+    texts = [text for _, reason, text in node.recorder.events if reason in ("NotEnforced", "FailedCreatePodSandBox")]
+    assert bool(texts) == bool(warning)
+    assert all(warning in text for text in texts)
+
+
+async def test_a_missing_feature_is_reported_for_the_extra_runtime(boxes):
+    node = boxes()
+    extra = build({"clock": node.clock, "node_name": "n1"})
+    extra.runtime_features = returning({"": RuntimeFeatures()})
+    node.context.runtime = RuntimeRouter(node.runtime, {"toy": extra})
+    node.context.fetch = returning({"handler": "toy"})
+    await run(node, make_pod(runtimeClassName="toy", hostUsers=False))
+    assert "the runtime toy does not support user namespaces" in str(node.recorder.events)
+
+
 async def test_an_extra_runtime_keeps_a_private_image_from_other_pods(boxes, tmp_path):
     node = boxes()
     puller = ImagePuller(node.runtime, node.clock, PullRecords(node.runtime, tmp_path))
@@ -131,3 +165,14 @@ def test_an_extra_runtime_stays_until_the_cleanup(tmp_path):
     file.write_text("")
     assert list(main.build_runtime(config, "n1", main.load_plugins(config)).extras) == ["hollow"]
     assert LastStart(config).config.runtime == "process"
+
+
+@pytest.mark.long
+def test_a_node_remembers_that_it_had_extra_runtimes(tmp_path):
+    file = tmp_path / "windlass.toml"
+    config = main.AgentConfig(None, tmp_path, runtime="process", config_file=file)
+    for names, is_strict in (([], False), (["hollow"], True), ([], True)):
+        file.write_text(f"[plugins.config.windlass-hostagent]\nextra_runtimes = {names}\n")
+        options = main.with_handler_rules(main.pod_options(config), config, main.load_plugins(config))
+        assert options.strict_handlers is is_strict
+        assert "docker" not in options.runtime_plugins

@@ -148,6 +148,12 @@ class TestTemplate(ExecutorTests):
         yield runpy.run_path(str(example))["StrictExecutor"]()
         del sys.modules["windlass_my_runtime"], sys.modules["windlass_my_runtime.executor"]
 
+    async def test_no_other_user_becomes_root(self, driver, executor):
+        executor.enforces = ()
+        with pytest.raises(RuntimeDriverError, match="as root instead of user 1000"):
+            await self.run_alone(driver, user="1000")
+        assert await self.output_of(driver, await self.run_alone(driver, "id -u")) == "0\n"
+
     async def test_the_manuals_extension(self, driver):
         assert (await self.status_of(driver, no_new_privileges=True))["NoNewPrivs"] == "1"
 

@@ -104,6 +104,7 @@ class ExecutorDriver(ProcessDriver):
         directory.mkdir(mode=0o700, exist_ok=True)
         container.directory.mkdir(exist_ok=True)
         process = process_of(record, record["argv"], _process_directory(directory), terminal=record["tty"])
+        self._check_user(process)
         return {**record, "launch": _launch_record(self._executor.start(container, process), process)}
 
     def _exec_launch(self, found: ContainerStatus, command: Sequence[str], user: str, *, tty: bool) -> Record:
@@ -114,11 +115,20 @@ class ExecutorDriver(ProcessDriver):
             scratch = _process_directory(directory)
             record = execs.for_user(shim.load(directory), user)
             process = process_of(record, command, scratch, terminal=tty)
+            self._check_user(process)
             return _launch_record(self._executor.exec(container_of(record, directory, found.pid), process), process)
         except Exception as error:
             if scratch is not None:
                 trees.remove(str(scratch))
             raise self._failure(error, "ExecFailed") from error
+
+    def _check_user(self, process: Process) -> None:
+        """Raise RuntimeDriverError if another user's process would run as root, as the executor's commands do."""
+        if process.uid != 0 and Restriction.USER not in self._executor.enforces:
+            raise RuntimeDriverError(
+                f"the runtime {self._executor.name} cannot change the user, and would run this process as root "
+                f"instead of user {process.uid}; use another runtime, or set runAsUser: 0"
+            )
 
     def _failure(self, error: Exception, reason: str) -> RuntimeDriverError:
         """Return the error for users. A bug in the executor is also logged with its traceback."""

@@ -99,7 +99,7 @@ class Executor(ABC):
     """With `version`, the Node's `containerRuntimeVersion`."""
     version: str = "1"
     enforces: Collection[Restriction] = ()
-    """What its commands enforce. Windlass adds the limits and the read-only volumes."""
+    """What its commands enforce. Windlass adds limits and read-only volumes. Only root runs without `USER`."""
 
     @abstractmethod
     def start(self, container: Container, process: Process) -> Launch:

@@ -175,3 +175,13 @@ class TestTemplate(ExecutorTests):
         executor.start = lambda *_: launch
         with pytest.raises(RuntimeDriverError, match=error):
             await self.run_alone(driver)
+
+
+async def test_a_runtime_is_not_ready_without_its_program(tmp_path):
+    program = tmp_path / "crun"
+    driver = build_runtime(OciExecutor(str(program)), NodeContext(state_dir=tmp_path))
+    status = await driver.status()
+    assert not status.ready
+    assert f"{program} is not installed" in status.message
+    program.touch(0o700)
+    assert (await driver.status()).ready

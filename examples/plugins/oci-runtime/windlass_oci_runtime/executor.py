@@ -2,10 +2,12 @@
 
 import json
 import os
+import shutil
 import stat
 from pathlib import Path
 from typing import Any
 
+from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass.plugin.interfaces.runtime_features import Restriction
 from windlass_runtime.executor import Container, Executor, Launch, Process
@@ -25,6 +27,11 @@ class OciExecutor(Executor):
 
     def __init__(self, program: str) -> None:
         self._program = program
+
+    def check(self) -> None:
+        """Report a missing program."""
+        if not shutil.which(self._program):
+            raise RuntimeDriverError(f"{self._program} is not installed; install it, or set `program` to its path")
 
     def start(self, container: Container, process: Process) -> Launch:
         """Run the bundle in the process's directory."""

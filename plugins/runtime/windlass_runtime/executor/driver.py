@@ -65,8 +65,13 @@ class ExecutorDriver(ProcessDriver):
         await super().start()
 
     async def status(self) -> RuntimeStatus:
-        """Return the status, with the executor's name."""
-        return replace(await super().status(), name=self._executor.name, version=self._executor.version)
+        """Return the status, with the executor's name and the result of its check."""
+        status = replace(await super().status(), name=self._executor.name, version=self._executor.version)
+        try:
+            await asyncio.to_thread(self._executor.check)
+        except Exception as error:  # noqa: BLE001 - isolation: an executor may raise anything
+            return replace(status, ready=False, message=str(self._failure(error, FAILED)))
+        return status
 
     async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
         """Return the features that do not depend on how a process is started, and what the executor enforces."""

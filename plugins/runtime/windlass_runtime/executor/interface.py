@@ -115,3 +115,9 @@ class Executor(ABC):
         After the grace period, Windlass kills all processes of the container's cgroup.
         """
         return None
+
+    def check(self) -> None:  # noqa: B027 - optional
+        """Raise RuntimeDriverError if no container can start, as when a program is missing. The node is then NotReady.
+
+        The agent calls this every few seconds, so it must be cheap.
+        """

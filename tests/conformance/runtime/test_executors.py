@@ -154,6 +154,13 @@ class TestTemplate(ExecutorTests):
             await self.run_alone(driver, user="1000")
         assert await self.output_of(driver, await self.run_alone(driver, "id -u")) == "0\n"
 
+    async def test_a_container_with_a_stopped_shim_can_be_stopped(self, driver, tmp_path):
+        container_id = await self.run_alone(driver)
+        run = read_json(tmp_path / "state/containers" / container_id / "run.json")
+        os.kill(run["shim"], signal.SIGSTOP)
+        await driver.stop_container(container_id, 0)
+        assert (await driver.container_status(container_id)).exit_code == 137
+
     async def test_the_manuals_extension(self, driver):
         assert (await self.status_of(driver, no_new_privileges=True))["NoNewPrivs"] == "1"
 

@@ -369,6 +369,7 @@ class ProcessDriver:
         if found is None or found.state is not ContainerState.RUNNING:
             return
         config = self._records.summary(container_id) or {}
+        self._resume_shim(container_id)
         if timeout_seconds > 0:
             await self._send_stop_signal(found, stop_signal(config.get("stop_signal", "")))
             if await self._wait_for_exit(container_id, timeout_seconds):
@@ -378,6 +379,12 @@ class ProcessDriver:
             raise RuntimeDriverError(
                 f"container {container_id[:12]} is still running {KILL_WAIT_SECONDS:g} s after SIGKILL"
             )
+
+    def _resume_shim(self, container_id: str) -> None:
+        """Continue a shim that got SIGSTOP, which would never record the container's exit."""
+        run = read_json(self._records.container_dir(container_id) / "run.json")
+        if run is not None and alive(run, "shim", "shim_start"):
+            _signal(int(run["shim"]), signal.SIGCONT)
 
     async def _send_stop_signal(self, found: ContainerStatus, number: int) -> None:
         _signal(found.pid, number)

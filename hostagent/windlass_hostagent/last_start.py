@@ -74,7 +74,9 @@ class LastStart:
             return builder()
         except Exception as error:  # noqa: BLE001 - isolation: the other drivers clean up all the same
             log.warning("driver_not_built", kind=kind, error=describe_error(error))
-            if kind in self._names:
+            if isinstance(error, main.ExtraRuntimeError):
+                self.problems.append(f"containers were not removed because {error}")
+            elif kind in self._names:
                 driver = f"{kind}/{self._names[kind]}"
                 plugin = self.in_use[driver]
                 record = self.plugins.records.get(plugin)

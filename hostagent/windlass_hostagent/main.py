@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
-from windlass import ConfigError
+from windlass import ConfigError, PluginError
 from windlass.aio import first, heartbeat, stop_signal
 from windlass.client import Client, load_kubeconfig
 from windlass.client.failover import Failover
@@ -154,18 +154,39 @@ def load_plugins(config: AgentConfig) -> PluginManager:
     return manager
 
 
+class ExtraRuntimeError(PluginError):
+    """An extra runtime that may have pods cannot be built."""
+
+
 def build_runtime(config: AgentConfig, node_name: str, manager: PluginManager) -> RuntimeDriver:
     """Build the node's runtime, together with its extra ones. Raises ConfigError and PluginError."""
-    extras = {
-        name: _build_one_runtime(replace(config, runtime=name, runtime_endpoint=""), node_name, manager)
-        for name in _extra_runtimes(config, manager)
-    }
+    extras = {name: _build_extra_runtime(name, config, node_name, manager) for name in _extra_runtimes(config, manager)}
     default = _build_one_runtime(config, node_name, manager)  # the last runtime that is recorded as in use
     if not extras:
         return default
     from windlass_hostagent.pods.runtime_router import RuntimeRouter  # noqa: PLC0415 - most nodes have one runtime
 
-    return cast("RuntimeDriver", RuntimeRouter(default, extras))
+    unlisted = sorted(extras.keys() - _listed_runtimes(manager))
+    return cast("RuntimeDriver", RuntimeRouter(default, extras, unlisted))
+
+
+def _build_extra_runtime(name: str, config: AgentConfig, node_name: str, manager: PluginManager) -> RuntimeDriver:
+    try:
+        return _build_one_runtime(replace(config, runtime=name, runtime_endpoint=""), node_name, manager)
+    except (ConfigError, PluginError) as error:
+        plugin = read_in_use(config.data_dir).get(f"runtimes/{name}")
+        if plugin is None:
+            raise
+        raise ExtraRuntimeError(
+            f"the extra runtime {name} cannot be loaded ({error}). It may still have pods, so the node needs it until "
+            f"`windlass down` succeeds, even if extra_runtimes omits it. Reinstall or repair the plugin {plugin}"
+        ) from error
+
+
+def _listed_runtimes(manager: PluginManager) -> set[str]:
+    with suppress(ConfigError):  # a start has rejected an invalid section, and cleanup must work despite it
+        return set(manager.section(PLUGIN).get("extra_runtimes", ()))
+    return set()
 
 
 def _extra_runtimes(config: AgentConfig, manager: PluginManager) -> list[str]:
@@ -174,9 +195,7 @@ def _extra_runtimes(config: AgentConfig, manager: PluginManager) -> list[str]:
     if default == "hollow":
         return []
     in_use = [name.removeprefix("runtimes/") for name in read_in_use(config.data_dir) if name.startswith("runtimes/")]
-    names = set(in_use[:-1])
-    with suppress(ConfigError):  # a start has rejected an invalid section, and cleanup must work despite it
-        names.update(manager.section(PLUGIN).get("extra_runtimes", ()))
+    names = set(in_use[:-1]) | _listed_runtimes(manager)
     return sorted(names - {default})
 
 

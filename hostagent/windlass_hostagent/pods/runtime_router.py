@@ -13,7 +13,7 @@ from typing import Any
 
 from windlass import RuntimeDriverError
 from windlass.aio import every
-from windlass.plugin.interfaces.degradation import Degradation
+from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.runtime import (
     ContainerStats,
     ContainerStatus,
@@ -70,7 +70,10 @@ TO_DEFAULT = (
 class RuntimeRouter:
     """A `RuntimeDriver` over several. It has a method of the tables above only if a runtime has it."""
 
-    def __init__(self, default: RuntimeDriver, extras: Mapping[str, RuntimeDriver]) -> None:
+    def __init__(
+        self, default: RuntimeDriver, extras: Mapping[str, RuntimeDriver], unlisted: Sequence[str] = ()
+    ) -> None:
+        self._unlisted = unlisted
         self.extras = extras
         self.default = default
         self._all = [default, *extras.values()]
@@ -147,8 +150,15 @@ class RuntimeRouter:
         return "; ".join(filter(None, problems))
 
     async def degradations(self) -> Sequence[Degradation]:
-        """Return the degraded states of all runtimes."""
-        return await self._joined("degradations")
+        """Return the degraded states of all runtimes, and one for each that the configuration no longer lists."""
+        found = await self._joined("degradations")
+        for name in self._unlisted:
+            message = (
+                f"The runtime {name} is no longer in extra_runtimes, but runs existing and new pods until "
+                "`windlass down`. Keep it installed until then."
+            )
+            found.append(Degradation(DegradedCondition.RUNTIME, "RuntimeStillInUse", message))
+        return found
 
     async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
         """Return the default runtime's handlers, and each extra runtime as another one."""

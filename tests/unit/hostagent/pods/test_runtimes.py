@@ -7,6 +7,7 @@ import pytest
 
 from tests.support.agent import make_pod
 from windlass.apis.resources import PODS
+from windlass.config import PluginsConfig
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth
 from windlass.plugin.interfaces.runtime_features import Restriction, RuntimeFeatures
 from windlass.plugin.introspection import methods_of
@@ -155,7 +156,7 @@ async def test_a_pinned_copy_of_an_image_is_kept():
 
 
 @pytest.mark.long
-def test_an_extra_runtime_stays_until_the_cleanup(tmp_path):
+async def test_an_extra_runtime_stays_until_the_cleanup(tmp_path):
     file = tmp_path / "windlass.toml"
     file.write_text('[plugins.config.windlass-hostagent]\nextra_runtimes = ["hollow"]\n')
     config = main.AgentConfig(None, tmp_path, runtime="process", config_file=file)
@@ -163,7 +164,9 @@ def test_an_extra_runtime_stays_until_the_cleanup(tmp_path):
     main.build_runtime(config, "n1", plugins)
     write_in_use(tmp_path, plugins.built, plugins.config)
     file.write_text("")
-    assert list(main.build_runtime(config, "n1", main.load_plugins(config)).extras) == ["hollow"]
+    router = main.build_runtime(config, "n1", main.load_plugins(config))
+    assert list(router.extras) == ["hollow"]
+    assert "The runtime hollow is no longer in extra_runtimes" in (await router.degradations())[-1].message
     assert LastStart(config).config.runtime == "process"
 
 
@@ -176,3 +179,13 @@ def test_a_node_remembers_that_it_had_extra_runtimes(tmp_path):
         options = main.with_handler_rules(main.pod_options(config), config, main.load_plugins(config))
         assert options.strict_handlers is is_strict
         assert "docker" not in options.runtime_plugins
+
+
+@pytest.mark.long
+def test_an_uninstalled_extra_runtime_is_named(tmp_path):
+    write_in_use(tmp_path, {"runtimes/toy": "toys", "runtimes/process": "windlass-runtime-process"}, PluginsConfig())
+    last = LastStart(main.AgentConfig(None, tmp_path))
+    assert last.build("runtimes", lambda: main.build_runtime(last.config, "n1", last.plugins)) is None
+    [problem] = last.problems
+    assert problem.startswith("containers were not removed because the extra runtime toy cannot be loaded")
+    assert problem.endswith("Reinstall or repair the plugin toys")

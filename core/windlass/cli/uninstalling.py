@@ -1,5 +1,6 @@
 """What would break if a plugin's distribution were uninstalled."""
 
+import re
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -16,6 +17,19 @@ from windlass.plugin.loading.records import FILE, PluginState
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
+
+
+def plugin_named(manager: PluginManager, name: str) -> str:
+    """Return a plugin of the third-party package with this name. A plugin's own name has priority."""
+    if name not in manager.records:
+        for record in manager.records.values():
+            if record.is_third_party and _normalized(record.distribution) == _normalized(name):
+                return record.name
+    return name
+
+
+def _normalized(distribution: str) -> str:
+    return re.sub(r"[-_.]+", "-", distribution).lower()
 
 
 def distribution_of(manager: PluginManager, name: str) -> str:

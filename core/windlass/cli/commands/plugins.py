@@ -17,7 +17,7 @@ from windlass.cli.local.recall import recall_plugins
 from windlass.cli.options import DIRECTORY, FILE, config_option, data_dir_option
 from windlass.cli.process_commands import process_commands
 from windlass.cli.scaffold import SUMMARIES, Scaffold
-from windlass.cli.uninstalling import distribution_of, find_obstacles
+from windlass.cli.uninstalling import distribution_of, find_obstacles, plugin_named
 from windlass.config import load_config
 from windlass.config.option_files import read_options
 from windlass.errors import ConfigError, PluginError
@@ -209,8 +209,21 @@ def check(config_path: Path | None) -> None:
 
 def find_problems(manager: PluginManager) -> list[str]:
     """Call every hook of the loaded plugins, build what they register, and return the errors."""
-    problems = manager.problems() or _scheduler_problems(manager)
+    problems = manager.problems() or [*_scheduler_problems(manager), *_runtime_problems(manager)]
     return [*problems, *manager.mistakes(), *find_driver_mistakes(manager, Store), *find_route_mistakes(manager)]
+
+
+def _runtime_problems(manager: PluginManager) -> list[str]:
+    """Return an error for each extra runtime that no plugin registers. The agent's schema cannot see other plugins."""
+    listed = manager.config.config.get("windlass-hostagent", {}).get("extra_runtimes")
+    if not isinstance(listed, list):
+        return []
+    installed = sorted(manager.drivers(hookspecs.register_runtimes))
+    return [
+        f"extra_runtimes: no runtime named {name!r}; installed: {', '.join(installed)}"
+        for name in listed
+        if name not in installed
+    ]
 
 
 def _scheduler_problems(manager: PluginManager) -> list[str]:
@@ -290,25 +303,33 @@ def install(requirements: Sequence[str]) -> None:
 def uninstall(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | None, name: str, *, force: bool) -> None:
     """Uninstall the package of a plugin, with all of its plugins.
 
+    NAME is the name of the plugin or of its package.
+
     Fails while objects of the plugins' kinds exist, a node on this machine uses one of their drivers, or the
     configuration refers to them. Remaining objects return after a reinstall, unless their namespace is deleted.
     """
     cluster_plugins.check_local("uninstall", [name], data_dir)
     manager = _loaded(recall_plugins(data_dir, config_path))
+    name = plugin_named(manager, name)
     distribution = distribution_of(manager, name)
     names = [
         record.name for record in manager.records.values() if record.distribution == manager.records[name].distribution
     ]
     obstacles = find_obstacles(manager, names, data_dir, kubeconfig)
-    obstacles += [
+    in_use = [
         f"{', '.join(nodes)} uses {driver}"
         for plugin, drivers in _in_use(data_dir).items()
         for driver, nodes in drivers.items()
         if plugin in names
     ]
+    obstacles += in_use
     if obstacles and not force:
         raise PluginError(f"{distribution} was not uninstalled: {'; '.join(obstacles)}. Pass --force to ignore this")
     for obstacle in obstacles:
         click.echo(f"warning: {obstacle}", err=True)
     installing.uninstall(distribution)
     click.echo(f"{distribution} is uninstalled. A running cluster unloads it after `windlass restart`")
+    if in_use:
+        click.echo(
+            "A node that still uses its driver can neither restart nor clean up until you reinstall it", err=True
+        )

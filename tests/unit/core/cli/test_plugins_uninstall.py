@@ -87,3 +87,10 @@ def test_only_a_package_can_be_uninstalled(tmp_path, monkeypatch, name, message)
     monkeypatch.setenv("WINDLASS_PLUGINS_DIR", str(tmp_path))
     with pytest.raises(PluginError, match=message):
         uninstall(tmp_path, name, "--force")
+
+
+@pytest.mark.long
+def test_a_package_in_use_is_uninstalled_by_its_own_name(tmp_path, pip_calls, monkeypatch):
+    monkeypatch.setattr("windlass.cli.commands.plugins._in_use", lambda _: {"notes": {"runtimes/toy": ["n1"]}})
+    assert "until you reinstall it" in uninstall(tmp_path, "Windlass_Notes", "--force").stderr
+    assert pip_calls == ["windlass-notes"]

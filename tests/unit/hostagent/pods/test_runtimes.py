@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from tests.support.agent import make_pod
+from tests.support.command_line import run_windlass
 from windlass.apis.resources import PODS
 from windlass.config import PluginsConfig
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth
@@ -189,3 +190,12 @@ def test_an_uninstalled_extra_runtime_is_named(tmp_path):
     [problem] = last.problems
     assert problem.startswith("containers were not removed because the extra runtime toy cannot be loaded")
     assert problem.endswith("Reinstall or repair the plugin toys")
+
+
+@pytest.mark.long
+def test_plugins_check_finds_a_misspelled_runtime(tmp_path):
+    file = tmp_path / "windlass.toml"
+    file.write_text('[plugins.config.windlass-hostagent]\nextra_runtimes = ["process", "bwarp"]\n')
+    errors = run_windlass(["plugins", "check", "--config", file]).stderr
+    assert "extra_runtimes: no runtime named 'bwarp'" in errors
+    assert "found 1 error " in errors

@@ -84,14 +84,17 @@ def _is_healthy(pod: Obj, containers: Sequence[Container], cluster: ClusterReade
 
 
 async def _while_ready(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
-    """Look at the logs of container ready pod of each template."""
+    """Look at the Events and logs of one ready pod of each template."""
     if not cluster.may_glance:
         return []
     key = running.template_key(pod)
     if key in cluster.explained:
         return []
     cluster.explained.add(key)
-    return [problem for container in containers for problem in await running.repeated_errors(container, cluster)]
+    found = await running.unenforced(pod, cluster)
+    for container in containers:
+        found += await running.repeated_errors(container, cluster)
+    return found
 
 
 def _symptoms(pod: Obj, containers: Sequence[Container]) -> Hashable:

@@ -13,8 +13,8 @@ from windlass_diagnosis.logs.key_lines import complaints
 from windlass_diagnosis.owners import controller_uid, pods_of
 from windlass_diagnosis.ports import open_ports
 from windlass_diagnosis.problem import CLUSTER_SECONDS, Problem
-from windlass_diagnosis.reader import ClusterReader
-from windlass_diagnosis.wording import MAX_LINE_LENGTH, duration
+from windlass_diagnosis.reader import ClusterReader, is_simulated
+from windlass_diagnosis.wording import MAX_LINE_LENGTH, duration, event_line
 
 WAITING_SECONDS = 20.0
 """What a container waits for may come later in the same manifest."""
@@ -98,6 +98,20 @@ async def repeated_errors(container: Container, cluster: ClusterReader) -> list[
         return [found.added_to(replace(problem, severity="warning") if is_mistake else problem)]
     is_unexplained = is_retrying and not is_handled and not (found.cause and found.cause.is_elsewhere)
     return [replace(found, cause=None).added_to(problem)] if is_unexplained and found.key and found.key.is_final else []
+
+
+async def unenforced(pod: Obj, cluster: ClusterReader) -> list[Problem]:
+    """Report the settings that a pod's runtime ignores. It is a note, because the pod works."""
+    if is_simulated(pod):
+        return []
+    events: list[Obj] = []
+    with cluster.optional():
+        events = await cluster.warnings(pod, "NotEnforced")
+    if not events:
+        return []
+    cause = "It runs without some of its limits or security settings."
+    fix = "Select a node or a RuntimeClass whose runtime enforces them, or remove them."
+    return [Problem("NotEnforced", cause, fix, [event_line(event) for event in events], severity="note")]
 
 
 async def is_standby(container: Container, problem: Problem, owners: Sequence[Obj], cluster: ClusterReader) -> bool:

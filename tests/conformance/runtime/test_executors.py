@@ -17,6 +17,7 @@ from tests.support.suites import OF_CONFINEMENT, without
 from windlass import NodeContext, RuntimeDriverError
 from windlass.cli.scaffold import Scaffold
 from windlass.plugin.interfaces.runtime import ContainerResources, ContainerState, Mount
+from windlass.plugin.interfaces.runtime_features import Restriction
 from windlass.testing.conformance.runtime import RuntimeConformance
 from windlass.testing.dockerd import busybox_layer
 from windlass_runtime.executor import Launch, build_runtime
@@ -160,6 +161,13 @@ class TestTemplate(ExecutorTests):
         os.kill(run["shim"], signal.SIGSTOP)
         await driver.stop_container(container_id, 0)
         assert (await driver.container_status(container_id)).exit_code == 137
+
+    async def test_the_suite_finds_a_false_declaration(self, driver, executor):
+        self.isolates = False
+        executor.enforces = (Restriction.CAPABILITIES,)
+        with pytest.raises((AssertionError, pytest.skip.Exception)) as outcome:
+            await RuntimeConformance.test_capabilities(self, driver)
+        assert outcome.type is AssertionError
 
     async def test_the_manuals_extension(self, driver):
         assert (await self.status_of(driver, no_new_privileges=True))["NoNewPrivs"] == "1"

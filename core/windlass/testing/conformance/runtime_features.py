@@ -54,7 +54,9 @@ class RuntimeFeaturesConformance(RuntimeSubject):
     @asynccontextmanager
     async def pod_with(self, driver: RuntimeDriver, feature: str, **options: Any) -> AsyncIterator[str]:
         """Run a sandbox for the block and yield its ID. Skip the test unless the default handler has the feature."""
-        self.needs_isolation()
+        self.needs_processes()
+        if await self._enforced(driver) is None:  # otherwise the runtime's own report decides
+            self.needs_isolation()
         if not (isinstance(driver, FeatureReporting) and getattr((await driver.runtime_features())[""], feature)):
             pytest.skip(f"the runtime does not report {feature}")
         async with self._running_sandbox(driver, replace(self.sandbox(), **options)) as sandbox_id:
@@ -68,8 +70,7 @@ class RuntimeFeaturesConformance(RuntimeSubject):
 
     async def test_declared_limits_are_enforced(self, driver: RuntimeDriver) -> None:
         """If a runtime enforces the CPU and memory limits, a container's process is in a cgroup that has them."""
-        features = await driver.runtime_features() if isinstance(driver, FeatureReporting) else {}
-        enforced = features[""].enforces if "" in features else None
+        enforced = await self._enforced(driver)
         if not {Restriction.CPU_LIMIT, Restriction.MEMORY_LIMIT}.issubset(enforced or ()):
             pytest.skip("the runtime does not report that it enforces limits")
         parent = f"/windlass-test/pod{uuid.uuid4().hex}"

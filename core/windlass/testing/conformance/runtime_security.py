@@ -11,6 +11,7 @@ import pytest
 
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerResources, Device, Mount, RuntimeDriver, SandboxConfig
+from windlass.plugin.interfaces.runtime_features import Restriction
 from windlass.testing.conformance.runtime_subject import LABELS, RuntimeSubject
 
 STATUS = "busybox grep -E '^(CapEff|NoNewPrivs|Seccomp):' /proc/self/status"
@@ -61,6 +62,7 @@ class RuntimeSecurityConformance(RuntimeSubject):
 
     async def test_users_and_groups(self, driver: RuntimeDriver) -> None:
         """Numeric IDs need no entry in the image, and supplemental groups are added."""
+        await self._run_if_declared(driver, Restriction.USER)
         text = await self.printed(driver, "id -u; id -g; id -G", user="1001:2002", supplemental_groups=(3003, 4004))
         uid, gid, groups = text.splitlines()
         assert (uid, gid) == ("1001", "2002")
@@ -69,17 +71,20 @@ class RuntimeSecurityConformance(RuntimeSubject):
 
     async def test_a_user_that_the_image_has_not(self, driver: RuntimeDriver) -> None:
         """An unknown user name causes a clear error before anything runs."""
+        await self._run_if_declared(driver, Restriction.USER)
         with pytest.raises(RuntimeDriverError, match="no-such-user"):
             await self.printed(driver, "true", user="no-such-user")
 
     async def test_a_root_that_cannot_be_written(self, driver: RuntimeDriver) -> None:
         """Writes to a read-only root file system fail."""
+        await self._run_if_declared(driver, Restriction.READONLY_ROOT)
         script = "echo a > /file || echo refused"
         assert "refused" in await self.printed(driver, script, readonly_rootfs=True)
         assert "refused" not in await self.printed(driver, script)
 
     async def test_capabilities(self, driver: RuntimeDriver) -> None:
         """All capabilities but one can be dropped. A privileged container has all of them."""
+        await self._run_if_declared(driver, Restriction.CAPABILITIES)
         few = await self.status_of(driver, drop_capabilities=("ALL",), add_capabilities=("NET_BIND_SERVICE",))
         assert int(few["CapEff"], 16) == NET_BIND_SERVICE
         usual = int((await self.status_of(driver))["CapEff"], 16)
@@ -91,11 +96,13 @@ class RuntimeSecurityConformance(RuntimeSubject):
 
     async def test_no_new_privileges(self, driver: RuntimeDriver) -> None:
         """`allowPrivilegeEscalation: false` is the kernel's no_new_privs."""
+        await self._run_if_declared(driver, Restriction.NO_NEW_PRIVILEGES)
         assert (await self.status_of(driver, no_new_privileges=True))["NoNewPrivs"] == "1"
         assert (await self.status_of(driver))["NoNewPrivs"] == "0"
 
     async def test_seccomp(self, driver: RuntimeDriver, tmp_path: Path) -> None:
         """A container can use the runtime's default profile, no profile, or a profile on the node."""
+        await self._run_if_declared(driver, Restriction.SECCOMP)
         assert (await self.status_of(driver))["Seccomp"] == "2"
         assert (await self.status_of(driver, seccomp_profile="unconfined"))["Seccomp"] == "0"
         profile = tmp_path / "profile.json"
@@ -140,6 +147,7 @@ class RuntimeSecurityConformance(RuntimeSubject):
 
     async def test_mounts_that_cannot_be_written(self, driver: RuntimeDriver, tmp_path: Path) -> None:
         """A read-only mount rejects writes. A writable one passes them to the node."""
+        await self._run_if_declared(driver, Restriction.READONLY_MOUNTS)
         folder = tmp_path / "mounted"
         folder.mkdir()
         mounts = (Mount(str(folder), "/write"), Mount(str(folder), "/read", readonly=True))
@@ -156,6 +164,7 @@ class RuntimeSecurityConformance(RuntimeSubject):
 
     async def test_a_pod_has_a_cgroup_of_its_own(self, driver: RuntimeDriver) -> None:
         """The container's cgroup is inside the pod's, which has the pod's limits and is removed with it."""
+        await self._run_if_declared(driver, Restriction.PIDS_LIMIT)
         self.needs_isolation()
         parent = f"/windlass-test/pod{uuid.uuid4().hex}"
         limits = ContainerResources(cpu_request_millis=100, memory_limit_bytes=64 << 20, pids_limit=50)

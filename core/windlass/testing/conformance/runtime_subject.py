@@ -16,6 +16,7 @@ from windlass.plugin.interfaces.runtime import (
     RuntimeDriver,
     SandboxConfig,
 )
+from windlass.plugin.interfaces.runtime_features import FeatureReporting, Restriction
 
 LABELS = {
     "io.kubernetes.pod.name": "web",
@@ -83,6 +84,16 @@ class RuntimeSubject:
         """Skip the test unless the runtime isolates containers."""
         if not (self.runs_processes and self.isolates):
             pytest.skip("the runtime does not confine containers")
+
+    async def _enforced(self, driver: RuntimeDriver) -> frozenset[Restriction] | None:
+        """Return what the default handler enforces, or None if the runtime does not declare that."""
+        features = await driver.runtime_features() if isinstance(driver, FeatureReporting) else {}
+        return features[""].enforces if "" in features else None
+
+    async def _run_if_declared(self, driver: RuntimeDriver, restriction: Restriction) -> None:
+        """Run this test even without `isolates`, if the runtime declares the restriction that it checks."""
+        if not self.isolates and restriction in (await self._enforced(driver) or ()):
+            self.isolates = True  # pytest creates an instance for each test
 
     async def output_of(self, driver: RuntimeDriver, container_id: str) -> str:
         """Wait for a container to exit, and return its output."""

@@ -59,7 +59,11 @@ async def test_one_address_for_two_services(balanced):
     assert event["message"] == "Error syncing load balancer: the address pools have no free address"
     await balanced.client.patch(SERVICES, "first", {"spec": {"type": "ClusterIP"}}, "default")
     await balanced.eventually(lambda: _is(balanced, "second", ["192.0.2.8"]))
-    assert await where(balanced, "first") == ([], None)
+
+    async def is_released():  # the two Services are reconciled independently
+        return await where(balanced, "first") == ([], None)
+
+    await balanced.eventually(is_released)
 
 
 async def test_the_apis_address_is_on_a_control_plane_and_only_for_kube_system(balanced):

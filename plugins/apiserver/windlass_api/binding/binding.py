@@ -4,9 +4,11 @@ from typing import Any
 
 from windlass.aio.fairness import offload
 from windlass.apimachinery.field_errors import invalid_each
+from windlass.apimachinery.memoize import memoize_by_value
+from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.apimachinery.names import validate_dns1123_subdomain
 from windlass.apimachinery.scheme import KindDefinition
-from windlass.apimachinery.types import Obj
+from windlass.apimachinery.types import Obj, ObjView
 from windlass.apis.meta.v1 import ObjectMeta
 from windlass.clock import rfc3339
 from windlass.errors import FieldError
@@ -92,12 +94,20 @@ def _checked(field: str, value: Any) -> Obj:
     return dict(decode_plain(ObjectMeta, {field: value}, "Binding").get(field) or {})
 
 
+@memoize_by_value
+def _checked_labels(value: Any) -> ObjView:
+    """Validate labels. It is cached, because every pod in a zone gets the same topology labels."""
+    return _checked("labels", value)
+
+
 def _assign(backend: Backend, pod: Obj, node: str, metadata: dict[str, Any]) -> None:
     pod["spec"]["nodeName"] = node
-    for field in ("annotations", "labels"):
-        if metadata.get(field):
-            added = _checked(field, metadata[field])
-            pod["metadata"][field] = _checked(field, {**(pod["metadata"].get(field) or {}), **added})
+    if metadata.get("annotations"):
+        added = _checked("annotations", metadata["annotations"])
+        # Their total size is limited too.
+        pod["metadata"]["annotations"] = _checked("annotations", {**annotations_of(pod), **added})
+    if metadata.get("labels"):
+        pod["metadata"]["labels"] = {**labels_of(pod), **_checked_labels(metadata["labels"])}
     status = pod.setdefault("status", {})
     status.pop("nominatedNodeName", None)  # KEP-5278
     others = [item for item in status.get("conditions") or () if item.get("type") != "PodScheduled"]

@@ -24,19 +24,29 @@ _AGENT_WITHOUT_FEATURES = re.compile(r"windlass\.0\.[0-4]\.")
 
 def required_for_scheduling(spec: ObjView) -> frozenset[str]:
     """Return the features that a node needs to run a pod."""
+    required = set()
     containers = [
-        container
-        for field in ("initContainers", "containers", "ephemeralContainers")
-        for container in spec.get(field) or ()
+        *(spec.get("initContainers") or ()),
+        *(spec.get("containers") or ()),
+        *(spec.get("ephemeralContainers") or ()),
     ]
-    needs = {
-        ENV_FILES: any(map(_reads_env_file, containers)),
-        HOSTNAME_OVERRIDE: bool(spec.get("hostnameOverride")),
-        IMAGE_VOLUME: _mounts_image(spec, containers),
-        RESTART_ALL_CONTAINERS: can_restart_all(spec),
-        RESTART_RULES: has_own_policies(spec),
-    }
-    return frozenset(name for name, is_needed in needs.items() if is_needed)
+    # This runs several times for each pod, so the costlier checks are skipped where they cannot apply.
+    has_restart_fields = False
+    for container in containers:
+        if _reads_env_file(container):
+            required.add(ENV_FILES)
+        if "restartPolicy" in container or "restartPolicyRules" in container:
+            has_restart_fields = True
+    if has_restart_fields and has_own_policies(spec):
+        required.add(RESTART_RULES)
+    if has_restart_fields and can_restart_all(spec):
+        required.add(RESTART_ALL_CONTAINERS)
+    if spec.get("hostnameOverride"):
+        required.add(HOSTNAME_OVERRIDE)
+    for volume in spec.get("volumes") or ():
+        if volume.get("image") and _is_mounted(volume, containers):
+            required.add(IMAGE_VOLUME)
+    return frozenset(required)
 
 
 def required_for_update(old_spec: ObjView, new_spec: ObjView) -> frozenset[str]:
@@ -67,9 +77,13 @@ def ignores_extended_claims(node: ObjView) -> bool:
 
 
 def _reads_env_file(container: ObjView) -> bool:
-    return any((variable.get("valueFrom") or {}).get("fileKeyRef") for variable in container.get("env") or ())
+    for variable in container.get("env") or ():
+        origin = variable.get("valueFrom")
+        if origin and origin.get("fileKeyRef"):
+            return True
+    return False
 
 
-def _mounts_image(spec: ObjView, containers: Iterable[ObjView]) -> bool:
-    names = {volume.get("name") for volume in spec.get("volumes") or () if volume.get("image")}
-    return any(mount.get("name") in names for container in containers for mount in container.get("volumeMounts") or ())
+def _is_mounted(volume: ObjView, containers: Iterable[ObjView]) -> bool:
+    mounts = (mount for container in containers for mount in container.get("volumeMounts") or ())
+    return any(mount.get("name") == volume.get("name") for mount in mounts)

@@ -99,6 +99,8 @@ class PodParser:
         self._equivalence_keys = equivalence_keys
         self._shares_devices = shares_devices
         self._classes: WeakValueDictionary[str, PodRequirements] = WeakValueDictionary()
+        self._unlabelled: WeakValueDictionary[str, PodRequirements] = WeakValueDictionary()
+        """Classes by everything but their labels. Binding adds labels to a pod, whose spec is then not read again."""
         self._neighbours: WeakValueDictionary[str, Neighbour] = WeakValueDictionary()
 
     def parse(self, obj: Mapping[str, Any]) -> PodInfo:
@@ -139,10 +141,9 @@ class PodParser:
         get = spec.get
         terminating = bool(metadata.get("deletionTimestamp"))
         claims = tuple(name for name, _ in claims_of(obj)) if get("volumes") else ()
-        key = _key(
+        unlabelled_key = _key(
             (
                 metadata.get("namespace"),
-                metadata.get("labels"),
                 terminating,
                 owner_uid,
                 [_scheduling_parts(container) for container in get("containers") or ()],
@@ -161,10 +162,17 @@ class PodParser:
                 self._equivalence_keys(obj),
             ),
         )
+        key = unlabelled_key + _key(metadata.get("labels"))
         requirements = self._classes.get(key)
         if requirements is None:
             neighbour = self._neighbour(metadata, spec.get("affinity") or {}, terminating=terminating)
-            requirements = self._classes[key] = _read_requirements(neighbour, spec, owner_uid, share)
+            relative = self._unlabelled.get(unlabelled_key)
+            if relative is None:
+                requirements = _read_requirements(neighbour, spec, owner_uid, share)
+                self._unlabelled[unlabelled_key] = requirements
+            else:
+                requirements = replace(relative, neighbour=neighbour)
+            self._classes[key] = requirements
         return self._with_claims(requirements, key, claims) if claims else requirements
 
     def _with_claims(self, shared: PodRequirements, key: str, claims: tuple[str, ...]) -> PodRequirements:

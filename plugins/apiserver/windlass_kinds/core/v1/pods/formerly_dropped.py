@@ -18,6 +18,11 @@ PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 IMMUTABLE = "cannot be added to an existing object; delete the object and create it again"
 
 
+def has_formerly_dropped_fields(spec: Obj) -> bool:
+    """Return whether a PodSpec sets any of the fields."""
+    return any(_used_fields(spec, "spec"))
+
+
 def drop_invalid_fields(spec: Obj, path: str) -> list[str]:
     """Drop the fields with invalid values from a PodSpec, and return the warnings."""
     warnings = drop_invalid(spec, "hostnameOverride", validate_hostname_override(spec, path))
@@ -47,7 +52,7 @@ def drop_volumes_without_image(spec: Obj, path: str) -> list[str]:
 
 def drop_added_fields(spec: Obj, stored: Obj, path: str) -> list[str]:
     """Drop the fields from an immutable PodSpec that was stored without any of them, and return the warnings."""
-    if any(_used_fields(stored, path)):
+    if has_formerly_dropped_fields(stored):
         return []
     warnings: list[str] = []
     for place, holder, field in list(_used_fields(spec, path)):

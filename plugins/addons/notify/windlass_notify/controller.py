@@ -3,10 +3,10 @@
 import asyncio
 
 from windlass import ControllerContext
-from windlass_notify.courier import Courier
 from windlass_notify.jobs import JobEnds
 from windlass_notify.monitor import Monitor
 from windlass_notify.names import TARGETS
+from windlass_notify.target_worker import TargetWorker
 
 
 class Notifier:
@@ -17,7 +17,7 @@ class Notifier:
         self._targets = context.informers.informer(TARGETS)
         self._monitor = Monitor(context, self._targets)
         self._job_ends = JobEnds(context, self._targets)
-        self._couriers: dict[str, tuple[Courier, asyncio.Task[None]]] = {}
+        self._workers: dict[str, tuple[TargetWorker, asyncio.Task[None]]] = {}
         self._sources: list[asyncio.Task[None]] = []
 
     async def run(self) -> None:
@@ -34,13 +34,13 @@ class Notifier:
 
     def _sync(self, group: asyncio.TaskGroup) -> None:
         names = {target["metadata"]["uid"]: target["metadata"]["name"] for target in self._targets.list()}
-        for uid in self._couriers.keys() - names.keys():
-            self._couriers.pop(uid)[1].cancel()
-        for uid in names.keys() - self._couriers.keys():
-            courier = Courier(self._context, names[uid], lambda: self._monitor.is_blind)
-            self._couriers[uid] = courier, group.create_task(courier.run())
-        for courier, _task in self._couriers.values():
-            courier.changed.set()
+        for uid in self._workers.keys() - names.keys():
+            self._workers.pop(uid)[1].cancel()
+        for uid in names.keys() - self._workers.keys():
+            worker = TargetWorker(self._context, names[uid], lambda: self._monitor.is_blind)
+            self._workers[uid] = worker, group.create_task(worker.run())
+        for worker, _task in self._workers.values():
+            worker.changed.set()
         if names and not self._sources:
             self._sources = [group.create_task(self._monitor.run()), group.create_task(self._job_ends.run())]
         while self._sources and not names:

@@ -1,4 +1,4 @@
-"""The monitor and the courier against scripted diagnoses: flapping, failures of the API, and storms."""
+"""The monitor and a target's worker against scripted diagnoses: flapping, failures of the API, and storms."""
 
 import asyncio
 import json
@@ -12,10 +12,10 @@ from windlass.apis.resources import SECRETS
 from windlass.testing.clock import FakeClock
 from windlass_notify import delivery
 from windlass_notify.api import SCHEDULED_BACKUPS
-from windlass_notify.courier import Courier
 from windlass_notify.incidents import MAX_PER_NAMESPACE
 from windlass_notify.messages import count_of
 from windlass_notify.monitor import Monitor
+from windlass_notify.target_worker import TargetWorker
 
 FIRED, RESOLVED = "deployment/web in shop: CrashLoop", "Resolved: deployment/web in shop: CrashLoop"
 
@@ -39,7 +39,7 @@ class World:
         informers = SimpleNamespace(informer=lambda _resource: pods)
         context = SimpleNamespace(client=self, clock=self.clock, informers=informers, config={"resolve_seconds": 300})
         self.monitor = Monitor(context, SimpleNamespace(list=lambda: [self.target]))
-        self.courier = Courier(context, "ops", lambda: self.monitor.is_blind)
+        self.worker = TargetWorker(context, "ops", lambda: self.monitor.is_blind)
 
     async def raw(self, _method, path, params=None):
         if path == SCHEDULED_BACKUPS:
@@ -56,7 +56,7 @@ class World:
         if "update" in self.failing:
             raise UnavailableError("down")
         self.target = target
-        self.courier.changed.set()
+        self.worker.changed.set()
 
     async def send(self, _url, message):
         if "send" in self.failing:
@@ -80,7 +80,7 @@ async def world(monkeypatch):
     monkeypatch.setattr(delivery.Sender, "send", world.send)
     monkeypatch.setattr(delivery, "ping", world.ping)
     async with asyncio.TaskGroup() as group:
-        tasks = [group.create_task(part.run()) for part in (world.monitor, world.courier)]
+        tasks = [group.create_task(part.run()) for part in (world.monitor, world.worker)]
         await world.clock.advance(1)
         yield world
         for task in tasks:
@@ -191,7 +191,7 @@ async def test_a_storm_is_summarized_and_a_node_stays_visible(world):
 async def test_the_heartbeat_stops_while_the_diagnosis_fails(world):
     world.monitor._targets = SimpleNamespace(list=lambda: [{"metadata": {"name": "other"}}])
     world.target["spec"] = {"heartbeat": True}
-    world.courier.changed.set()
+    world.worker.changed.set()
     await world.after(130)
     world.failing = {"diagnosis"}
     await world.after(300)
@@ -200,7 +200,7 @@ async def test_the_heartbeat_stops_while_the_diagnosis_fails(world):
 
 async def test_a_heartbeat_alone_needs_no_diagnosis(world):
     world.target["spec"], world.failing = {"heartbeat": True}, {"diagnosis"}
-    world.courier.changed.set()
+    world.worker.changed.set()
     await world.after(130)
     assert world.pings == 3
 

@@ -23,7 +23,7 @@ MEMBERS_TEST = "This target gets a message when a run or a Job that has requeste
 log = get_logger(__name__)
 
 
-class Courier:
+class TargetWorker:
     """Sends one target's outbox in order. `is_blind` returns whether the monitor's last poll has failed.
 
     A message is removed from the outbox after it is sent, so a crash in between repeats it. A token bucket limits the

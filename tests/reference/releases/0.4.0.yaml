@@ -36,6 +36,9 @@ suites:
     - integration/plugins/network/test_acme.py
 variables: {SSL_CERT_FILE: /dev/null}
 moved:
+  windlass_notify.courier: windlass_notify.target_worker
+  Courier: TargetWorker
+  find_rival: find_blocking_ingress
   windlass_compose.survey: windlass_compose.facts
   # Only these keyword arguments: a rollout's field `survey` keeps its name.
   survey=Survey: facts=Facts

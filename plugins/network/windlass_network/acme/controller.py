@@ -16,7 +16,7 @@ from windlass_network.acme.plan import (
     annotation_errors,
     annotation_of,
     claimed_hosts,
-    find_rival,
+    find_blocking_ingress,
     patterns_of,
     requested,
 )
@@ -110,7 +110,7 @@ class AcmeController:
             claimant for name in patterns_of(host) for claimant in self._ingresses.by_index("acme-claimed", name)
         ]
         is_holder = bool(self._histories.count("acme-holder", _holder(ingress, host)))
-        if conflicting := find_rival(ingress, host, claimants, is_holder=is_holder):
+        if conflicting := find_blocking_ingress(ingress, host, claimants, is_holder=is_holder):
             message = f"host {host} gets no certificate, because Ingress {conflicting} of another namespace serves it"
             self._recorder.event(ingress, "Warning", "CertificateSkipped", message)
         return not conflicting

@@ -70,7 +70,7 @@ def patterns_of(host: str) -> tuple[str, str]:
     return host, f"*.{host.partition('.')[2]}"
 
 
-def find_rival(ingress: ObjView, host: str, claimants: Sequence[ObjView], *, is_holder: bool) -> str:
+def find_blocking_ingress(ingress: ObjView, host: str, claimants: Sequence[ObjView], *, is_holder: bool) -> str:
     """Return the key of an Ingress of another namespace that keeps this one from a certificate for a host, or ''.
 
     As in nginx, a rule outranks a TLS entry and an alias. `is_holder` means that the Ingress has a certificate already.

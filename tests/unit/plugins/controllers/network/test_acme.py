@@ -25,7 +25,7 @@ from windlass.testing.clock import FakeClock
 from windlass_network.acme import issuer, renewal, self_check
 from windlass_network.acme.authority import Authority, OrderError, new_key, retry_delay
 from windlass_network.acme.history import LABEL, History, from_config_map, name_of, to_config_map
-from windlass_network.acme.plan import annotation_errors, find_conflicting_ingress, find_rival, requested
+from windlass_network.acme.plan import annotation_errors, find_blocking_ingress, find_conflicting_ingress, requested
 from windlass_network.acme.plugin import AcmeSchema, build_controller
 from windlass_network.acme.secrets import account_thumbprint
 from windlass_network.ingress import status
@@ -192,7 +192,7 @@ def test_a_rule_outranks_an_older_tls_entry(is_holder):
     older, newer = without_rule(ingress("older", "a.example", namespace="other")), ingress("newer", "a.example")
     older["metadata"] |= {"creationTimestamp": "2025", "generation": 1}
     newer["metadata"] |= {"creationTimestamp": "2026", "generation": 1}
-    assert find_rival(older, "a.example", [older, newer], is_holder=is_holder) == "default/newer"
+    assert find_blocking_ingress(older, "a.example", [older, newer], is_holder=is_holder) == "default/newer"
 
 
 def test_tls_entries_do_not_multiply_with_rules():

@@ -28,6 +28,8 @@ FIFOS = "/run/windlass-cni-"
 MAX_REQUEST_BYTES = 4096
 """One write of this size to a FIFO is atomic."""
 CONFIGURATION = json.dumps({"cniVersion": "0.3.1", "name": NAME, "plugins": [{"type": NAME}]})
+_RESULT_FORMAT = '{"cniVersion": "0.3.1", "interfaces": [{"name": "%s", "sandbox": "pod"}], "ips": %s}'
+# `uninstall` recognizes the script by its exact text, also if another release has written it.
 PLUGIN = rf"""#!/bin/sh
 # The CNI plugin of Windlass. The host agent attaches pods itself, and also enables their loopback interfaces.
 case $CNI_COMMAND in
@@ -40,8 +42,7 @@ ADD)
         printf '%s %s' "$CNI_CONTAINERID" "$CNI_NETNS" 1<>"$fifo.request"
         read -r ips <"$fifo.response" && [ -n "$ips" ] || exit
     fi
-    printf '{{"cniVersion": "0.3.1", "interfaces": [{{"name": "%s", "sandbox": "pod"}}], "ips": %s}}\n' \
-        "$CNI_IFNAME" "$ips" ;;
+    printf '{_RESULT_FORMAT}\n' "$CNI_IFNAME" "$ips" ;;
 esac
 """
 Attach = Callable[[str, str], Awaitable[Sequence[str]]]

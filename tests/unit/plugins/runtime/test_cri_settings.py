@@ -1,5 +1,6 @@
 """The CRI driver's configuration, checks and translations."""
 
+import hashlib
 import json
 import os
 import subprocess
@@ -176,3 +177,9 @@ def test_a_security_setting_reaches_the_runtime(setting, field, is_set):
     fields = translate.container_fields(config, SandboxConfig("web", "default", "uid", 0), "node1")
     sent = messages.ContainerConfig.serialize(messages.ContainerConfig(fields))
     assert getattr(messages.ContainerConfig.deserialize(sent).linux.security_context, field) is is_set
+
+
+def test_the_cni_script_is_the_one_that_0_4_0_installed():
+    """With any other text, `uninstall` would leave that release's `loopback` on the host."""
+    digest = hashlib.sha256(cni.PLUGIN.encode()).hexdigest()
+    assert digest == "041b1791f2a33a3633e654f016fc3cae4a07bf023226ee5a827be037bbde417a"

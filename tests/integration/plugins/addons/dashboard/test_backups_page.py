@@ -15,6 +15,7 @@ from windlass.objects import new_controller_ref
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 from windlass_backups.commands.restore import _new_claim
 from windlass_backups.names import BACKUPS, MOVES, OTHER_WRITER, REPOSITORIES, RESTORES, SCHEDULED, TEMPORARY
+from windlass_kinds.objects.docker_volumes import DockerVolumeRequest
 
 pytestmark = [
     pytest.mark.chromium,
@@ -24,6 +25,7 @@ pytestmark = [
 CLAIMS = PERSISTENTVOLUMECLAIMS
 FORMER = {"labels": {"app": "db"}, "storageClassName": "fast", "accessModes": ["ReadWriteOnce"], "storage": "2Gi"}
 GOOD = {"phase": "Succeeded", "pointInTime": "2020-01-01T00:00:00Z", "sizeBytes": 3 << 20, "claim": FORMER}
+IN_DOCKER = GOOD | {"claim": FORMER | {"dockerVolume": DockerVolumeRequest("shop_data").to_annotation()}}
 NO_NODES = {"nodes": 0, "scheduler": False, "controllers": ["serviceaccount", "clusterrole-aggregation"]}
 
 
@@ -129,7 +131,7 @@ def test_backing_up_needs_a_repository_and_a_double_click_starts_one(page, clust
 
 
 def test_restore_creates_a_claim_and_never_changes_one(page, cluster, namespace, data):
-    backup = add_backup(cluster, namespace, "good")
+    backup = add_backup(cluster, namespace, "good", IN_DOCKER)
     open_history(page, namespace)
     button(page, "Restore").click()
     dialog, name = page.get_by_role("dialog"), page.get_by_label("Name of the new claim")
@@ -188,7 +190,7 @@ def test_a_rollback_names_the_pods_and_needs_the_claims_name(page, cluster, name
 
 def test_deleted_claim_is_restored_under_its_name(page, cluster, namespace, add_repository):
     add_repository("main")
-    backup = add_backup(cluster, namespace, "good")
+    backup = add_backup(cluster, namespace, "good", IN_DOCKER)
     visit(page, f"x/volume-backups?namespace={namespace}")
     link(page.get_by_role("row").filter(has_text="data (deleted)"), "History and restore").click()
     expect(page.get_by_text("This claim is deleted")).to_be_visible()

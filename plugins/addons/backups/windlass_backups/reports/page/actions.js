@@ -138,16 +138,22 @@ function restore(history, backup) {
 }
 
 function newClaim(backup, name) {
-  const { labels, accessModes, storage, storageClassName } = backup.status.claim;
+  const { labels, accessModes, storage, storageClassName, dockerVolume } = backup.status.claim;
+  // Under another name, the claim must neither pass for the original by its labels, nor take its Docker volume.
+  const hasOriginalName = name === backup.spec.claimName;
+  const annotations = { [`${GROUP}/restore-now`]: "true" };
+  if (hasOriginalName && dockerVolume) {
+    annotations["windlass.dev/docker-volume-request"] = dockerVolume;
+    annotations["windlass.dev/move-into-docker"] = "true";
+  }
   return {
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",
     metadata: {
       name,
       namespace: backup.metadata.namespace,
-      annotations: { [`${GROUP}/restore-now`]: "true" },
-      // Under another name, the labels could make it pass for the original.
-      ...(name === backup.spec.claimName && { labels }),
+      annotations,
+      ...(hasOriginalName && { labels }),
     },
     spec: {
       accessModes,

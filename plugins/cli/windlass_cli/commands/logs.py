@@ -158,7 +158,7 @@ def _sources_with_logs(query: Query, pods: Sequence[Obj]) -> list[Source]:
 
 
 def _follow(scope: Scope, target: Target | None, found: Selection, printer: Printer) -> bool:
-    """Print the history and then new lines. Return whether all of the history could be read."""
+    """Print the history and then new lines. Return whether all of them could be read."""
     from windlass_cli.logs.ending import until_finished  # noqa: PLC0415 - both import asyncio
     from windlass_cli.logs.following import Follower  # noqa: PLC0415
 
@@ -168,8 +168,9 @@ def _follow(scope: Scope, target: Target | None, found: Selection, printer: Prin
     if not written:
         click.echo("Waiting for a container to start...", err=True)
 
-    async def follow(client: Client) -> None:
-        await Follower(client, query, printer).run(pods, lambda: until_finished(client, target, query))
+    async def follow(client: Client) -> bool:
+        follower = Follower(client, query, printer)
+        await follower.run(pods, lambda: until_finished(client, target, query))
+        return follower.is_complete
 
-    scope.run(follow)
-    return is_complete
+    return scope.run(follow) and is_complete

@@ -1,7 +1,7 @@
 """Reads the history, which has the logs of deleted pods, and the earlier runs and rotated lines of existing ones."""
 
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from datetime import UTC, datetime
 
 import click
@@ -9,7 +9,7 @@ import orjson
 
 from windlass import ApiError, NotFoundError, Obj
 from windlass.cli.toolkit.streams import checked_stream, read_stream
-from windlass.client import Client, HttpRequest
+from windlass.client import Client, HttpRequest, HttpStream
 from windlass.clock import parse_rfc3339
 from windlass.commands import Scope
 from windlass_cli.logs.sources import Source
@@ -61,6 +61,18 @@ def _pod_of(record: Obj) -> Obj:
     return {"kind": "Pod", "metadata": metadata, "spec": spec}
 
 
+def open_recorded(client: Client, source: Source, params: Mapping[str, str]) -> AbstractAsyncContextManager[HttpStream]:
+    """Open the recorded log of all runs of a container. Raises ApiError."""
+    query = [item for item in {**params, "namespace": source.namespace, "name": source.pod}.items() if item[1]]
+    request = HttpRequest("GET", f"{PATH}/{source.uid}/log", query, {"User-Agent": client.user_agent})
+    return checked_stream(client, request)
+
+
+def missing_from(stream: HttpStream) -> list[str]:
+    """Return a sentence for each part that a recorded log lacks."""
+    return list(orjson.loads(stream.headers.get("windlass-missing", "[]")))
+
+
 @asynccontextmanager
 async def open_log(client: Client, source: Source, params: Mapping[str, str]) -> AsyncIterator[AsyncIterator[bytes]]:
     """Return the chunks of a recorded log, or else of the live one. Raises ApiError."""
@@ -69,10 +81,8 @@ async def open_log(client: Client, source: Source, params: Mapping[str, str]) ->
         if source.record is None:
             yield await stack.enter_async_context(read_stream(client, source.path, params))
             return
-        query = [item for item in {**params, "namespace": source.namespace, "name": source.pod}.items() if item[1]]
-        request = HttpRequest("GET", f"{PATH}/{source.uid}/log", query, {"User-Agent": client.user_agent})
         try:
-            stream = await stack.enter_async_context(checked_stream(client, request))
+            stream = await stack.enter_async_context(open_recorded(client, source, params))
         except ApiError as error:
             if source.record["deleted"]:  # the live log of that name would be another pod's
                 raise
@@ -84,6 +94,6 @@ async def open_log(client: Client, source: Source, params: Mapping[str, str]) ->
                 warn(f"{source.label}: only the live log is shown: {error}")
         else:
             chunks = stream.chunks
-            for sentence in orjson.loads(stream.headers.get("windlass-missing", "[]")):
+            for sentence in missing_from(stream):
                 warn(f"{source.label}: {sentence}")
         yield chunks

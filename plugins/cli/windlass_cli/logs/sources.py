@@ -93,6 +93,22 @@ def latest_run(pod: Obj, container: str) -> Run | None:
     return None
 
 
+def has_restart_rules(pod: Obj) -> bool:
+    """Return whether a container of a pod has restart rules."""
+    return any(container.get("restartPolicyRules") for container in _declared(pod))
+
+
+def can_restart(pod: Obj) -> bool:
+    """Return whether a container of a pod may run more than once."""
+    if pod["spec"].get("restartPolicy") != "Never" or has_restart_rules(pod):
+        return True
+    return any(container.get("restartPolicy") in ("Always", "OnFailure") for container in _declared(pod))
+
+
+def _declared(pod: Obj) -> list[Obj]:
+    return [*(pod["spec"].get("initContainers") or ()), *pod["spec"]["containers"]]
+
+
 def _status_of(pod: Obj, container: str) -> Obj:
     return next((status for status in container_statuses(pod) if status["name"] == container), {})
 

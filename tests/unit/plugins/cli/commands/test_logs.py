@@ -10,6 +10,7 @@ import pytest
 from tests.support.pods import pod_manifest
 from windlass import ForbiddenError, NotFoundError, UnavailableError
 from windlass.client import HttpStream
+from windlass.errors import BadRequestError
 from windlass_cli.logs import following, merging
 from windlass_cli.logs.ending import has_finished
 from windlass_cli.logs.merging import print_merged
@@ -33,7 +34,9 @@ class Server:
 
     user_agent = "test"
 
-    def __init__(self, current, *responses):
+    def __init__(self, current, *responses, recorded=None, previous=None):
+        self.recorded = recorded
+        self.previous = previous
         self.pod, self.responses, self.requests, self.transport = current, list(responses), [], self
         self.events, self.exhausted = asyncio.Queue(), asyncio.Event()
 
@@ -47,6 +50,12 @@ class Server:
 
     @asynccontextmanager
     async def stream(self, request):
+        if "history" in request.path or "previous" in dict(request.params):
+            lines = self.recorded if "history" in request.path else self.previous
+            if lines is None:
+                raise BadRequestError("not found")
+            yield HttpStream(200, {}, self._chunks(lines))
+            return
         self.requests.append({name: value for name, value in request.params if name not in ("container", "timestamps")})
         yield HttpStream(200, {}, self._chunks(self.responses.pop(0)))
 
@@ -58,6 +67,8 @@ class Server:
                 self.pod = item
                 self.events.put_nowait(item)
                 await self.events.join()
+            elif callable(item):
+                await item()
             else:
                 yield item
         if not self.responses:
@@ -69,6 +80,7 @@ def follow(monkeypatch, capsysbinary):
     async def run(server, known):
         follower = following.Follower(server, QUERY, Printer(prefixes=False, timestamps=False))
         await follower.run([server.pod] if known else [], server.exhausted.wait)
+        server.is_complete = follower.is_complete
         return capsysbinary.readouterr()
 
     monkeypatch.setattr(following, "RETRY_SECONDS", 0)
@@ -90,9 +102,53 @@ async def test_cut_stream_resumes_without_repeating_a_line(follow):
 
 
 async def test_new_pod_is_read_whole_including_a_run_that_was_not_seen(follow):
-    server = Server(pod("terminated", restarts=1), [line(1, "first run")], [line(2, "second run")])
+    server = Server(pod("terminated", restarts=1), [line(2, "second run")], previous=[line(1, "first run")])
     assert (await follow(server, known=False)).out == b"first run\nsecond run\n"
-    assert server.requests[0] == {"previous": "true"}
+    assert server.is_complete
+
+
+A, B, C = line(1, "a"), line(2, "b"), line(3, "c")
+RESTARTED = pod("terminated", restarts=1)
+
+
+@pytest.mark.parametrize("kept", [{"recorded": [A, B, C]}, {"previous": [A, B]}])
+@pytest.mark.parametrize("first_stream", [C, A], ids=["status is out of date", "stream ends early"])
+async def test_restart_loses_no_line(follow, kept, first_stream):
+    server = Server(pod("running"), [first_stream, RESTARTED], [C], **kept)
+    assert await follow(server, known=False) == (b"a\nb\nc\n", b"")
+    assert server.is_complete
+
+
+@pytest.mark.parametrize("stream", [[C], [], [NotFoundError("removed")]])
+async def test_removed_runs_are_read_from_the_history(follow, stream):
+    server = Server(pod("terminated", restarts=2), stream, recorded=[A, B, C])
+    assert await follow(server, known=False) == (b"a\nb\nc\n", b"")
+
+
+async def test_silent_run_does_not_hold_back_earlier_lines(follow, monkeypatch):
+    monkeypatch.setattr(following, "SILENCE_SECONDS", 0)
+    copied = asyncio.Event()
+
+    async def note_copy():
+        copied.set()
+
+    server = Server(pod("running", restarts=1), [copied.wait, B, RESTARTED], [B], recorded=[A, B[:-2], note_copy])
+    assert await follow(server, known=False) == (b"a\nb\n", b"")
+
+
+async def test_history_does_not_add_what_tail_left_out(follow):
+    server = Server(pod("running"), [RESTARTED], [C], recorded=[A, B, C], previous=[A, B])
+    assert await follow(server, known=True) == (b"c\n", b"")
+
+
+@pytest.mark.parametrize(
+    ("restarts", "streams", "previous"),
+    [(1, [[C]], None), (1, [[C]], [C]), (2, [[C]], [B]), (0, [[C, RESTARTED], [C]], None)],
+)
+async def test_run_that_cannot_be_read_is_reported(follow, restarts, streams, previous):
+    server = Server(pod("terminated", restarts), *streams, previous=previous)
+    assert b"end of run 1 may be missing" in (await follow(server, known=False)).err
+    assert not server.is_complete
 
 
 async def test_denial_is_not_retried(follow):

@@ -1,7 +1,7 @@
 """Public rules of pods: resource requests, users, restart limits, node selection and the downward API."""
 
 from windlass.apimachinery.meta import is_sidecar
-from windlass_kinds.core.v1.containers.restart_rules import policy_after
+from windlass_kinds.core.v1.containers.restart_rules import action_for, can_restart_all, has_own_policies, policy_after
 from windlass_kinds.core.v1.containers.security_validation import validate_user
 from windlass_kinds.rules.declared_features import (
     ignores_extended_claims,
@@ -30,12 +30,15 @@ __all__ = [
     "PODS_LOST",
     "RUNS_ONCE",
     "TOKEN_MOUNT_PATH",
+    "action_for",
+    "can_restart_all",
     "classes_by_resource",
     "extended_claim_mappings",
     "extended_claim_name",
     "field_value",
     "has_completed",
     "has_failed_for_good",
+    "has_own_policies",
     "ignores_extended_claims",
     "is_sidecar",
     "matches_node",

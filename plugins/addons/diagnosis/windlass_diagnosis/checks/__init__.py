@@ -14,9 +14,11 @@ from windlass.apis.resources import (
     NODES,
     PERSISTENTVOLUMECLAIMS,
     PODS,
+    REPLICASETS,
+    REPLICATIONCONTROLLERS,
     SERVICES,
 )
-from windlass_diagnosis.checks import claims, deleted, ingresses, jobs, nodes, pods, services, workloads
+from windlass_diagnosis.checks import claims, deleted, ingresses, jobs, nodes, pods, replacements, services, workloads
 from windlass_diagnosis.checks.maintenance import backups, certificates
 from windlass_diagnosis.hooks import Check
 from windlass_diagnosis.owners import WORKLOADS
@@ -28,6 +30,10 @@ BUILT_IN = (
     *(Check("gates", resource, workloads.examine_gate) for resource in (DEPLOYMENTS, DAEMONSETS, JOBS)),
     Check("pods", PODS, pods.examine),
     *(Check("workloads", resource, workloads.examine) for resource in WORKLOADS.values()),
+    *(
+        Check("replacements", resource, replacements.examine)
+        for resource in (DEPLOYMENTS, REPLICASETS, REPLICATIONCONTROLLERS)
+    ),
     Check("rollouts", DEPLOYMENTS, workloads.examine_rollout),
     Check("jobs", JOBS, jobs.examine),
     *(Check("deleted-pods", resource, deleted.examine_workload) for resource in WORKLOADS.values()),

@@ -6,6 +6,7 @@ from dataclasses import replace
 from windlass import Obj
 from windlass.objects import int_value
 from windlass_diagnosis.causes import commands, explanation
+from windlass_diagnosis.checks import restart_rules
 from windlass_diagnosis.containers import Container, containers_of
 from windlass_diagnosis.formats import wording_of
 from windlass_diagnosis.logs.key_lines import complaints
@@ -37,6 +38,10 @@ def has_exited_recently(container: Container, cluster: ClusterReader) -> bool:
 def is_crashing(container: Container, cluster: ClusterReader) -> bool:
     """Return whether a container is in a crash loop, including the moments in which it runs. One exit is not a loop."""
     last = container.last_exit
+    if restart_rules.is_expected(container):
+        return False
+    if container.waiting_reason == restart_rules.RESTARTING_ALL:
+        return restart_rules.matches_rule(container)
     if container.waiting_reason == "CrashLoopBackOff":
         return True
     if not last or last.get("reason") in NOT_ITS_FAULT or container.state("waiting"):
@@ -173,6 +178,7 @@ def classify(container: Container) -> Problem:
         )
     if code == 0:
         fix = "Keep the program in the foreground. For work that is meant to finish, use a Job."
+        fix = restart_rules.fix_for_success(container) or fix
         return Problem(
             "ExitsImmediately", f"{title} finishes with exit code 0, and is restarted each time.", fix, evidence
         )
@@ -199,6 +205,11 @@ def classify(container: Container) -> Problem:
 
 def _out_of_memory(container: Container, evidence: list[str]) -> Problem:
     limit = container.memory_limit
+    pod_limit = container.pod["spec"].get("resources", {}).get("limits", {}).get("memory")
+    if pod_limit and not limit:
+        cause = f"{container.title} was killed because its pod exceeded its memory limit of {pod_limit}."
+        fix = "Raise the pod's `spec.resources.limits.memory`, or make its containers use less."
+        return Problem("OutOfMemory", cause, fix, evidence)
     if not limit:
         cause = f"{container.title} was killed because its node ran out of memory."
         return Problem("OutOfMemory", cause, "Set `resources.requests.memory` to what it needs.", evidence)

@@ -13,6 +13,7 @@ from windlass_diagnosis.checks import (
     images,
     probes,
     references,
+    restart_rules,
     running,
     scheduling,
     setup,
@@ -173,6 +174,11 @@ async def _container_problems(container: Container, owners: Sequence[Obj], clust
         return [replace(problem, grace_seconds=None, restarts=container.restarts)]
     if container.state("terminated").get("exitCode") and container.restart_policy == "Never":
         return [await exits.explain(container, cluster)]  # another container keeps the pod from failing
+    if container.waiting_reason in restart_rules.WAITING:  # not a crash loop, so a rule has asked for it
+        return []
+    finished = restart_rules.finished_early(container)
+    if finished:
+        return [finished]
     if not container.state("running"):
         awaited = await devices.awaited_devices(container.pod, container.waiting_message, cluster)
         return [awaited] if awaited else setup.not_created(container)

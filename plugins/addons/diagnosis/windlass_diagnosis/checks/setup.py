@@ -66,4 +66,6 @@ def not_created(container: Container) -> list[Problem]:
         fix = "Set `securityContext.runAsUser` to a number other than 0, or give the image a numeric USER."
         return [Problem("RunsAsRoot", cause, fix, evidence, grace_seconds=CERTAIN_SECONDS)]
     fix = "Correct the setting that the node's message names. If it names none, run `windlass doctor` on the node."
+    if message.startswith("environment variable key"):
+        fix = "Write the key to that file, or make the `fileKeyRef` optional. An empty value counts as missing."
     return [Problem("ContainerNotCreated", f"{container.title} cannot be created.", fix, evidence)]

@@ -26,6 +26,11 @@ UNATTENDED = "waiting for its gate, which the manager's plugin windlass-compose 
 _QUOTA = re.compile(r"(exceeded|failed) quota: ([^,:]+)")
 _POD_SECURITY = re.compile(r'violates PodSecurity "([^":]+)')
 _SERVICE_ACCOUNT = re.compile(r'serviceaccount "([^"]+)" not found')
+_POLICY_ERROR = re.compile(
+    r"[Pp]olicy '([^']+)' with binding '[^']*' denied request: "
+    r"(?:match condition failed|spec\.mutations\[|expression '.*' resulted in error)",
+    re.DOTALL,
+)
 _POD_NAME = re.compile(r'^.*?pods? "[^"]*" is forbidden: ')
 
 
@@ -114,6 +119,11 @@ def explain_rejection(message: str, namespace: str) -> Problem:
         cause = f'ServiceAccount "{account[1]}" does not exist in namespace {namespace}.'
         fix = "Correct `serviceAccountName`, or create the ServiceAccount with `windlass apply`."
         return Problem("MissingServiceAccount", cause, fix, [message])
+    policy = _POLICY_ERROR.search(message)
+    if policy:
+        cause = f'An expression of the admission policy "{policy[1]}" fails on its pods.'
+        fix = "Correct the policy, or ask an administrator to. It must test a field that may be absent with `has()`."
+        return Problem("PodsRejected", cause, fix, [message])
     fix = "Change the pod template as the message requires."
     return Problem("PodsRejected", "The API server rejects its pods.", fix, [message])
 

@@ -66,7 +66,8 @@ class Suite:
             return process.wait() == 0
         except KeyboardInterrupt:
             print("interrupted; waiting for Ginkgo's report")
-            os.killpg(process.pid, signal.SIGINT)
+            if process.poll() is None:
+                os.killpg(process.pid, signal.SIGINT)
             process.wait()
             raise
         finally:

@@ -176,7 +176,7 @@ class Strategy:
         """
 
     def admission_dependencies(self, obj: Obj) -> list[tuple[str, str]]:  # noqa: ARG002
-        """Return (resource, name) of what admission reads in a new object's namespace.
+        """Return (resource, name) of what admission reads in a new object's namespace, or at cluster scope.
 
         If the cache lacks one, which may have been created a moment ago, the create waits until the cache is current.
         """

@@ -6,7 +6,6 @@ from windlass.apimachinery.apply.envelope import Envelope
 from windlass.apimachinery.types import Obj
 from windlass.errors import AlreadyExistsError, FieldError
 from windlass.plugin.interfaces.admission import AdmissionRequest
-from windlass.plugin.interfaces.authn import ObjectReader
 from windlass.registry.backend import Backend
 from windlass.registry.commit import commit_create
 from windlass.registry.errors import invalid
@@ -74,19 +73,23 @@ async def _admit(
     backend: Backend, target: Target, request: AdmissionRequest, obj: Obj, *, large: bool
 ) -> tuple[Obj, list[FieldError]]:
     """Run mutating admission. Return the resulting object and its schema errors."""
-    if _refers_to_uncached(backend.reader, target, obj):
+    if _refers_to_uncached(backend, target, obj):
         await backend.cache.read_barrier(backend.barrier_timeout_seconds)
     return await admitted(backend, request, target.kind, target.kind.strategy, large=large)
 
 
-def _refers_to_uncached(reader: ObjectReader, target: Target, obj: Obj) -> bool:
+def _refers_to_uncached(backend: Backend, target: Target, obj: Obj) -> bool:
     """Return whether the cache lacks the object's namespace or a dependency, which may have been created just now."""
     if not target.kind.namespaced:
         return False
-    if reader.get("namespaces", "", target.namespace) is None:
+    if backend.reader.get("namespaces", "", target.namespace) is None:
         return True
-    dependencies = target.kind.strategy.admission_dependencies(obj)
-    return any(reader.get(resource, target.namespace, name) is None for resource, name in dependencies)
+    for resource, name in target.kind.strategy.admission_dependencies(obj):
+        kind = backend.scheme.by_name.get(resource)
+        namespace = target.namespace if kind and kind.namespaced else ""
+        if backend.reader.get(resource, namespace, name) is None:
+            return True
+    return False
 
 
 def _validate(backend: Backend, target: Target, obj: Obj, schema_errors: list[FieldError]) -> list[str]:

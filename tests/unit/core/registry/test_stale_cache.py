@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -164,3 +165,27 @@ async def test_a_former_leader_is_fenced_despite_a_stale_cache(lagging):
     with pytest.raises(ConflictError, match="held by two"):
         await lagging.stale.patch(context(fence="kube-system/leader/one/1"), lagging.target(), PATCH)
     assert b'"b"' not in (await lagging.store.get("core/configmaps/default/one")).value
+
+
+@pytest.mark.parametrize(
+    ("field", "resource", "content"),
+    [
+        ("runtimeClassName", "runtimeclasses.node.k8s.io", {"handler": "crun"}),
+        ("priorityClassName", "priorityclasses.scheduling.k8s.io", {"value": 1}),
+    ],
+)
+async def test_a_pod_waits_only_for_a_class_that_the_cache_lacks(lagging, monkeypatch, field, resource, content):
+    backend = lagging.fresh.backend
+
+    async def create(resource, namespace, name, **fields):
+        registry = Registry(backend.scheme.by_name[resource], backend, Snapshots(backend.clock))
+        await registry.create(context(), namespace, Body({"metadata": {"name": name}, **fields}))
+
+    await create("namespaces", "", "shop")
+    await create(resource, "", "cached", **content)
+    await backend.cache.read_barrier(5)
+    barrier = AsyncMock()
+    monkeypatch.setattr(backend.cache, "read_barrier", barrier)
+    for name, waits in (("cached", 0), ("just-created", 1)):
+        await create("pods", "shop", name, spec={field: name, "containers": [{"name": "main", "image": "busybox"}]})
+        assert barrier.await_count == waits

@@ -184,9 +184,14 @@ class PodStrategy(Strategy):
         return 1 if period < 0 else int(period)
 
     def admission_dependencies(self, obj: Obj) -> list[tuple[str, str]]:
-        """Return the pod's service account."""
-        account = (obj.get("spec") or {}).get("serviceAccountName")
-        return [("serviceaccounts", str(account))] if account else []
+        """Return the pod's service account and classes."""
+        spec = obj.get("spec") or {}
+        names = {
+            "serviceaccounts": spec.get("serviceAccountName"),
+            "priorityclasses.scheduling.k8s.io": spec.get("priorityClassName"),
+            "runtimeclasses.node.k8s.io": spec.get("runtimeClassName"),
+        }
+        return [(resource, str(name)) for resource, name in names.items() if name]
 
 
 def _keep_observed_generations(status: Obj, before: Obj) -> None:

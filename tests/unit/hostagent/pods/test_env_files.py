@@ -49,3 +49,14 @@ async def test_only_regular_files_inside_the_volume_are_read(tmp_path):
     for path, words in (("absent", "not found"), ("link", "outside its"), ("fifo", "regular")):
         with pytest.raises(EnvError, match=words):
             await read(path)
+
+
+@pytest.mark.parametrize(("limit", "words"), [("MAX_FILE_BYTES", "larger than"), ("MAX_CHARACTERS", "more than")])
+async def test_a_pod_cannot_fill_the_agents_memory(tmp_path, monkeypatch, limit, words):
+    (tmp_path / "file").write_text("A='12345'")
+    monkeypatch.setattr(f"{read_env_files.__module__}.{limit}", 4)
+    volumes = SimpleNamespace(published=lambda *_: Published(str(tmp_path)))
+    container = {"env": [{"valueFrom": {"fileKeyRef": {"volumeName": "v", "path": "file", "key": "A"}}}]}
+    with pytest.raises(EnvError, match=words):
+        await read_env_files(SimpleNamespace(runtime_name="toy", volumes=volumes), make_pod(), container)
+    assert await read_env_files(SimpleNamespace(runtime_name="hollow", volumes=volumes), make_pod(), container) == {}

@@ -1,5 +1,6 @@
 """Image volumes, with a runtime that writes one file for each image."""
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,7 @@ from windlass.apis.resources import PODS
 from windlass_diagnosis.checks.images import explain
 from windlass_diagnosis.containers import Container
 from windlass_hostagent.node.status import resource_status
+from windlass_hostagent.pods.volumes.image_copies import ImageCopies
 from windlass_kinds.rules.declared_features import missing_on, required_for_scheduling
 
 
@@ -88,3 +90,19 @@ async def test_a_runtime_that_cannot_unpack_images_rejects_the_pod_unless_it_is_
 async def test_the_list_of_a_downgraded_node_does_not_count(node, version, missing):
     status = {**resource_status(node.context), "nodeInfo": {"kubeletVersion": f"v1.34.0+windlass.{version}"}}
     assert missing_on({"status": status}, required_for_scheduling((await run(node))["spec"])) == missing
+
+
+async def test_an_image_that_no_container_mounts_is_not_pulled(node):
+    node.api.put(PODS, make_pod("web", volumes=[{"name": "v", "image": {"reference": "missing:1"}}]))
+    await node.advance(2)
+    assert node.api.stored("pods", "web")["status"]["phase"] == "Running"
+
+
+async def test_a_collection_neither_removes_nor_awaits_a_copy_that_is_being_unpacked(tmp_path):
+    copies = ImageCopies(tmp_path)
+
+    async def unpack(directory):
+        Path(directory, "file").touch()
+        await asyncio.wait_for(copies.collect(), 30)
+
+    assert (await copies.provide("pod", "v", "image", unpack) / "file").exists()

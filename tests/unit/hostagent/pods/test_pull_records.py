@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -67,6 +68,7 @@ async def test_an_interrupted_pull_is_protected_until_a_pull_without_a_login_suc
     image = await runtime.image_status("app:1")
     for name in ("app:1", "docker.io/library/app:1", image.id):
         assert not await records.allows(name, image, "pod")
+    assert not await records.allows(image.id, replace(image, repo_tags=(image.id,)), "pod")
     await records.pull("app:1", LOGIN)
     assert await PullRecords(runtime, tmp_path).allows("app:1", image, "pod", [LOGIN])
     assert "hunter2" not in path.read_text()

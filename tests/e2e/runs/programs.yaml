@@ -252,7 +252,7 @@ batch-script:
     scratch=$(mktemp -d)
     mkfifo feed
     seq 3 >feed &
-    xargs -P 3 -I N sh -c "echo N >$scratch/N" <feed
+    xargs -P 3 -I {} sh -c "echo {} >$scratch/{}" <feed
     mv "$scratch"/* . && rm -r feed "$scratch"
   notice: "hint: .*(SBATCH|SLURM_).*"
   line: $RUN ./job.sh

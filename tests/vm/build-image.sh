@@ -33,9 +33,11 @@ env -u VENV -u PYTHON {PIP_CERT,REQUESTS_CA_BUNDLE,SSL_CERT_FILE}=/tmp/ca.crt PA
     STORE=zookeeper /root/windlass/.ci/setup install
     /root/windlass/.venv/bin/pip install --quiet --disable-pip-version-check --constraint /root/windlass/constraints.txt \
         grpcio pytest pytest-asyncio pytest-timeout  # for the CSI test driver and the NFS tests
+    /root/windlass/.venv/bin/pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir /opt/wheels \
+        /root/windlass/examples/plugins/oci-runtime
     # kubectl stays off the PATH, because `make up` must work without it.
     [ -d /opt/kubectl ] || { cd /tmp; apt-get download -qq kubectl; dpkg -x kubectl_*.deb /opt/kubectl; }
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends nfs-kernel-server postgresql-17 >/dev/null
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends crun nfs-kernel-server postgresql-17 >/dev/null
     /root/windlass/.venv/bin/python -m compileall -q /root/windlass/tests/{support,vm}
     apt-get clean'
 umount --recursive "$root/proc" "$root/dev"

@@ -10,7 +10,7 @@ import pytest
 
 HERE = Path(__file__).parent
 MACHINE = Path(os.environ.get("WINDLASS_VM_DIR", HERE.parents[1] / "build/vm"))
-JOBS = ("main", "zookeeper", "conversion", "containerd", "csi", "wireguard", "nfs")
+JOBS = ("main", "zookeeper", "conversion", "containerd", "oci", "csi", "wireguard", "nfs")
 CHECKS = [
     (job, name)
     for job in JOBS
@@ -45,7 +45,7 @@ def run_job(job):
     """Boot a new copy of the disk, twice if the job tells the boots apart, and return what the job printed."""
     disk, output = MACHINE / f"{job}.img", ""
     subprocess.run(["cp", "--sparse=always", MACHINE / "disk.img", disk], check=True)
-    kernel = KERNEL + WITHOUT_DOCKER if job == "nfs" else KERNEL
+    kernel = KERNEL + WITHOUT_DOCKER if job in ("nfs", "oci") else KERNEL
     for boot in (1, 2) if "$BOOT" in (HERE / f"{job}-job.sh").read_text() else (1,):
         log = MACHINE / f"{job}-job-{boot}.log"
         options = [

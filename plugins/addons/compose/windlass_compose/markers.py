@@ -82,8 +82,22 @@ WARNINGS = "compose.windlass.dev/warnings"
 
 # Read by the controllers of Deployments and Jobs, and by the diagnosis.
 RUNS_ONCE = "windlass.dev/runs-once"
+"""On a Deployment, ReplicaSet or Job: containers that start at most once.
+
+In a Job, `podFailurePolicy` then applies only to pods that have not started.
+
+A ReplicaSet copies `windlass.dev/runs-once` to its new pods. The node never restarts those containers, even after a
+reboot. If the annotation lists all containers, a pod that has started is not replaced. When it ends without completing,
+the ReplicaSet and the Deployment have the condition `PodsLost`.
+"""
 GATE = "windlass.dev/gate"
+"""On a Deployment, DaemonSet or Job: no rollout starts until a controller copies the value to GATE_OPENED.
+
+The controller gives its reason in `windlass.dev/gate-waiting` or `windlass.dev/gate-failed`. `windlass rollout undo`
+removes the gate.
+"""
 GATE_OPENED = "windlass.dev/gate-opened"
+"""The value of GATE for which the rollout may start."""
 GATE_WAITING = "windlass.dev/gate-waiting"
 GATE_FAILED = "windlass.dev/gate-failed"
 
@@ -102,32 +116,74 @@ ADDS_LABELS = "windlass.dev/adds-labels"
 
 # Read by the host agent.
 RETAINED = "windlass.dev/retained"
+"""On a `local` PersistentVolume: a note about data that outlasts it. Pruning and `windlass down --purge` print it."""
 READINESS_GATE = "windlass.dev/readiness-gate"
+"""On a Pod: one more readiness gate."""
 OWN_NAMES = "windlass.dev/own-names"
+"""On a Pod: more names for its own address in `/etc/hosts`."""
 USERS = "windlass.dev/users"
+"""On a Pod: `CONTAINER=USER[:GROUP]`, by name, or `*` for the image's `USER` with its group.
+
+With CRI, the group must be a number.
+"""
 RESTART_LIMITS = "windlass.dev/restart-limits"
+"""On a Pod of a ReplicaSet: `CONTAINER=N` or `CONTAINER=unlimited`.
+
+The container is not restarted after its own exit with 0, and at most N times after a failure.
+
+A pod has completed when `windlass.dev/restart-limits` lists all of its containers, and they have exited with 0. Its
+ReplicaSet does not replace it, even after its deletion, and counts it as available. When all replicas have completed,
+the ReplicaSet and the Deployment have the condition `Completed`. Scaling down forgets completed pods. A pod with a
+container that has no restarts left stays `Running` and unready.
+"""
 UNLIMITED = "unlimited"
 STOP_SIGNAL = "windlass.dev/stop-signal"
 ULIMITS = "windlass.dev/ulimits"
 SELINUX_RELABEL = "windlass.dev/selinux-relabel"
 IMAGE_IDS = "windlass.dev/image-ids"
+"""On a Pod: `IMAGE=sha256:HEX`.
+
+A node that still has this version of the image runs it, although the tag has moved. The pull policy `Always` overrides
+it.
+"""
 START_AFTER = "windlass.dev/start-after"
+"""On a Pod: `CONTAINER=OTHER:STATE`. The container first starts when the other is `started`, `ready` or `completed`."""
 NODE_NAMES = "windlass.dev/node-names"
+"""On a Pod: names for its node's address in `/etc/hosts`."""
 PEER_NAMES = "windlass.dev/peer-names"
+"""On a Service: `LABEL=NAME`.
+
+Pods with that label key resolve the name to it, with or without their namespace's domain. In another namespace they do
+so only if both Namespaces have `LABEL=true`.
+"""
 DOCKER_PRESENCE = "windlass.dev/docker-presence"
 DOCKER_GRANT_PREFIX = "docker.windlass.dev/"
 DNS_ADDRESS = "windlass.dev/dns-address"
+"""On a Pod: a loopback address on which it also reaches the cluster DNS. The node needs `nft` and `ip`."""
 NAMESPACED_SYSCTLS = "windlass.dev/namespaced-sysctls"
 HOST_DEVICES = "windlass.dev/host-devices"
 FILL_VOLUMES = "windlass.dev/fill-volumes"
+"""On a Pod: volumes whose empty claim gets the image's files."""
 HOST_ADDRESS = "windlass.dev/host-address"
 UNPACK_VOLUMES = "windlass.dev/unpack-volumes"
+"""On a Pod: `ARCHIVE=TARGET`.
+
+The files of the volume `ARCHIVE` are the parts of a tar.gz, which is unpacked into an emptyDir or a provisioned claim,
+like a writable copy. Nodes that can do it have this key as a label.
+"""
 SPARE_VOLUMES = "windlass.dev/spare-volumes"
 ALL_PORTS = "windlass.dev/all-ports"
+"""On a Service: if `true`, nftables forwards every port of the cluster IP."""
 ADDRESS_FROM = "windlass.dev/address-from"
 UNREADY_FALLBACK = "windlass.dev/unready-fallback"
+"""On a Service: if `true`, unready pods are used while none is ready."""
 WAIT_SECONDS = "windlass.dev/wait-seconds"
+"""On a Service: for how many seconds, up to 120, new TCP connections and requests to the ingress wait.
+
+They wait only while the Service has the label WAITING.
+"""
 WAITING = "windlass.dev/waiting"
+"""The label that a controller sets on a Service while its pods are replaced."""
 HOLD_SECONDS = 60
 """The value of WAIT_SECONDS: for how long connections wait while a service that stops first is replaced."""
 

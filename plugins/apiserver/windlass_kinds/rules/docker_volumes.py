@@ -10,7 +10,7 @@ from windlass import ObjView
 from windlass.apimachinery.meta import annotations_of
 
 REQUEST = "windlass.dev/docker-volume-request"
-"""A claim's annotation with a `DockerVolumeRequest`."""
+"""A claim's annotation with a `DockerVolumeRequest`. Pod Security `baseline` removes it."""
 CREATES_VOLUMES = "windlass.dev/creates-volumes"
 """On a holder pod, "true" if a Docker volume that was removed is created again for it, as for any other new pod."""
 MOVE_IN = "windlass.dev/move-into-docker"

@@ -9,6 +9,7 @@ KNOWN = (
     r"^1 / 0 in \[\]$",  # cel-go does not evaluate the item
     r"ofNonZeroValue\(self\.empty\)",  # objects and maps are the same at run time
     r"qualifiedName\(\)\.validate\(''\)",  # one message instead of two
+    r"http://::1/",  # Go rejects this host since 1.26, but stored objects may rely on the earlier result
 )
 
 

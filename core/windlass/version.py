@@ -46,7 +46,7 @@ def is_core_alone() -> bool:
     return find_spec("windlass_hostagent") is None
 
 
-def needs_whole(subject: str) -> str:
+def needs_full_install(subject: str) -> str:
     """Return the error for something that core alone cannot do."""
     return (
         f"{subject} needs the whole of Windlass, but only its core is installed. Run `{sys.executable} -m pip install "
@@ -56,7 +56,7 @@ def needs_whole(subject: str) -> str:
 
 def missing_kind_hint() -> str:
     """Return the advice for a kind that the server does not have, if only the core is installed."""
-    return needs_whole("a server with Kubernetes' kinds, such as Pod,") if is_core_alone() else ""
+    return needs_full_install("a server with Kubernetes' kinds, such as Pod,") if is_core_alone() else ""
 
 
 def describe(version: str, built_from: str) -> str:

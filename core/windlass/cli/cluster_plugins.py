@@ -12,7 +12,7 @@ from windlass.cli.plugin_commands import CLUSTER_MANAGER
 from windlass.config import load_config
 from windlass.errors import PluginError
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
-from windlass.version import is_core_alone, needs_whole
+from windlass.version import is_core_alone, needs_full_install
 
 GROUP = "windlass.cluster_plugins"
 option = click.option(
@@ -39,7 +39,7 @@ class Command(click.Command):
         if "--cluster" not in args:
             return super().make_context(info_name, args, parent, **extra)
         if is_core_alone():
-            raise PluginError(needs_whole("--cluster"))
+            raise PluginError(needs_full_install("--cluster"))
         provider = _provider()
         if provider is None:
             raise PluginError(f"--cluster needs the plugin {CLUSTER_MANAGER}; remove it from `blocked` in [plugins]")

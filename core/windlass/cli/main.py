@@ -156,7 +156,8 @@ class WindlassGroup(click.Group):
             enabled = self._from_plugins(ctx).enabled()
         found = {name: command for name, command in enabled.items() if " " not in name}  # others are subcommands
         first = {name: command for name, command in found.items() if self._from_plugins(ctx).is_cluster_managers(name)}
-        own = {name: command for name in (*FALLBACK_COMMANDS, *OWN_COMMANDS) if (command := self._own(ctx, name))}
+        candidates = {name: self._own(ctx, name) for name in (*FALLBACK_COMMANDS, *OWN_COMMANDS)}
+        own = {name: command for name, command in candidates.items() if command}
         return {**first, **own} | {name: command for name, command in found.items() if name not in own}
 
     def _visible(self, ctx: click.Context) -> dict[str, Command]:

@@ -10,24 +10,22 @@ import click
 from windlass.cli.hints import unknown_command_hints
 from windlass.cli.own_commands import Command
 from windlass.plugin.registration import CommandGroup, CommandRegistration
-from windlass.version import is_core_alone, needs_whole
+from windlass.version import is_core_alone, needs_full_install
 
 GROUPS = get_args(CommandGroup)
 FIRST = ("apply", "create", "delete", "diff", "why")
 """These lead their group, whichever plugin has them. The others follow by plugin."""
 KUBECTL_COMMANDS = """
     annotate api-resources api-versions apply attach auth autoscale certificate cluster-info completion config cordon cp
-    create debug delete describe diff drain edit events exec explain expose get \
-kustomize label logs options patch plugin
-    port-forward proxy replace rollout run scale set taint top uncordon version wait
+    create debug delete describe diff drain edit events exec explain expose get kustomize label logs options patch
+    plugin port-forward proxy replace rollout run scale set taint top uncordon version wait
 """
 CORE_ALONE = "Run an orchestrator on the core of Windlass. Pods, Nodes and their commands need the whole of Windlass."
-WHOLE_COMMANDS = """
-    backup compose config convert cordon create dashboard demote describe diff doctor drain \
-encrypt-secrets erase-history
-    exec explain fence hello history host hostagent images ingress join logs port-forward queues recover remove replay
-    reset-identity restore rollout rotate-ca run runs scale service storage token top \
-uncordon unfence upgrade usage users volumes why
+COMMANDS_OUTSIDE_CORE = """
+    backup compose config convert cordon create dashboard demote describe diff doctor drain encrypt-secrets
+    erase-history exec explain fence hello history host hostagent images ingress join logs port-forward queues recover
+    remove replay reset-identity restore rollout rotate-ca run runs scale service storage token top uncordon unfence
+    upgrade usage users volumes why
 """
 """The commands that core alone lacks."""
 SYNONYMS = {
@@ -67,17 +65,16 @@ def write_groups(formatter: click.HelpFormatter, commands: Mapping[str, Command]
 
 def unknown_command(name: str, known: Collection[str]) -> str:
     """Return the error for a command that does not exist."""
-    if name in WHOLE_COMMANDS.split() and is_core_alone():
-        return needs_whole(f"`windlass {name}`")
+    if name in COMMANDS_OUTSIDE_CORE.split() and is_core_alone():
+        return needs_full_install(f"`windlass {name}`")
     error = f"No such command {name!r}."
     advice = "".join(f" {sentence}" for sentence in unknown_command_hints(name, known))
     if name in ("start", "stop"):
         return f"{error}{advice} `windlass {SYNONYMS[name]}` {name}s the whole cluster on this machine."
     if name in KUBECTL_COMMANDS.split() and name not in SYNONYMS:
         return f"{error} It is a command of kubectl.{advice}"
-    swapped = [
-        candidate for candidate in known if sorted(candidate) == sorted(name)
-    ]  # difflib rates `gte` as far from `get`
+    # difflib rates `gte` as far from `get`.
+    swapped = [candidate for candidate in known if sorted(candidate) == sorted(name)]
     close = [SYNONYMS[name]] if name in SYNONYMS else swapped or get_close_matches(name.lower(), known, n=2, cutoff=0.7)
     guess = f" Did you mean {' or '.join(f'`windlass {candidate}`' for candidate in close)}?" if close else ""
     return error + guess + advice

@@ -197,7 +197,8 @@ class OperatorRunner:
             except NotFoundError:  # a custom resource without that subresource
                 written = await self._patch(obj, progress, changes)
             # The API server may omit an empty value.
-            if dropped := [key for key, value in status.items() if value and key not in (written.get("status") or {})]:
+            dropped = [key for key, value in status.items() if value and key not in (written.get("status") or {})]
+            if dropped:
                 message = f"{self._name}: status.{dropped[0]} was not stored; declare it in the kind's schema"
                 self._context.recorder.event(obj, "Warning", "StatusDropped", message)
 

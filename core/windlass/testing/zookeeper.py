@@ -64,13 +64,20 @@ class Server:
         # The optimizing compiler takes half of the servers' CPU time in their first minute. Written data is long-lived
         # and is copied once in a GC pause, so a small young generation keeps the pauses short.
         command = [
-            "java", f"-Xmx{max(256, self.heap_mb)}m", f"-Xms{self.heap_mb}m", f"-Xmn{YOUNG_MB}m", "-XX:+UseSerialGC",
-            "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false",
-            "-Dzookeeper.4lw.commands.whitelist=*", (
-"-Dzookeeper.serverCnxnFactory=org.apache.zookeeper.server.NIOServerCnxnFactory"
-),
-            "-cp", classpath, MAIN, str(self.directory / "zoo.cfg"),
-        ]  # fmt: skip
+            "java",
+            f"-Xmx{max(256, self.heap_mb)}m",
+            f"-Xms{self.heap_mb}m",
+            f"-Xmn{YOUNG_MB}m",
+            "-XX:+UseSerialGC",
+            "-XX:TieredStopAtLevel=1",
+            "-Dzookeeper.admin.enableServer=false",
+            "-Dzookeeper.4lw.commands.whitelist=*",
+            "-Dzookeeper.serverCnxnFactory=org.apache.zookeeper.server.NIOServerCnxnFactory",
+            "-cp",
+            classpath,
+            MAIN,
+            str(self.directory / "zoo.cfg"),
+        ]
         with (self.directory / "log").open("ab") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL)  # noqa: S603
 

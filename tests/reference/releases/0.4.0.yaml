@@ -37,6 +37,7 @@ suites:
 variables: {SSL_CERT_FILE: /dev/null}
 moved:
   windlass_notify.courier: windlass_notify.target_worker
+  WHOLE_COMMANDS: COMMANDS_OUTSIDE_CORE
   Courier: TargetWorker
   find_rival: find_blocking_ingress
   windlass_compose.survey: windlass_compose.facts

@@ -72,7 +72,8 @@ class Documents:
         if not differing:
             return
         changed = {kind.api_version for kind in (*kinds, *self._kinds) if id(kind) in differing}
-        self._kinds, self._groups = tuple(kinds), openapi.group_versions(kinds)
+        self._groups = openapi.group_versions(kinds)
+        self._kinds = tuple(kinds)
         kept = [path for path, version in self._groups.items() if version not in changed]
         self._built = {path: self._built[path] for path in kept if path in self._built}
 

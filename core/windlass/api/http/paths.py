@@ -89,5 +89,6 @@ def _resource(text: str, group: str, version: str, rest: list[str]) -> ParsedPat
     if rest[0] == "namespaces" and len(rest) >= 3 and rest[2] not in NAMESPACE_SUBRESOURCES:
         namespace = rest[1]
         rest = rest[2:]
-    plural, name, *deeper = *rest, *([""] * (2 - len(rest)))
-    return ParsedPath(text, group, version, plural, namespace, name, "/".join(deeper))
+    plural = rest[0]
+    name = rest[1] if len(rest) > 1 else ""
+    return ParsedPath(text, group, version, plural, namespace, name, "/".join(rest[2:]))

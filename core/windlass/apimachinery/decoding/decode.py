@@ -246,17 +246,15 @@ def _object_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:
 def _fields_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  # noqa: C901 - one closure, for speed
     fields = schema.wire_fields()
     go_fields = json_fields(struct) if struct else {}
-    plain = {name: found for name, field in fields.items() if (found := plain_type(field)) is not None}
+    plain_types = {name: plain_type(field) for name, field in fields.items()}
+    plain = {name: found for name, found in plain_types.items() if found is not None}
     decoders = {
         name: field_decoder(field, go_fields[name].type if name in go_fields else "") for name, field in fields.items()
     }
     decoders |= {name: _memoized_decoder(decoders[name]) for name in schema.often_equal}
     absent = {name: absent_type(field, go_fields.get(name)) for name, field in fields.items()}
-    fillers = tuple(
-        (name, fill)
-        for name, field in fields.items()
-        if (fill := filler(name, field, go_fields.get(name), decoders[name])) is not None
-    )
+    filler_of = {name: filler(name, field, go_fields.get(name), decoders[name]) for name, field in fields.items()}
+    fillers = tuple((name, fill) for name, fill in filler_of.items() if fill is not None)
     checks = tuple(schema.object_checks)
     wanted = f"v1.{_type_name(schema)}"
     plain_of = plain.get

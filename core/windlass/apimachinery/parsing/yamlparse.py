@@ -244,18 +244,25 @@ class _Builder:
     def _sequence(self, start: Any, path: str, depth: int) -> _Node:
         tag = self._collection_tag(start, "seq")
         items: list[_Node] = []
-        while not isinstance(event := next(self._events), yaml.SequenceEndEvent):
+        for event in self._events_until(yaml.SequenceEndEvent):
             items.append(self._node(event, f"{path}[{len(items)}]", depth))
         members: dict[str | int, Position] = {index: item.position for index, item in enumerate(items)}
         position = Position(start.start_mark.line + 1, members, "", tag)
         return _Node([item.value for item in items], position, 1 + max((item.height for item in items), default=0))
+
+    def _events_until(self, end: type) -> Iterator[Any]:
+        """Yield the first event of each member of a collection. The caller consumes the member's other events."""
+        for event in self._events:
+            if isinstance(event, end):
+                return
+            yield event
 
     def _mapping(self, start: Any, path: str, depth: int) -> _Node:
         self._collection_tag(start, "map")
         values: dict[str, Any] = {}
         positions: dict[str | int, Position] = {}
         height = 0
-        while not isinstance(event := next(self._events), yaml.MappingEndEvent):
+        for event in self._events_until(yaml.MappingEndEvent):
             key = _key(event, self._node(event, path, depth).value)
             inner = f"{path}.{key}" if path else key
             node = self._node(next(self._events), inner, depth)
@@ -300,7 +307,7 @@ class _UntypedBuilder(_Builder):
     def _mapping(self, start: Any, path: str, depth: int) -> _Node:
         members: dict[str, _Node] = {}
         own_keys: set[str] = set()
-        while not isinstance(event := next(self._events), yaml.MappingEndEvent):
+        for event in self._events_until(yaml.MappingEndEvent):
             key_node = self._node(event, path, depth)
             key = _key(event, key_node.value)
             if key in own_keys:

@@ -66,8 +66,10 @@ def _constraints(validator: Any, type_name: str) -> Iterator[tuple[str, Any]]:
             length = limit if validator.equal is None else validator.equal
             if length is not None:
                 yield end + _LENGTHS[type_name], length
-    elif type(validator) is validate.OneOf and (choices := _choices(list(validator.choices))):
-        yield "enum", choices["enum"]
+    elif type(validator) is validate.OneOf:
+        choices = _choices(list(validator.choices))
+        if choices:
+            yield "enum", choices["enum"]
     elif isinstance(validator, validate.Regexp) and isinstance(validator.regex.pattern, str):
         yield "pattern", f"^(?:{validator.regex.pattern})"  # marshmallow anchors it at the start
 

@@ -93,7 +93,8 @@ class _Translator:
             return self._api_field(field)
         description = str(field.metadata.get("description", ""))
         translated = self._shape(field, description)
-        translated.origin, translated.published = field, keywords(field)
+        translated.origin = field
+        translated.published = keywords(field)
         translated.published_required = field.required
         translated.immutable = bool(field.metadata.get("immutable"))
         if not callable(field.load_default):

@@ -72,8 +72,10 @@ def _store(decoded: dict[str, Any], field: GoField, omitted: Any, value: int | b
         decoded.setdefault(name, {})[key] = _value(name, go_type[1:], entry.get(2, b""), depth)
     elif not name:
         decoded.update(_value(go_type, go_type, value, depth))
-    elif (read := _value(name, go_type.lstrip("*"), value, depth)) is not None and read != omitted:
-        decoded[name] = read
+    else:
+        read = _value(name, go_type.lstrip("*"), value, depth)
+        if read is not None and read != omitted:
+            decoded[name] = read
 
 
 def _packed(data: bytes) -> list[int]:

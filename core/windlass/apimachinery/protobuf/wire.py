@@ -46,7 +46,8 @@ def read_fields(data: bytes) -> list[tuple[int, int | bytes]]:
             value = 8 if wire_type == FIXED64 else 4
         elif wire_type not in (BYTES, VARINT):
             raise malformed(f"field {tag >> 3} has the unknown wire type {wire_type}")
-        elif position < size and (value := data[position]) < 0x80:
+        elif position < size and data[position] < 0x80:  # a varint of one byte
+            value = data[position]
             position += 1
         else:
             value, position = read_varint(data, position)

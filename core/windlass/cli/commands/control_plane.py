@@ -47,9 +47,11 @@ from windlass.cli.local.status_report import StatusReport, add_advice, add_api, 
 from windlass.cli.options import config_option, data_dir_option
 from windlass.errors import ConfigError, WindlassError
 from windlass.store.marker import MARKER_FILE, StoreMarker
-from windlass.version import needs_whole
+from windlass.version import needs_full_install
 
-PROCESSES = APISERVER, MANAGER = "apiserver", "manager"
+APISERVER = "apiserver"
+MANAGER = "manager"
+PROCESSES = (APISERVER, MANAGER)
 CHANGEABLE_BY_RESTART = frozenset({"config", "plugins_dirs"})
 CREATED_ENTRIES = frozenset(
     {
@@ -202,9 +204,9 @@ def _open(data_dir: DataDir) -> tuple[LocalCluster | None, ProcessTable]:
     processes = ProcessTable(data_dir.run, data_dir.logs)
     # An agent's directory also shows the containers and volumes of a cluster whose options are lost.
     if (cluster and cluster.has_agents) or any(data_dir.root.glob("agent/*/")):
-        raise ConfigError(needs_whole(f"the cluster in {data_dir.root} has a host agent, so it"))
+        raise ConfigError(needs_full_install(f"the cluster in {data_dir.root} has a host agent, so it"))
     if cluster and cluster.has_member:
-        raise ConfigError(needs_whole(f"the cluster in {data_dir.root} has a ZooKeeper member, so it"))
+        raise ConfigError(needs_full_install(f"the cluster in {data_dir.root} has a ZooKeeper member, so it"))
     recover_records(data_dir, processes)
     if cluster:
         data_dir.pods_kept.unlink(missing_ok=True)  # it has none
@@ -224,7 +226,7 @@ def _plan(context: click.Context, known: LocalCluster | None) -> LocalCluster:
     cluster = _with_options(known or _default_cluster(), with_file_choices(context))
     check_store_url(plugins, cluster.store)
     if cluster.has_member:
-        raise ConfigError(needs_whole("`--store zookeeper`, unlike zookeeper://HOST:PORT,"))
+        raise ConfigError(needs_full_install("`--store zookeeper`, unlike zookeeper://HOST:PORT,"))
     check_node_ip(cluster.node_ip)
     StoreMarker(data_dir.root, cluster.store).check_file()
     return cluster

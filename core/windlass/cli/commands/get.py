@@ -247,7 +247,8 @@ def _row_printer(request: Request, kind: Kind, initial: Obj) -> Callable[[Obj], 
     header = [] if request.no_headers else [layout.header()]
 
     def show(table: Obj) -> None:
-        if rows := [layout.row(row) for row in table.get("rows") or ()]:
+        rows = [layout.row(row) for row in table.get("rows") or ()]
+        if rows:
             click.echo("\n".join(columns.align([*header, *rows])))
             header.clear()
 

@@ -30,7 +30,7 @@ from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.plugin.loading.trials import find_driver_mistakes, find_route_mistakes, with_option_checks
 from windlass.store.interface import Store
-from windlass.version import is_core_alone, needs_whole
+from windlass.version import is_core_alone, needs_full_install
 
 
 @click.group()
@@ -260,7 +260,7 @@ def new(kind: str, directory: Path, name: str) -> None:
     for path in Scaffold(kind, name).write(directory):
         click.echo(path)
     if is_core_alone() and kind != "store":
-        click.echo(f"warning: {needs_whole(f'a project of type {kind}')}", err=True)
+        click.echo(f"warning: {needs_full_install(f'a project of type {kind}')}", err=True)
     click.echo(f"\ncd {directory / name} && windlass plugins install --editable '.[test]' && pytest")
 
 

@@ -25,7 +25,8 @@ def default_node_name() -> str:
 
 def check_data_dir(path: Path) -> None:
     """Reject a new cluster's data directory if KUBECONFIG or a systemd unit could not name it."""
-    if found := next((char for char in str(path) if char == os.pathsep or not char.isprintable()), ""):
+    found = next((char for char in str(path) if char == os.pathsep or not char.isprintable()), "")
+    if found:
         raise ConfigError(f"the data directory {str(path)!r} cannot have {found!r} in its path; use another --data-dir")
 
 

@@ -97,11 +97,11 @@ def named_kind(kind: KindDefinition, calls: PluginCalls) -> KindDefinition:
     """Return a copy of a third-party kind whose strategy, columns and conversions name the plugin when they fail."""
     from windlass.apimachinery.decoding.decode import struct_of  # noqa: PLC0415 - agents load no schemas
 
-    conversions: dict[str, Any] = {
-        name: _named(calls, f"{kind.kind}.{name}", function)
-        for name in ("to_storage", "from_storage")
-        if (function := getattr(kind, name)) is not None
-    }
+    conversions: dict[str, Any] = {}
+    for name in ("to_storage", "from_storage"):
+        function = getattr(kind, name)
+        if function is not None:
+            conversions[name] = _named(calls, f"{kind.kind}.{name}", function)
     strategy = _named_strategy(kind, kind.strategy, calls)
     return replace(kind, strategy=strategy, third_party=not struct_of(kind.schema), **conversions)
 

@@ -33,9 +33,11 @@ def _timeouts(seconds: float, task_id: int | None) -> Iterator[float]:
     credited = 0.0
     yield seconds
     with suppress(OSError):  # the task has exited, or the kernel does not report it
-        while (waited := _run_queue_seconds(task_id)) - credited > MIN_EXTENSION_SECONDS:
+        waited = _run_queue_seconds(task_id)
+        while waited - credited > MIN_EXTENSION_SECONDS:
             yield waited - credited
             credited = waited
+            waited = _run_queue_seconds(task_id)
 
 
 def _run_queue_seconds(task_id: int | None) -> float:

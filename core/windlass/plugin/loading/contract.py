@@ -94,20 +94,22 @@ def accepted_arguments(function: Callable[..., Any], offered: Mapping[str, Any])
     return {name: value for name, value in offered.items() if takes_all or name in parameters}
 
 
-def _uses(one: Implementation, old: Deprecation) -> bool:
-    return one.hook == old.hook and (not old.argument or old.argument in inspect.signature(one.function).parameters)
+def _uses(implementation: Implementation, old: Deprecation) -> bool:
+    return implementation.hook == old.hook and (
+        not old.argument or old.argument in inspect.signature(implementation.function).parameters
+    )
 
 
-def signature_error(one: Implementation) -> str:
+def signature_error(implementation: Implementation) -> str:
     """Describe how an implementation of a Windlass hook differs from its spec; '' if it does not."""
-    function = one.function
-    spec = SPECS[one.hook]
+    function = implementation.function
+    spec = SPECS[implementation.hook]
     arguments = accepted_arguments(function, inspect.signature(spec).parameters)
-    may_be_async = spec is hookspecs.on_startup and not one.is_wrapper
+    may_be_async = spec is hookspecs.on_startup and not implementation.is_wrapper
     if (inspect.iscoroutinefunction(function) and not may_be_async) or not _accepts(function, (), arguments):
         return f"has `{_format(function)}`, but the hook is `{_format(spec)}`"
-    if one.is_wrapper and not inspect.isgeneratorfunction(function):
-        return f"{one.attribute} is marked as a wrapper but has no `yield`"
+    if implementation.is_wrapper and not inspect.isgeneratorfunction(function):
+        return f"{implementation.attribute} is marked as a wrapper but has no `yield`"
     return ""
 
 

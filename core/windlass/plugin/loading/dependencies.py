@@ -47,7 +47,8 @@ def drop_unsatisfied(records: Mapping[str, PluginRecord], modules: dict[str, Mod
         if not isinstance(needed, tuple | list) or not all(isinstance(other, str) for other in needed):
             reasons = [f'{ATTRIBUTE} must be a tuple of plugin names, such as ("windlass-kinds",)']
         else:
-            reasons = [reason for other in needed if (reason := why_missing(other, records))]
+            results = (why_missing(other, records) for other in needed)
+            reasons = [reason for reason in results if reason]
         if not reasons:
             continue
         record = records[name]

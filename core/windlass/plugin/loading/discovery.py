@@ -41,11 +41,12 @@ def import_plugins(
             wanted.append((record, source))
     if probe:
         _probe([record for record, _ in wanted if record.is_third_party], config.deadline_seconds)
-    modules = {
-        record.name: module
-        for record, source in wanted
-        if record.state is not PluginState.FAILED and (module := _import(record, source, config, dispatcher))
-    }
+    modules = {}
+    for record, source in wanted:
+        if record.state is not PluginState.FAILED:
+            imported = _import(record, source, config, dispatcher)
+            if imported:
+                modules[record.name] = imported
     for record, _ in found:
         first = records[record.name]
         if first is not record:
@@ -74,7 +75,10 @@ def _may_load(record: PluginRecord, config: PluginsConfig) -> bool:
     elif record.is_third_party and config.allowed is not None and record.name not in config.allowed:
         record.state = PluginState.SKIPPED
         record.reason = "not in the configuration's allowed list"
-    elif record.is_third_party and (too_old := version_error(minimum_in_source(record.module))):
+    elif record.is_third_party:
+        too_old = version_error(minimum_in_source(record.module))
+        if not too_old:
+            return True
         record.fail(too_old, breaks_contract=True)
     else:
         return True
@@ -122,7 +126,9 @@ def _import(record: PluginRecord, source: Source, config: PluginsConfig, dispatc
     record.hooks = sorted({implementation.hook for implementation in found})
     record.warnings += result.warnings
     record.wraps = {implementation.hook for implementation in found if implementation.is_wrapper}
-    if reason := result.error or "; ".join(() if record.name in config.allow_deprecated else result.rejected):
+    rejected = () if record.name in config.allow_deprecated else result.rejected
+    reason = result.error or "; ".join(rejected)
+    if reason:
         record.fail(reason, breaks_contract=True)
         return None
     record.state = PluginState.LOADED

@@ -106,10 +106,13 @@ class Dispatcher:
         for index, implementation in enumerate(reversed(implementations)):
             if implementation.hook not in SPECS or (record.is_third_party and implementation.hook in self._aliases):
                 setattr(namespace, implementation.attribute, implementation.function)
-            elif implementation.hook in NEWER_HOOKS and (error := signature_error(implementation)):
-                raise PluginError(error)
-            else:  # pluggy reads attributes alphabetically; the number keeps the order of definition
-                setattr(namespace, f"{implementation.hook}_{index:04}", self._guard(record, implementation))
+                continue
+            if implementation.hook in NEWER_HOOKS:
+                error = signature_error(implementation)
+                if error:
+                    raise PluginError(error)
+            # pluggy reads attributes alphabetically; the number keeps the order of definition.
+            setattr(namespace, f"{implementation.hook}_{index:04}", self._guard(record, implementation))
         self.pm.register(namespace, record.name)
 
     def collect(self, hook: str) -> tuple[list[Any], list[tuple[Any, str]]]:

@@ -200,7 +200,7 @@ class PluginManager:
         reasons = {}
         for index in active:
             author, _, value = found[index]
-            missing = [reason for needed in requirements_of(value) if (reason := self._why_missing(needed))]
+            missing = [reason for reason in map(self._why_missing, requirements_of(value)) if reason]
             if missing:
                 reasons[index] = f"left out: it {missing[0]}"
                 name = full_name(hook, label(value))
@@ -248,7 +248,8 @@ class PluginManager:
             if first is owned:
                 continue
             if not self.records[owned.owner].is_third_party and self.records[first.owner].is_third_party:
-                by_name[name], first, owned = owned, owned, first  # noqa: PLW2901 - `tryfirst` cannot take a built-in's name
+                by_name[name] = owned  # `tryfirst` cannot take a built-in's name
+                first, owned = owned, first  # noqa: PLW2901 - the third party is now the one to report
             if hook.__name__ != hookspecs.register_commands.__name__ or self.records[first.owner].is_third_party:
                 reason = (
                     f"{hook.__name__}: driver name {name!r} is claimed by plugin {first.owner} and by plugin "

@@ -66,7 +66,7 @@ def compare_reports(reports: Iterable[Obj]) -> list[Finding]:
     compared = [_release(specs)]
     for plugin in sorted(set[str]().union(*plugins.values())):
         found = {name: its[plugin] for name, its in plugins.items() if plugin in its}
-        errors = {name: error for name, entry in found.items() if (error := _error(entry))}
+        errors = {name: _error(entry) for name, entry in found.items() if _error(entry)}
         if errors:
             failures.append(_finding(f"plugin {plugin}", errors, is_failure=True))
         for name in [name for name, entry in found.items() if entry.get("fromCluster")]:

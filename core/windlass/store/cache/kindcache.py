@@ -203,7 +203,8 @@ class KindCache:
         return self._fields.find(name, (value,))
 
     def _named(self, name: str) -> AbstractSet[str]:
-        return {position for namespace in self._namespaces if (position := f"{namespace}/{name}") in self._objects}
+        positions = [f"{namespace}/{name}" for namespace in self._namespaces]
+        return {position for position in positions if position in self._objects}
 
     def changed_since(self, changes: int) -> Iterable[tuple[str, str]] | None:
         """Return the namespace and name of each object changed since the count `changes`.

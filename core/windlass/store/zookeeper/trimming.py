@@ -58,11 +58,8 @@ class Trimmer:
         log.info("zookeeper_segment_trimmed", segment=segment)
 
     async def _drop_entries(self, paths: Sequence[str]) -> None:
-        entries = [
-            entry
-            for reply in await self._connection.replies([GetData(path, None) for path in paths])
-            if (entry := _entry(reply)) is not None
-        ]
+        replies = await self._connection.replies([GetData(path, None) for path in paths])
+        entries = [entry for entry in map(_entry, replies) if entry is not None]
         tombstones: list[Any] = [
             Delete(self._paths.object(entry.key), entry.version) for entry in entries if entry.type is ChangeType.DELETE
         ]

@@ -65,10 +65,10 @@ def _own_entry_points() -> metadata.EntryPoints:
     return metadata.distribution(OWN_DISTRIBUTION).entry_points
 
 
-def part_of_the_whole(name: str, user: str) -> Any:
+def load_built_in_part(name: str, user: str) -> Any:
     """Load what the test kit needs from a built-in plugin.
 
-    Raises ConfigError, naming `user`, in a core that is alone.
+    Raises ConfigError, naming `user`, if only core is installed.
     """
     for entry_point in _own_entry_points().select(group=NODE_GROUP, name=name):
         return entry_point.load()
@@ -76,7 +76,7 @@ def part_of_the_whole(name: str, user: str) -> Any:
 
 
 def _agent_builder() -> Any:
-    return part_of_the_whole("hollow-node", "a test cluster with nodes (pass nodes=0 for one without)")
+    return load_built_in_part("hollow-node", "a test cluster with nodes (pass nodes=0 for one without)")
 
 
 def chosen_plugins(wanted: Sequence[str | ModuleType]) -> list[metadata.EntryPoint]:

@@ -54,13 +54,15 @@ class DeviceConformance:
 
     async def test_each_device_has_its_own_allocation(self, build: Build) -> None:
         """Two pods with different devices must not get the same allocation."""
-        for resource, ids in (await _healthy(driver := build())).items():
+        driver = build()
+        for resource, ids in (await _healthy(driver)).items():
             allocations = [await driver.allocate(resource, [device_id]) for device_id in ids]
             assert all(allocations.count(allocation) == 1 for allocation in allocations)
 
     async def test_an_allocation_is_valid_for_a_runtime(self, build: Build) -> None:
         """Host paths exist, container paths are absolute and distinct, and variables are strings."""
-        for resource, ids in (await _healthy(driver := build())).items():
+        driver = build()
+        for resource, ids in (await _healthy(driver)).items():
             found = await driver.allocate(resource, ids)
             paths = [(device.host_path, device.container_path) for device in found.devices]
             paths += [(mount.host_path, mount.container_path) for mount in found.mounts]

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from windlass.apimachinery.types import Obj
-from windlass.testing.cluster.parts import part_of_the_whole
+from windlass.testing.cluster.parts import load_built_in_part
 
 COPIES = 24
 SCORE_TOLERANCE = 1e-4
@@ -73,7 +73,7 @@ class SchedulerConformance:
 
 
 def _replay(plugin: Any, nodes: Sequence[Obj]) -> Any:
-    return part_of_the_whole("scheduler-replay", "the conformance suite for scheduler plugins")(plugin, nodes)
+    return load_built_in_part("scheduler-replay", "the conformance suite for scheduler plugins")(plugin, nodes)
 
 
 def _copies(template: Obj, prefix: str) -> list[Obj]:

@@ -22,7 +22,7 @@ from windlass.plugin.interfaces.authn import Decision
 from windlass.plugin.loading.manager import PluginManager
 from windlass.store.cache.watchcache import WatchCache
 from windlass.testing.clock import FakeClock
-from windlass.testing.cluster.parts import chosen_plugins, part_of_the_whole
+from windlass.testing.cluster.parts import chosen_plugins, load_built_in_part
 from windlass.testing.simulation.nodes import SimulatedNodes
 from windlass.testing.simulation.processes import Before, CrashingTransport
 from windlass.testing.simulation.store import UnreliableStore
@@ -80,7 +80,7 @@ class SimulatedCluster:
         self._deposed = asyncio.Event()
         self.clock = FakeClock()
         self.store = UnreliableStore(random)
-        self.checker = part_of_the_whole("placement-invariants", "a simulation")(self.store)
+        self.checker = load_built_in_part("placement-invariants", "a simulation")(self.store)
         scheme = Scheme(owned.value for owned in self._plugins.registrations(hookspecs.register_kinds))
         self._cache = WatchCache(self.store, scheme, self.clock)
         admission = [

@@ -78,7 +78,7 @@ def test_the_whole_replaces_the_fallbacks():
 
 def test_core_knows_every_command_of_the_whole():
     commands = {name for name in plugin_commands.PluginCommands([]).enabled() if " " not in name}
-    assert commands - FALLBACK_COMMANDS.keys() == set(overview.WHOLE_COMMANDS.split())
+    assert commands - FALLBACK_COMMANDS.keys() == set(overview.COMMANDS_OUTSIDE_CORE.split())
 
 
 @pytest.mark.usefixtures("alone", "data_dir")

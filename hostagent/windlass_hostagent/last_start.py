@@ -95,7 +95,9 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
     """
     resume_from_journal(config.data_dir)
     last = LastStart(config)
-    config, plugins, node_name = last.config, last.plugins, config.node_name or socket.gethostname().lower()
+    node_name = config.node_name or socket.gethostname().lower()
+    config = last.config
+    plugins = last.plugins
     runtime = last.build("runtimes", partial(main.build_runtime, config, node_name, plugins))
     network = last.build("network_drivers", partial(main.build_network, config, node_name, plugins))
     proxy = last.build("service_proxies", partial(main.build_proxy, config, node_name, plugins))

@@ -382,7 +382,9 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
     config.data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
     if config.manifest_dir is None:
         (config.data_dir / DEFAULT_MANIFESTS).mkdir(exist_ok=True, mode=0o700)
-    config, runtime_name = with_replacements(config, plugins), choose_runtime(config.runtime)
+    requested_runtime = config.runtime
+    config = with_replacements(config, plugins)
+    runtime_name = choose_runtime(requested_runtime)
     runtime = build_runtime(config, node_name, plugins)
     network = build_network(config, node_name, plugins)
     options = pod_options(config, log_root(plugins) if runtime_name != "hollow" else "")

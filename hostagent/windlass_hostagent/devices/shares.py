@@ -30,5 +30,6 @@ def share_of(pod: Obj, resource: str) -> Share | None:
 
 def saved_by_sharing(pods: Iterable[Obj], resource: str) -> int:
     """Return how many fewer units of a resource the pods need than they request."""
-    sharers = Counter(share.number for pod in pods if (share := share_of(pod, resource)))
+    shares = (share_of(pod, resource) for pod in pods)
+    sharers = Counter(share.number for share in shares if share)
     return sharers.total() - len(sharers)

@@ -30,13 +30,14 @@ def choose_containers(containers: Sequence[ContainerStatus], pods: Sequence[Obj]
     for container in containers:
         key = container.labels.get(LABEL_UID, ""), container.name
         newest[key] = max(newest.get(key, 0), container.attempt)
-    return [
-        c.id
-        for c in containers
-        if c.state is ContainerState.EXITED
-        and (uid := c.labels.get(LABEL_UID, "")) in ended
-        and (ended[uid] or c.attempt < newest[uid, c.name])
-    ]
+    removable = []
+    for container in containers:
+        uid = container.labels.get(LABEL_UID, "")
+        if container.state is not ContainerState.EXITED or uid not in ended:
+            continue
+        if ended[uid] or container.attempt < newest[uid, container.name]:
+            removable.append(container.id)
+    return removable
 
 
 class DiskReclaimer:

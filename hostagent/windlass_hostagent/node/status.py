@@ -178,7 +178,8 @@ class NodeStatusReporter:
         body = {"status": {**wanted, "allocatable": resources["allocatable"] | advertised, "conditions": conditions}}
         written = await self._context.client.patch(NODES, self._context.node_name, body, subresource="status")
         self._context.note_node(written)
-        self._written, self._reported = wanted, dict(written.get("status") or {})
+        self._written = wanted
+        self._reported = dict(written.get("status") or {})
         self._reported_at = clock.monotonic()
 
     async def _images(self) -> list[Obj]:

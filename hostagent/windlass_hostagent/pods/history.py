@@ -155,7 +155,9 @@ class PodHistory:
             if stored := _last_line(path):
                 for entry in stored["attempts"]:
                     self._attempts[entry["id"]] = ContainerStatus(**{**entry, "state": ContainerState(entry["state"])})
-                self.forced, self.interrupted = set(stored["forced"]), set(stored["interrupted"])
+                forced = set(stored["forced"])
+                self.interrupted = set(stored["interrupted"])
+                self.forced = forced
                 self.reset = set(stored.get("reset", ()))
                 self.own_exits = set(stored.get("own_exits", ()))
                 self.cause = stored["cause"] and TerminationReason(**stored["cause"])

@@ -175,7 +175,8 @@ class ServiceProxier:
         self._dirty.clear()
         services = map(namespaced_name, self._services.list())
         pods = [pod_key(pod) for pod in self._pods.list()]
-        states = {key: state for key in (*services, *pods) if (state := self._state(key)) is not None}
+        candidates = {key: self._state(key) for key in (*services, *pods)}
+        states = {key: state for key, state in candidates.items() if state is not None}
         problems = await self._driver.sync(states)
         self._counts["syncs"] += 1
         self._failures = 0
@@ -214,7 +215,7 @@ class ServiceProxier:
         if key[1].startswith(POD_PREFIX):
             return PodPorts(found) if serves_host_ports(found) else None
         slices: Sequence[ObjView] = self._slices.by_index("service", "/".join(key))
-        slices = [one for one in slices if HEADLESS_LABEL not in labels_of(one)]
+        slices = [endpoint_slice for endpoint_slice in slices if HEADLESS_LABEL not in labels_of(endpoint_slice)]
         if self._reachability is not None:
             slices = self._reachability.usable(slices)
         if not slices and self._dns_addresses:

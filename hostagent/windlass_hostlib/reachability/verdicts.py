@@ -1,7 +1,6 @@
 """The file in which a monitor keeps its verdicts, for its successor and for `windlass doctor`.
 
-Without it, a restart would send traffic to a dead node again: a peer that has never responded is given the benefit of
-the doubt.
+Without it, a restart would send traffic to a dead node again: a peer that has never responded counts as reachable.
 """
 
 import ipaddress

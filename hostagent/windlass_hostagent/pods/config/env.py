@@ -77,12 +77,14 @@ def build_env(container: Obj, context: EnvContext) -> dict[str, str]:
     budget = _Budget()
     env = dict(context.services)
     for entry in container.get("envFrom") or ():
-        env.update((budget.charged(name), budget.charged(value)) for name, value in _from_whole(entry, context))
+        env.update((budget.charged(name), budget.charged(value)) for name, value in _from_all_keys(entry, context))
     for entry in container.get("env") or ():
         if not entry.get("valueFrom"):
             env[entry["name"]] = _expand(entry.get("value") or "", env, budget)
-        elif (value := _value_from(entry["valueFrom"], container, context)) is not None:
-            env[entry["name"]] = budget.charged(value)
+        else:
+            value = _value_from(entry["valueFrom"], container, context)
+            if value is not None:
+                env[entry["name"]] = budget.charged(value)
     return env
 
 
@@ -98,7 +100,7 @@ def _decoded(kind: str, value: str) -> str:
     return value if kind == "ConfigMap" else base64.b64decode(value).decode("utf-8", "surrogateescape")
 
 
-def _from_whole(entry: Obj, context: EnvContext) -> Iterator[tuple[str, str]]:
+def _from_all_keys(entry: Obj, context: EnvContext) -> Iterator[tuple[str, str]]:
     kind, ref = _reference(entry, "Ref")
     prefix = entry.get("prefix") or ""
     for key, value in _data(kind, ref, context).items() if ref else ():

@@ -29,7 +29,8 @@ class HostDns:
         """Return the current configuration. A missing or unreadable file is an empty one."""
         stamps = [_stamp(path) for path in self._paths]
         if stamps != self._stamps:
-            self._stamps, self._config = stamps, self._read()
+            self._config = self._read()
+            self._stamps = stamps
         return self._config
 
     def upstreams(self, own_addresses: Sequence[str]) -> list[str]:

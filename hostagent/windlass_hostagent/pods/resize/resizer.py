@@ -160,7 +160,8 @@ class Resizer:
             changed[POD_LEVEL] = old.resources.get(POD_LEVEL, {})
         generation = pod["metadata"].get("generation", 0) if observed.sandboxes else None
         self._allocation = Allocation(new, changed | old.outdated, generation)
-        self._view, self.requests = (pod, pod), pod_requests(pod["spec"])
+        self.requests = pod_requests(pod["spec"])
+        self._view = (pod, pod)
         self._error = ""
         self.retry_seconds = None
         self._save()

@@ -5,7 +5,9 @@ from collections.abc import Mapping, Sequence
 from windlass import Obj
 from windlass_hostagent.pod_fields import TERMINAL_PHASES
 
-RESIZE_PENDING, RESIZE_IN_PROGRESS = RESIZING = "PodResizePending", "PodResizeInProgress"
+RESIZE_PENDING = "PodResizePending"
+RESIZE_IN_PROGRESS = "PodResizeInProgress"
+RESIZING = (RESIZE_PENDING, RESIZE_IN_PROGRESS)
 """These exist only while they are true."""
 OWNED = frozenset({"PodScheduled", "PodReadyToStartContainers", "Initialized", "ContainersReady", "Ready", *RESIZING})
 

@@ -157,7 +157,8 @@ def _container_statuses(pod: Obj, observed: PodObservation, node: NodeFacts) -> 
     for container, entry in zip(spec.get("initContainers") or (), init, strict=True):
         if not is_sidecar(container):
             entry["ready"] = (entry["state"].get("terminated") or {}).get("exitCode") == 0
-    if shared := (spec.get("resources") or {}).get("limits"):
+    shared = (spec.get("resources") or {}).get("limits")
+    if shared:
         _show_shared_limits([*init, *apps], shared)
     for entry in ephemeral:
         entry["ready"] = False  # nothing waits for them

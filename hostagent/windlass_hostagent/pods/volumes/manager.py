@@ -376,7 +376,8 @@ class VolumeManager:
 
     async def _publish_due(self, entry: PodVolumes, *, absent_only: bool = False) -> None:
         now = self._clock.monotonic()
-        due = [v for v in entry.volumes.values() if (at := v.due_at()) is not None and at <= now]
+        times = ((volume, volume.due_at()) for volume in entry.volumes.values())
+        due = [volume for volume, due_at in times if due_at is not None and due_at <= now]
         if absent_only:
             due = [v for v in due if v.published is None]
         async with asyncio.TaskGroup() as group:

@@ -159,8 +159,8 @@ class PodVolumes:
 
     def due_at(self) -> float | None:
         """Return when the first volume is due."""
-        times = [at for v in self.volumes.values() if (at := v.due_at()) is not None]
-        return min(times, default=None)
+        times = [volume.due_at() for volume in self.volumes.values()]
+        return min((due_at for due_at in times if due_at is not None), default=None)
 
 
 def _shown(pod: Obj) -> tuple[object, ...]:
